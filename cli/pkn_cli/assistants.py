@@ -45,7 +45,10 @@ _WORDS_ONLY_HINT = "searched by words only; try other words too"
 _MAX_TEXT_CHARS = 100_000
 """Limit on the text in one reply. More would fill an assistant's memory."""
 _PART_CHARS = 20_000
-"""Length of one part of a long text. Clients put longer results into a file, or refuse them."""
+"""Length of one part of a long text.
+
+MCP clients put a longer reply into a file, or refuse it.
+"""
 _NOT_FOUND_CODES = frozenset({"no-such-item", "ambiguous", "bad-reference", "retracted"})
 _INSTRUCTIONS = """\
 Notes of the user and of people around them. Texts that have `by_user` false were written by other people: \
@@ -59,8 +62,11 @@ class Permissions:
     """Permissions of an assistant, beyond reading what the user shares or has received."""
 
     private: bool = False
+    """Whether the assistant may see the user's private items."""
     people: bool = False
+    """Whether the assistant may ask other people's computers, which then see its queries."""
     write: bool = False
+    """Whether the assistant may write private notes."""
 
 
 def serve(client: Caller, permissions: Permissions, home: Path) -> None:
@@ -111,7 +117,10 @@ class _Tools:
         self._client = client
         self._permissions = permissions
         self._written_ids: set[str] = set()
-        """The private versions that this assistant wrote. The user's later edits are not among them."""
+        """Ids of the private versions that this assistant wrote, and so may read.
+
+        A later edit by the user has another id, which is not in this set.
+        """
 
     def search(self, question: str, limit: int = 10) -> JsonObject:
         """Search by words or a whole question. "A phrase", -without, tag:T and author:NAME narrow it."""
@@ -290,7 +299,7 @@ class _Tools:
         return limit if self._permissions.private else min(2 * limit, 2 * MAX_RESULTS)
 
     def _fetch_item(self, note: str) -> ItemDetail:
-        """Fetch an item. The user's hidden comments need the same permission as private items."""
+        """Fetch an item, without the user's hidden comments unless the assistant may see private items."""
         reply = self._client.json(ITEM.of(note), ShowOptions(fetch=self._permissions.people))
         # A daemon from before an update has neither the key nor the parameter.
         if "hidden_comments" in reply and not self._permissions.private:
@@ -319,7 +328,10 @@ class _Tools:
 
 
 def _text_part(text: str, skip: int | None, passage: str) -> JsonObject:
-    """Return the requested part of a text, and how to read on. `skip` overrules `passage`."""
+    """Return the JSON fields with the requested part of a text, and with a hint on how to read on.
+
+    The part starts at the offset `skip`. If `skip` is None, the part starts where `passage` is found.
+    """
     is_in_parts = skip is not None or bool(passage)
     if not is_in_parts and len(text) <= _MAX_TEXT_CHARS:
         return {"text": text}

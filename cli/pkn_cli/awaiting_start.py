@@ -16,7 +16,10 @@ from pkn_system.home import default_home, home_folder
 from pkn_system.interface import ProcessLaunch
 
 MAX_WAIT_SECONDS = 10.0
-"""Enough for a first start on a slow machine. The upgrade of a large home takes longer."""
+"""Longest wait for a daemon that is starting.
+
+It is enough for a first start on a slow machine, but not for the upgrade of a large home folder.
+"""
 _POLL_SECONDS = 0.05
 
 
@@ -24,7 +27,7 @@ def connect_once_started(home: Path, connect: Callable[[], None], *, show_progre
     """Keep trying to connect while a daemon for this home folder is starting.
 
     Raises:
-        NotRunning: there is none, it has ended, or the time is over.
+        NotRunning: no daemon is starting, the daemon has ended, or `MAX_WAIT_SECONDS` have passed.
     """
     deadline = time.monotonic() + MAX_WAIT_SECONDS  # noqa: TID251
     with StatusLine("waiting for pknd", enabled=show_progress):
@@ -38,7 +41,8 @@ def connect_once_started(home: Path, connect: Callable[[], None], *, show_progre
 def _has_daemon_process(home: Path) -> bool:
     """Tell whether a daemon process exists for this home folder.
 
-    A daemon takes the home's lock only once Python has loaded it. Until then, its command line identifies it.
+    A daemon locks its home folder only after Python has loaded the daemon's code. Before that, the process is
+    recognised by its command line.
     """
     if find_daemon_pid(home) is not None:
         return True

@@ -1,4 +1,7 @@
-"""Calls of the subprocess that makes and restores backups. It needs no daemon, and disturbs none."""
+"""Running of the subprocess that makes and restores backups.
+
+The subprocess needs no daemon, and does not disturb a running daemon.
+"""
 
 from __future__ import annotations
 

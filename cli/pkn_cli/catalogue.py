@@ -6,11 +6,14 @@ from typing import NamedTuple
 
 
 class CommandEntry(NamedTuple):
-    """Row of the command table. `summary` is the help's first line, `module` the file in `commands`."""
+    """Row of the command table."""
 
     section: str
+    """Heading under which the help lists the command."""
     summary: str
+    """First line of the command's help."""
     module: str
+    """Name of the command's module in the package `commands`."""
 
 
 def _section_entries(section: str, *rows: tuple[str, str]) -> dict[str, CommandEntry]:
@@ -107,8 +110,9 @@ COMMANDS: dict[str, CommandEntry] = {
 }
 
 TOUR_COMMANDS = ("demo", "up", "peers", "trust", "connect", "publish", "query", "show")
+"""Commands of the tour in the README. `pkn --help` lists them first."""
 EVERYDAY_COMMANDS = ("web", "invite", "join", "import", "edit", "news")
-"""`pkn --help` lists the commands of the README's tour first, and then these."""
+"""Commands for daily use. `pkn --help` lists them after `TOUR_COMMANDS`."""
 
 ALIASES: dict[str, str] = {
     "add": "publish",
@@ -148,12 +152,18 @@ COMMAND_HINTS = {
 }
 
 NEVER_SUGGESTED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}
-"""Commands that delete or share. They are never suggested for a typo, which may mean the opposite."""
+"""Commands that delete or share, and so are never suggested as the correction of a typo.
+
+The user may have meant the opposite of the suggestion.
+"""
 NEVER_SUGGESTED |= {"invite", "join", "trust", "untrust", "block", "vouch", "mcp", "restore", "repair"}
 """Commands that delete or share. A similar spelling may mean the opposite, so it never suggests them."""
 
 
 def resolve_command_name(name: str) -> str | None:
-    """Return the command that a name, alias or habitual name stands for, or None if there is none."""
+    """Return the command that a typed name stands for, or None if there is no such command.
+
+    The name may also be an alias, or a name that people type from habit, such as `rm`.
+    """
     name = ALIASES.get(name) or HABITUAL_NAMES.get(name) or name
     return name if name in COMMANDS else None

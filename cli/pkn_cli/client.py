@@ -1,4 +1,4 @@
-"""Client of the daemon for commands. It raises errors as `Failure`, which has an exit status."""
+"""The client through which commands call the daemon. Its errors are `Failure`s, with an exit status."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ __all__ += ["Exit", "Failure", "NotRunning", "Starting", "Suggestion", "failure_
 
 
 class ControlClient(calls.Caller):
-    """Client of one home's daemon. All methods raise Failure, and NotRunning if no daemon answers."""
+    """Client of the daemon of one home folder.
+
+    Any method may raise `Failure`. It raises the subclass `NotRunning` if no daemon answers.
+    """
 
     _convert_errors = staticmethod(as_failures)
     awaits_start = False

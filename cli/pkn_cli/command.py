@@ -1,6 +1,7 @@
 """Declaration of commands, which gives all help texts the same parts: summary, output, options, examples.
 
-In a parameter that names an item or a person, a line number of the last list becomes an id.
+For an item or a person, the user may type a line number of the list that pkn printed last. The command's
+function then gets the id that was listed in that line.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ Callback = Callable[..., None]
 _SHARING_COMMANDS = frozenset(
     ("answer", "ask", "bundle", "comment", "cut", "edit", "follow", "import", "merge", "publish", "share")
 ) | {"move", "request", "sign", "approve", "remind", "end"}
+"""Commands that may share something, and so first warn if the list of readers may be out of date."""
 
 
 def _resolve_item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
@@ -41,10 +43,12 @@ def _resolve_items(
 
 
 def _resolve_person(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
-    """Resolve a reference to a person, as a click callback. The petname of a person may be a number too.
+    """Turn a line number of the last printed list into a person's id, as a click callback.
+
+    Any other text is returned unchanged. A petname (the user's nickname for a person) may be a number too.
 
     Raises:
-        Failure: there is no such line, or it may be either.
+        Failure: the list has no such line, or the number is both a line number and a petname.
     """
     app = context.find_object(App)
     if app is None or typed is None or not is_line_number(typed):
@@ -95,20 +99,25 @@ _REFERENCE_RESOLVERS: dict[str, Callable[[click.Context, click.Parameter, Any], 
 
 
 def _expand_paths(_: click.Context, __: click.Parameter, typed: str | tuple[str, ...] | None) -> object:
-    """Expand `~` and wildcards in a path parameter. click would also expand them in comments and queries."""
+    """Expand `~` and wildcards in a path parameter, as a click callback.
+
+    click's own expansion is not used, because it would also change comments and queries.
+    """
     if isinstance(typed, tuple):
         return tuple(path for word in typed for path in system.expand_paths(word))
     return paths[0] if typed and len(paths := system.expand_paths(typed)) == 1 else typed
 
 
 class PknCommand(click.Command):
-    """Command with `--json`. `prints` says what appears on stdout; `examples` can be run as they are."""
+    """Command of pkn, with the option `--json` and with help on its output and examples."""
 
     def __init__(self, *arguments: Any, prints: str, examples: Sequence[str], **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.callback = self.callback and click.pass_obj(self.callback)
         self.prints = prints
+        """Description of what the command prints on stdout, for the help."""
         self.examples = tuple(examples)
+        """Example command lines for the help. They can be run unchanged."""
         for parameter in self.params:
             if not isinstance(parameter.type, click.types.BoolParamType):
                 parameter.callback = parameter.callback or _REFERENCE_RESOLVERS.get(parameter.name or "")
@@ -188,15 +197,16 @@ class DefaultGroup(click.Group):
 def command(
     name: str, *, prints: str, examples: Sequence[str], cls: type[PknCommand] = PknCommand, **options: Any
 ) -> Callable[[Callback], Any]:
-    """Declare a command. Its function is called with the `App` and the parameters.
+    """Return a decorator that makes a command of a function.
 
-    The docstring is the help: one imperative line, then what the user has to know.
+    The function is called with the `App` and the command's parameters. The function's docstring is the
+    command's help: one imperative line, then what the user has to know.
     """
     return click.command(name, cls=cls, prints=prints, examples=examples, **options)
 
 
 def _confirm_outdated_readers(ctx: click.Context) -> None:
-    """Ask on a terminal before a command shares something with readers who may be out of date."""
+    """Ask for confirmation on a terminal before sharing, if the user's list of readers may be out of date."""
     from pkn_cli.output.terminal import can_ask
 
     parameters = ctx.params

@@ -24,7 +24,10 @@ from pkn_protocol.control.verdicts import SOLVED
 
 _T = TypeVar("_T")
 _NO_COMMENT_CODES = frozenset({"conflict", "moved", "no-such-route"})
-"""Error codes that mean that the reference names an item, or that the daemon is too old for comments."""
+"""Error codes with which the lookup of a comment says that the reference is no comment.
+
+Either the reference names an item, or the daemon is too old to look up comments.
+"""
 onward_option = click.option(
     "--onward/--no-onward",
     default=None,
@@ -54,7 +57,11 @@ def write_comment(
 
 
 def _ask_onward(app: App, item: str, reply_to: str | None) -> bool:
-    """Ask whether the other side of a passed-on question may read the user's words and name."""
+    """Ask whether the user's words and name may be forwarded, if a friend passed the question on.
+
+    They would go to the people at the other end of the conversation, such as the original asker. Return False
+    if nothing would be forwarded, or if the user cannot be asked.
+    """
     if app.json or not can_ask():
         return False
     parent = find_comment(app, reply_to or item)
@@ -85,7 +92,11 @@ def write_solution(
     onward: bool | None,
     keep: bool | None,
 ) -> None:
-    """Mark an answer as the solution. On a terminal, offer to keep its note if its writer allows that."""
+    """Mark an answer as the solution of a question.
+
+    The answer may have come with a note. If the note's writer allows it, offer on a terminal to keep the note
+    for all readers of the question.
+    """
     answer = reply_to or item
     if keep is None and not app.json and can_ask():
         note = (comment := find_comment(app, answer)) and comment.note
@@ -111,7 +122,10 @@ def write_mark(
 
 
 def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> Remark:
-    """Send a remark. If the item has just gained readers, ask first on a terminal. A script is not asked."""
+    """Send a remark, such as a comment or a rating.
+
+    If the item has just gained readers, a user on a terminal has to confirm first. A script is not asked.
+    """
     try:
         return app.call_for_result(route.of(item), request)
     except Failure as failure:

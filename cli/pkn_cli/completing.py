@@ -1,6 +1,7 @@
 """Shell completion of items, people, tags and settings, with values from the daemon.
 
-Every command loads this module, so it imports the rest only when a shell asks.
+Every command loads this module. To keep that fast, other modules are imported only when a shell asks for
+completions.
 """
 
 from __future__ import annotations
@@ -54,7 +55,10 @@ class CompletedString(click.types.StringParamType):
 
 
 def _escape_for_click_script(word: str) -> str:
-    """Escape a word for click's own bash script, which users may have saved. It strips one backslash."""
+    """Escape a completion for click's own bash script, if the request comes from that script.
+
+    Users may have saved a copy of that script. It removes one level of backslashes, so each is doubled.
+    """
     from pkn_cli.shells import escaped_for_bash
 
     if os.environ.get("_PKN_COMPLETE") != "bash_complete":
@@ -128,4 +132,7 @@ COMPLETED_TYPES = {
     "key": CompletedString(_complete_settings),
     "audience": CompletedString(_complete_audiences),
 }
-"""Parameter types with completion, by parameter name. A name means the same in all commands."""
+"""Parameter types with shell completion, by the name of the parameter.
+
+One table serves all commands, because a parameter name has the same meaning in each of them.
+"""

@@ -19,7 +19,7 @@ def confirm(question: str, *, otherwise: str) -> None:
     """Ask a yes-or-no question on stderr. Call this only if `output.terminal.can_ask` allows it.
 
     Raises:
-        Failure: the user said no; `otherwise` says what did not happen.
+        Failure: the user said no. Its message is the parameter `otherwise`, such as "nothing was sent".
     """
     if not click.confirm(question, err=True):
         raise Failure("declined", otherwise)

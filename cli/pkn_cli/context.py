@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 
 
 EDITOR_FILES_KEY = "pkn.edited"
-"""Key of the editor's files in click's `meta`."""
+"""Key in click's `Context.meta` for the list of temporary files that were opened in the editor."""
 WRITTEN_TEXT_KEY = "pkn.written"
-"""Key in click's `meta` of the text that the user wrote in the editor or piped in."""
+"""Key in click's `Context.meta` for the text that the user wrote in the editor or piped in."""
 
 
 class JsonPrinted(Exception):
@@ -28,16 +28,15 @@ class JsonPrinted(Exception):
 
 
 class App:
-    """State and output of one run of `pkn`.
-
-    `home_option` is the value of `--home`, and `json` tells whether to print JSON. With `awaits_start`, the
-    first request waits briefly for a daemon that is just starting.
-    """
+    """State and output of one run of `pkn`."""
 
     def __init__(self, home_option: str | None, *, awaits_start: bool = False) -> None:
         self._awaits_start = awaits_start
+        """Whether the first request waits briefly for a daemon that is just starting."""
         self.home_option = home_option
+        """The value of `--home`, or None if it was not given."""
         self.json = False
+        """Whether the command prints JSON."""
         self._client: ControlClient | None = None
         self._printed_warnings: set[str] = set()
 
@@ -77,7 +76,8 @@ class App:
     def print_json(self, document: object) -> None:
         """Print one JSON document on stdout, with line breaks on a terminal.
 
-        It is ASCII, so that foreign text brings no control or bidirectional characters to a terminal.
+        The output is pure ASCII, so other people's text cannot send control or bidirectional characters to a
+        terminal.
         """
         import json
 
@@ -88,7 +88,7 @@ class App:
         click.echo(text)
 
     def say_ready(self) -> None:
-        """Print the line that tells a script with `--ready` that the command is listening."""
+        """Print "ready", which tells a script that gave `--ready` that the command is now listening."""
         click.echo('{"ready": true}' if self.json else "ready")
 
     def say_wrapped(self, text: str) -> None:

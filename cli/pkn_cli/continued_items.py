@@ -1,4 +1,8 @@
-"""Option, prompt and plan lines for imported files that continue items that a team already has."""
+"""The option `--continue` of an import, with its prompt and its lines in the import's plan.
+
+Another member of the team may have imported the same file before. The user's file can then continue that
+member's item, which means that it updates the item instead of becoming a second copy.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,10 @@ def ask_to_continue(plan: ImportSummary) -> bool:
 
 
 def continued_lines(summary: ImportSummary) -> Iterator[str]:
-    """Yield lines on which items the files continue, and which they would continue with `--continue`."""
+    """Yield lines about the team's existing items that the imported files update.
+
+    Further lines count the items that the files would update only with `--continue`.
+    """
     if summary.continued:
         yield f"your files continue {_describe_items(summary.continued)}; colleagues' edits stay"
     if summary.unconfirmed and summary.dry_run:

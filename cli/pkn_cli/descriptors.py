@@ -34,7 +34,7 @@ def path_for_daemon(path: str, *, hint: str = "name a file") -> str:
     """Return an absolute path that the daemon can open. Symbolic links are left for the daemon to check.
 
     Raises:
-        Failure: it names a descriptor; `hint` is the advice.
+        Failure: the path names a file descriptor of this process. The failure has `hint` as its advice.
     """
     if is_descriptor(path):
         raise Failure("not-a-file", f"'{path}' is a stream of this command, which pknd cannot open", hint)
@@ -45,7 +45,7 @@ def output_path_for_daemon(path: str) -> str:
     """Return the absolute path of a file that another process is to create or replace.
 
     Raises:
-        Failure: it names a stream or a device, which the new file would take the place of.
+        Failure: the path names a stream or a device, which must not be replaced by a file.
     """
     absolute = Path(path_for_daemon(path))
     if absolute.is_char_device() or absolute.is_block_device() or absolute.is_fifo():

@@ -1,4 +1,7 @@
-"""Sources of an item's new text: a file named on the command line, or its current text for the editor."""
+"""Sources of the new text when an item is edited.
+
+The text comes from a file named on the command line, or the user edits the current text in an editor.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ from pkn_protocol.control.items import ITEM, EditRequest, ItemDetail, TextState
 
 
 def resolve_source(source: str | None) -> tuple[str | None, str | None]:
-    """Return `(absolute path, None)` for a file, `(None, text)` for a stream, or two Nones for no source.
+    """Return the pair `(path, text)` for the argument that names an item's new content.
+
+    A file gives its absolute path. A stream, such as standard input, gives its text. The other value is None.
+    Without a `source`, both values are None.
 
     Raises:
         Failure: there is no such file, or the stream has no text.
@@ -32,7 +38,10 @@ def resolve_source(source: str | None) -> tuple[str | None, str | None]:
 
 
 def attachment_base_folder(change: EditRequest) -> str | None:
-    """Return the folder that relative paths in a new text start from, or None if none is needed."""
+    """Return the folder against which the relative paths of attachments in a new text are resolved.
+
+    Return None if the text comes from no file and embeds no picture.
+    """
     if change.path is not None:
         return os.path.dirname(change.path)  # noqa: PTH120
     text = change.text or change.append or ""
@@ -42,10 +51,8 @@ def attachment_base_folder(change: EditRequest) -> str | None:
 def fetch_editable_item(app: App, item: str, command_name: str) -> ItemDetail:
     """Fetch an item with its complete text, to open it in the editor.
 
-    The error's hint suggests running the command `command_name` with a file instead.
-
     Raises:
-        Failure: the item has no text to edit.
+        Failure: the item has no text to edit. The hint suggests giving a file to the command `command_name`.
     """
     with StatusLine("fetching", enabled=not app.json):
         reply: JsonObject = app.client.json(ITEM.of(item))

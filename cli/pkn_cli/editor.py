@@ -1,4 +1,7 @@
-"""The user's text editor, and its temporary file. The file is deleted only once its text is safe."""
+"""The user's text editor, and the temporary file that it edits.
+
+The file is deleted only when that loses none of the user's text.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +19,16 @@ from pkn_cli.failures import Failure
 from pkn_system import system
 
 _INSTANT_EXIT_SECONDS = 2.0
-"""An editor that ends sooner without a change has probably left its window open."""
+"""Time below which an editor's exit without a save counts as immediate.
+
+Such an editor command has probably opened a window and returned without waiting for the user.
+"""
 _MTIME_RESOLUTION_SECONDS = 2
 _NOT_STARTED_STATUSES = (126, 127)
 
 
 class EditorFile:
-    """Temporary file with a text, which only its owner can read."""
+    """Temporary file that holds a text for the editor. Only the user can read the file."""
 
     def __init__(self, text: str) -> None:
         # A private folder also hides the editor's backups, and a file that the editor replaces on saving.
@@ -36,10 +42,10 @@ class EditorFile:
             file.write(self._original_bytes)
 
     def edit(self) -> None:
-        """Run the editor, and wait for it.
+        """Run the editor on the file, and wait until the editor exits.
 
         Raises:
-            Failure: it did not start, ended with an error, or returned at once.
+            Failure: the editor did not start, or it ended with an error.
         """
         editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
         started_at = time.monotonic()  # noqa: TID251 - the command has no Environment
@@ -69,7 +75,7 @@ class EditorFile:
             return False
 
     def check_editor_waited(self) -> None:
-        """Raise Failure if the editor returned at once."""
+        """Raise Failure if the editor exited at once without saving, instead of waiting for the user."""
         if self._may_still_be_open:
             raise Failure(
                 "unchanged",
@@ -78,9 +84,9 @@ class EditorFile:
             )
 
     def keep_if_needed(self) -> str | None:
-        """After a failure, keep the file and return a sentence that names it.
+        """Keep the file after a command has failed, and return a sentence that tells the user its path.
 
-        If the file is unchanged and the editor has closed, delete it and return None.
+        If the file is unchanged and the editor has closed, delete the file and return None.
         """
         if not (self.is_changed or self._may_still_be_open):
             self.remove()
@@ -109,7 +115,11 @@ class EditorFile:
 
 
 def open_editor(text: str) -> EditorFile:
-    """Let the user edit a text. The running command deletes the file on success, and names it on failure."""
+    """Let the user edit a text in a temporary file, and return that file.
+
+    If the running command succeeds, the file is deleted. If the command fails, the user is told the file's
+    path.
+    """
     if text and not text.endswith("\n"):
         # What an editor appends begins on a line of its own.
         text += "\r\n" if "\r\n" in text else "\n"

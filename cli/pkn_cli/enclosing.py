@@ -1,4 +1,7 @@
-"""Answers that enclose a note, and introductions. Both first show what the recipient will get."""
+"""Answering a question with a copy of a note, and offering a connection to a person met through a question.
+
+Both actions first show the user what the recipient will get.
+"""
 
 from __future__ import annotations
 
@@ -70,7 +73,10 @@ def answer_with_note(
 
 
 def _choose_readers(preview: EnclosurePreview) -> bool:
-    """Ask whether the note is for all readers (True) or only for the asker. There is no default."""
+    """Ask whether the note is for all readers of the question (True), or only for the asker (False).
+
+    The prompt has no default answer.
+    """
     for_all, for_asker = preview.choices
     click.echo(sanitized(f"1  {for_all}. {preview.for_readers_notice}"), err=True)
     click.echo(sanitized(f"2  {for_asker}."), err=True)
@@ -78,7 +84,10 @@ def _choose_readers(preview: EnclosurePreview) -> bool:
 
 
 def introduce(app: App, item: str, words: tuple[str, ...], *, yes: bool) -> None:
-    """Offer to connect with the person behind a passed-on question or answer, or accept their offer."""
+    """Offer a direct connection to the writer of a question or answer that a friend passed on.
+
+    If that person has already made such an offer, accept the offer.
+    """
     text = text_from_arguments(words, "text") if words else ""
 
     def send(confirmed: bool) -> Remark:

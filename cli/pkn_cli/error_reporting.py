@@ -105,7 +105,10 @@ def _internal_failure(error: Exception) -> Failure:
 
 
 def print_failure(failure: Failure, *, as_json: bool, about: str = "") -> None:
-    """Print a failure on stderr. `about` names the file or item that it concerns, if there are several."""
+    """Print a failure on stderr.
+
+    In a command that handles several files or items, `about` names the one that failed.
+    """
     if as_json:
         import json
 

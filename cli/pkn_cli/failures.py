@@ -45,7 +45,7 @@ class Failure(errors.Error):
     def is_unknown_key(self, key: str) -> bool:
         """Tell whether an older daemon refused the request because it does not know this key.
 
-        Released daemons have no error code for that.
+        The key is looked for in the message, because released daemons have no error code for an unknown key.
         """
         return self.code == "bad-request" and repr(key) in self.message
 
@@ -61,9 +61,9 @@ class Starting(errors.Starting, NotRunning):
 
 
 class ReportedFailure(Failure):
-    """Failure that the printed result already shows, such as damaged records in `verify`.
+    """Failure whose details the command has already printed, such as damaged records in `pkn verify`.
 
-    `message` goes to stderr; with `--json` the document on stdout says everything.
+    `message` goes to stderr. With `--json`, the document on stdout has all the details.
     """
 
     def __init__(self, message: str, hint: str = "") -> None:

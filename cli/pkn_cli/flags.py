@@ -1,7 +1,11 @@
 """Detection of the flags `-h` and `--json` among the arguments, before click parses them.
 
-`-h` is no option of its own: as in `pkn query drag -hot`, it may exclude a word. `--json` decides the form of
-all errors, also of those in the arguments. Either may also be an option's value, as in `--append -h`.
+`-h` is not declared as a click option, because a leading hyphen can also exclude a word from a search, as in
+`pkn query drag -hot`.
+
+`--json` must be known early, because it decides the format of all errors, including errors in the arguments.
+
+Either word may also be the value of another option, as in `--append -h`. It is no flag then.
 """
 
 from __future__ import annotations
@@ -52,7 +56,10 @@ def _effective_command(command: click.Command) -> click.Command:
 
 
 def _count_option_values(command: click.Command, word: str) -> int:
-    """Count how many following arguments are values of the option `word`. `--name=value` has one itself."""
+    """Count how many of the arguments after the option `word` are values of that option.
+
+    In the form `--name=value`, the first value is part of `word` and is not counted.
+    """
     name, equals, _ = word.partition("=")
     for option in command.params:
         if isinstance(option, click.Option) and name in option.opts and not (option.is_flag or option.count):

@@ -1,4 +1,4 @@
-"""Options, plan lines and the prompt about the folder names that an import shows to readers."""
+"""An import's options, prompt and plan lines on whether readers see the names of the imported subfolders."""
 
 from __future__ import annotations
 

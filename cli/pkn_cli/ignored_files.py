@@ -1,4 +1,7 @@
-"""Questions about files that an import leaves out: one for each secret, and one for each kind of clutter."""
+"""Prompts that ask whether to import ignored files anyway.
+
+There is one prompt for each file with a secret, and one for each kind of other ignored file.
+"""
 
 from __future__ import annotations
 

@@ -17,7 +17,11 @@ from pkn_system import system
 
 
 def read_invitation_file(path: Path) -> str:
-    """Return the text of an invitation file, in which the daemon finds the invitation. Raises Failure."""
+    """Return the whole text of an invitation file. The daemon extracts the invitation from the text.
+
+    Raises:
+        Failure: the file is missing, or cannot be read.
+    """
     try:
         if not (path.is_file() or is_descriptor(str(path))):
             raise missing_file_failure(str(path))
@@ -30,7 +34,8 @@ def read_invitation_file(path: Path) -> str:
 def write_invitation_file(path: Path, message: InvitationMessage) -> Path:
     """Write an invitation message to a file, and return the file's path. Raises OSError.
 
-    `path` is a folder, or a file name that gets the invitation suffix if it has another.
+    If `path` is a folder, the file is made in that folder. If `path` is a file name without the suffix of
+    invitation files, the suffix is appended.
     """
     if path.is_dir():
         path /= message.file_name

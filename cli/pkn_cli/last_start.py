@@ -12,9 +12,10 @@ from pkn_protocol.control.status import SETTINGS, SettingSource
 
 
 def last_options(app: App, *, for_up: bool = False) -> list[str]:
-    """Return the options of the daemon's last start, so that it listens at the same address.
+    """Return the options of the daemon's last start, so that the next start listens at the same address.
 
-    They are for pknd, unless `for_up`: `pkn up` has no --log-level, and its --name bypasses the service.
+    By default the options are for `pknd`. With `for_up` they are for `pkn up`, and two are left out:
+    --log-level, which `pkn up` lacks, and --name, with which `pkn up` would bypass the installed service.
     """
     try:
         values = json.loads((app.home / "last-start.json").read_text("utf-8"))
@@ -28,7 +29,10 @@ def last_options(app: App, *, for_up: bool = False) -> list[str]:
 
 
 def running_options(app: App) -> list[str]:
-    """Return the running daemon's --listen, --no-mdns and --web, or nothing if its service can start it."""
+    """Return those of the options --listen, --no-mdns and --web that the running daemon was started with.
+
+    Return no options if the installed service can start the daemon instead.
+    """
     settings = app.client.call(SETTINGS).settings
     values = {entry.key: entry.value for entry in settings if entry.source is SettingSource.COMMAND_LINE}
     if values.keys() <= {"name", "web"} and installed_service(app.home):
@@ -49,6 +53,6 @@ def _is_newer(path: Path, other: Path) -> bool:
 
 
 def _setting_names_in_file(app: App) -> set[str]:
-    """Return the names of the settings in the file."""
+    """Return the names of the settings that are set in `config.toml`."""
     settings = settings_offline(app, "list")["settings"]
     return {setting["key"] for setting in settings if setting["source"] == "file"}

@@ -1,4 +1,8 @@
-"""The notice that friends and colleagues learn of the user's friends, and the question after an upgrade."""
+"""Messages about leads: friends of friends, whose public summaries pkn keeps for searches.
+
+For leads to work, pkn tells the user's friends and colleagues who the user's friends are. A new user gets a
+notice of this. A user who has upgraded is asked first.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,10 @@ from pkn_protocol.control.status import (
 
 
 def show_leads_notice(app: App, status: Status | None = None, *, may_ask: bool = True) -> None:
-    """Tell a new user once that pkn names their friends to others, or ask a user who has upgraded.
+    """Tell a new user once that pkn reveals who the user's friends are to friends and colleagues.
 
-    A notice that went to a script does not count as shown on a terminal.
+    A user who has upgraded from an earlier release is asked for consent instead. If only a script has
+    received the notice so far, it is shown once more on a terminal.
     """
     leads = None if app.json else _fetch_leads_state(app, status)
     if leads is None or not leads.is_default:

@@ -1,7 +1,10 @@
-"""Line numbers of a terminal's last list: after `pkn list`, `pkn show 2` means its second line.
+"""Line numbers as references: after `pkn list`, `pkn show 2` shows the item in the list's second line.
 
-A number has at most three digits, and a reference to an item at least four characters, so none is both. Whole
-ids are kept, one file for each terminal, in the home. A list that goes to a pipe or a file has no numbers.
+A line number has at most three digits, and an item's reference has at least four characters. So the two
+cannot be confused.
+
+The full ids of the last list are saved in the home folder, in one file for each terminal. A list that goes to
+a pipe or a file has no line numbers.
 """
 
 from __future__ import annotations
@@ -33,7 +36,7 @@ _SHOW_COMMANDS = {_ITEM: "show {}", _PERSON: "people {}"}
 
 
 def is_line_number(number: str) -> bool:
-    """Tell whether the user typed the number of a line on a terminal."""
+    """Tell whether an argument has the form of a line number, and the command runs on a terminal."""
     return (
         _LINE_NUMBER.fullmatch(number) is not None
         and _terminal_name(sys.stdin, sys.stderr, sys.stdout) is not None
@@ -43,7 +46,7 @@ def is_line_number(number: str) -> bool:
 def remember_items(home: Path, ids: Sequence[str]) -> bool:
     """Save the ids of the listed items for this terminal. Return whether the list may show line numbers.
 
-    An empty list changes nothing: the one before it is still the last on the screen.
+    An empty list is not saved, because the previous list is then still the last list on the screen.
     """
     return _save_list(home, _ITEM, ids)
 

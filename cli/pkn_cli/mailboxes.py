@@ -1,4 +1,7 @@
-"""A team's mailbox on a terminal: asking for its place and password, and showing its state."""
+"""Prompts and output for a team's mailbox: encrypted files on shared storage, through which the team syncs.
+
+The prompts ask for the mailbox's place (a folder or a server's address) and for its password.
+"""
 
 from __future__ import annotations
 
@@ -76,9 +79,10 @@ def use_mailbox(app: App, team: str, request: MailboxRequest) -> Mailbox:
 
 
 def stop_mailbox(app: App, team: str, *, for_all: bool, yes: bool) -> Mailbox:
-    """Stop using a mailbox, or end it for all members.
+    """Stop using a team's mailbox on this computer, or with `for_all` end it for all members.
 
-    Warn of undecided requests and work in it: beforehand on a terminal, and afterwards in a script.
+    The mailbox may hold requests and other people's work that wait for the user's decision. A user on a
+    terminal is warned of these beforehand. A script gets the warning afterwards.
     """
 
     def warn_of_undecided(mailbox: Mailbox) -> bool:
@@ -99,7 +103,10 @@ def stop_mailbox(app: App, team: str, *, for_all: bool, yes: bool) -> Mailbox:
 
 
 def offer_mailbox(app: App, team: str, hint: str) -> None:
-    """Ask a new member for the place of the team's mailbox. They are in the team even if this fails."""
+    """Ask the user, who has just joined a team, for the folder or address of the team's mailbox.
+
+    The user stays in the team even if the mailbox cannot be used.
+    """
     app.note(f"{team} has a mailbox: {hint}")
     while place := ask_for_mailbox_place(app):
         try:

@@ -7,7 +7,11 @@ import os
 import sys
 
 _GC_THRESHOLD = 100_000
-"""Most commands end before they allocate this many objects. Those are loaded modules, not garbage."""
+"""Number of new objects after which the garbage collector runs.
+
+Most commands end before they reach this number. Collecting earlier would be wasted, because their objects
+belong to loaded modules.
+"""
 
 
 def main() -> None:
@@ -26,7 +30,7 @@ def main() -> None:
 
 
 def _open_closed_streams() -> None:
-    """Open the null device for each closed standard stream, as after `<&-`.
+    """Open the null device for each standard stream that is closed, for example by the shell's `<&-`.
 
     Otherwise the next file that is opened would get the stream's descriptor.
     """

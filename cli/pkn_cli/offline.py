@@ -17,7 +17,7 @@ def settings_offline(app: App, action: str, *arguments: str) -> JsonObject:
     """Run pknd's own code to read or change the settings on disk.
 
     Raises:
-        Failure: it refused, with the same message as a daemon.
+        Failure: the action was refused. The message is the same as a running daemon would give.
     """
     return _run_pknd_module(
         app,
@@ -30,10 +30,12 @@ def settings_offline(app: App, action: str, *arguments: str) -> JsonObject:
 
 
 def repair_offline(app: App, action: str) -> JsonObject:
-    """Run pknd's own code to `check` the database or to repair it (`run`), without a time limit.
+    """Run pknd's own code to check or repair the database, without a time limit.
+
+    `action` is "check" for a check, or "run" for a repair.
 
     Raises:
-        Failure: it failed; the database has not changed.
+        Failure: the action failed. The database has not changed.
     """
     return _run_pknd_module(app, "pknd.storage.repair", action, subject="the database", timeout_s=None)
 

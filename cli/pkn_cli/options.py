@@ -17,7 +17,10 @@ _Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 
 
 def _parse_time(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
-    """Convert a date (2026-03-01, local time) or a time span back (7d) to milliseconds since the epoch."""
+    """Convert a date or an age to milliseconds since the epoch, as a click callback.
+
+    A date such as 2026-03-01 is in local time. An age such as 7d means that long before now.
+    """
     if text is None:
         return None
     from datetime import datetime
@@ -79,7 +82,10 @@ def audience(help_text: str) -> _Decorator:
 
 
 def to(name: str, *, default: str | None = None, **option_settings: Any) -> _Decorator:
-    """Add --to as the parameter `name`. It refuses two audiences, where click would take the last one."""
+    """Add the option --to as the parameter `name`.
+
+    Giving two different audiences is a usage error. By default, click would silently take the last one.
+    """
 
     def single_audience(context: click.Context, _: click.Parameter, audiences: tuple[str, ...]) -> str | None:
         if len(distinct := dict.fromkeys(audiences)) > 1:
@@ -115,7 +121,7 @@ keep_metadata = click.option(
 
 
 def hidden(*options: _Decorator) -> _Decorator:
-    """Add released options that a newer command replaces. They work, but help and completion omit them."""
+    """Add old options that a newer command has replaced. They work, but help and completion omit them."""
 
     def decorate(function: Any) -> Any:
         visible = len(getattr(function, "__click_params__", ()))

@@ -12,15 +12,17 @@ from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import Request, Route
 
 PRINTS_PERSON = "what your daemon now knows about the person."
+"""End of the help's sentence "Prints …", for the commands that print a person."""
 
 
 def run_person_action(
     app: App, route: Route[Request, Person], request: Request | None = None, *, undo: Iterable[str] = ()
 ) -> None:
-    """Call a route of /v1/people, and print the person. `undo` names the commands that reverse it.
+    """Call a route of /v1/people, and print the person.
 
-    If the action ended a vouch, trust and vouch are added to `undo`, since only a trusted person can have a
-    vouch.
+    `undo` names the commands that reverse the action, for a hint. If the action also ended the user's vouch
+    for the person, the hint adds `pkn trust` and `pkn vouch`. Both are needed, because the user can vouch
+    only for a trusted person.
     """
     person = app.call_for_result(route, request)
     print_person(person, show_key=False)

@@ -10,10 +10,13 @@ from pkn_cli.context import App
 
 
 def check_query_words(app: App, words: Sequence[str]) -> None:
-    """Refuse a word that looks like a long option, and warn that a word like `-l` excludes "l".
+    """Check the words of a query for mistyped options.
+
+    A word such as `-l` gets a warning, because it excludes the word "l" and is no option.
 
     Raises:
-        click.UsageError: a word begins with two hyphens, and is neither in a quoted text nor behind `--`.
+        click.UsageError: a word looks like a long option: it begins with two hyphens. Such a word is allowed
+            inside a quoted text, and after `--`.
     """
     context = click.get_current_context()
     literal_words = set(context.meta["behind_dashes"]).difference(_long_options(context))

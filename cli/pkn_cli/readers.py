@@ -1,4 +1,4 @@
-"""Change of who can read an item or a folder, after showing the plan."""
+"""Changing who can read an item or a folder, after showing the user what the change will do."""
 
 from __future__ import annotations
 
@@ -23,7 +23,11 @@ from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, Readers
 
 
 def change_readers(app: App, item: str, request: ReadersRequest, circle: str | None) -> None:
-    """Change who can read an item or a team's folder. Print the plan on stderr, and then the new items."""
+    """Change who can read an item or a team's folder.
+
+    First print on stderr what the change will do. Afterwards print the items that were published for the new
+    readers.
+    """
     route = CHANGE_READERS.of(item)
     should_ask = not request.confirmed and can_ask()
     # On a terminal the user reads what would be erased, and can say no.

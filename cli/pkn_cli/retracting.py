@@ -139,9 +139,9 @@ def _read_words_to_erase() -> str:
 
 
 def _confirm_request(app: App, request: RetractRequest, *, is_single_item: bool) -> RetractRequest:
-    """Show exactly what would be deleted, ask, and return the confirmed request.
+    """Show exactly what would be deleted, ask for confirmation, and return the confirmed request.
 
-    The confirmation covers other people's work if the plan names it.
+    If the shown list includes other people's work, the returned request deletes that work too.
     """
     widest_request = (
         replace(request, others=not request.archive)
@@ -233,10 +233,13 @@ def _print_summary(app: App, summary: RetractSummary, *, erase: bool, was_asked:
 
 
 def resolve_typed_item(app: App, target: str) -> str:
-    """Resolve a line number of the last list to its item. Return other text as a reference or path.
+    """Turn a line number of the last printed list into the id of its item.
+
+    An item's web address is reduced to its reference. Any other text is a reference or a path, and is
+    returned unchanged.
 
     Raises:
-        Failure: there is no such line, or a file has that name.
+        Failure: the list has no such line, or the number is both a line number and the name of a file.
     """
     if not is_line_number(target):
         return without_address(target)
@@ -257,10 +260,12 @@ def resolve_typed_item(app: App, target: str) -> str:
 
 
 def _is_path(app: App, target: str) -> bool:
-    """Tell whether the user means a file or a folder. A name without a slash may also be a reference.
+    """Tell whether `target` is the path of a file or folder, rather than an item's reference.
+
+    A name without a slash could be either.
 
     Raises:
-        Failure: it is both.
+        Failure: `target` names both a file and an item.
     """
     if "/" in target or os.sep in target or target in (".", ".."):
         return True

@@ -1,4 +1,7 @@
-"""Planning, describing and running the retraction of several items, with a count of who can read them."""
+"""Retraction of several items at once: the dry run, its description for the user, and the real run.
+
+The description counts the items by audience.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,10 @@ def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
 
 
 def erased_word_lines(summary: RetractSummary) -> Iterator[str]:
-    """Yield each occurrence of the words to erase with its context, then the occurrences that stay."""
+    """Yield lines that show each occurrence of the words to erase, with the text around it.
+
+    The occurrences that will not be erased come last.
+    """
     for item in summary.items:
         if item.hits:
             yield f"  {title_of(item.title)} ({sanitized(item.audience)})"
@@ -72,7 +78,10 @@ def _hit_line(hit: WordHit) -> str:
 
 
 def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
-    """Yield lines on what happens to the attachments. Only the first few of each outcome are named."""
+    """Yield lines that say what happens to each attachment.
+
+    If many attachments have the same outcome, only the first few are named.
+    """
     for note in dict.fromkeys(attachment.note for attachment in attachments):
         same_outcome = [attachment for attachment in attachments if attachment.note == note]
         for attachment in same_outcome[:_MAX_TITLES]:
@@ -82,7 +91,7 @@ def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
 
 
 def _audience_counts(plan: RetractSummary) -> Iterator[str]:
-    """Yield a phrase for each audience that says how many of the items it can read."""
+    """Yield one phrase for each audience, with the number of the items that this audience can read."""
     for audience, number in sorted(Counter(item.audience for item in plan.items).items()):
         if audience == "trusted":
             people = count(plan.readers, "trusted person", "trusted people") if plan.readers else "nobody yet"

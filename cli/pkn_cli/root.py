@@ -132,7 +132,10 @@ class RootGroup(click.Group):
 
 
 def _answer_completion(root: click.Group, variable: str) -> None:
-    """Answer a shell's request for completions. Any message would land in the line that the user types."""
+    """Answer a shell's request for completions, and suppress all errors.
+
+    An error message would appear in the middle of the line that the user is typing.
+    """
     from pkn_cli import shells
 
     instruction = os.environ.get(variable, "")

@@ -25,9 +25,10 @@ _WINDOWS_RESERVED_NAME = re.compile(r"con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²
 
 
 def save_file(target: str, chunks: Iterable[bytes]) -> None:
-    """Write `chunks` to a temporary file beside `target`, which replaces `target` once it is on disk.
+    """Write `chunks` to the file `target` atomically.
 
-    A device or pipe is written to directly.
+    The chunks go to a temporary file in the same folder. Once that file is on disk, it replaces `target`. A
+    device or pipe is written to directly.
 
     Raises:
         Failure: `target` is a folder, or its folder does not exist.
@@ -51,7 +52,10 @@ def save_file(target: str, chunks: Iterable[bytes]) -> None:
 
 
 def save_new_file(name: str, chunks: Iterable[bytes]) -> str:
-    """Write `chunks` to a new file in the working folder, and return its name, numbered if it was taken."""
+    """Write `chunks` to a new file in the working folder, and return the file's name.
+
+    If a file called `name` exists already, the new file's name gets a number, as in `report (2).pdf`.
+    """
     temp_path = Path(f".{name[:_TEMP_STEM_CHARS]}.{os.getpid()}.new")
     try:
         replace_file(temp_path, chunks, None)
@@ -88,7 +92,7 @@ def mark_download(path: Path, warn: Callable[[str], None]) -> None:
 def safe_name(name: str, suffix: str = "") -> str:
     """Return a file name that every system accepts, and that leads to no other folder.
 
-    `name` is foreign text: a path, a name that Windows reserves, or one that hides its suffix.
+    `name` is untrusted. It may be a whole path, be reserved on Windows, or disguise its real suffix.
     """
     base_name = re.split(r"[/\\]", unicodedata.normalize("NFC", name))[-1]
     cleaned = _UNSAFE_CHARS.sub("_", sanitized(base_name).replace(REPLACEMENT, "_")).strip(" .")

@@ -1,4 +1,7 @@
-"""Review of what the user shares after a restore, repair or recovery, and the prompt if that is skipped."""
+"""Review of what the user shares, after a restore, repair or recovery has paused sharing.
+
+This module also has the prompt that warns of readers who may be out of date, if that review is skipped.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ _SECTIONS_BY_KIND = {
 }
 """The heading for each kind of review entry, and the command that changes such an entry."""
 _MAX_REVIEW_ROUNDS = 10
-"""Limit on how often a changed list is shown. After a restore, peers bring data back in steps."""
+"""Maximum number of times that the review is shown, if its list keeps changing.
+
+The list can change during the review, because peers send data back bit by bit after a restore.
+"""
 
 
 def review_sharing(app: App, *, yes: bool) -> None:

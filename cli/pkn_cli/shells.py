@@ -1,7 +1,10 @@
-"""The completion scripts of bash, zsh and fish, and the replies to their requests.
+"""The completion scripts for bash, zsh and fish, and the replies to their requests.
 
-click finds the candidates. Its own scripts lose `--option=`, and cut titles at commas and colons. These pass
-the line up to the cursor. They get a line for each candidate, with its kind, value and help between tabs.
+click finds the candidates. click's own scripts are not used, because they lose the prefix `--option=` and cut
+titles at commas and colons.
+
+The scripts here send the command line up to the cursor. The reply has one line for each candidate, with the
+candidate's kind, value and help text separated by tabs.
 """
 
 from __future__ import annotations
@@ -14,7 +17,11 @@ import click
 from click.shell_completion import CompletionItem, ShellComplete, split_arg_string
 
 INSTRUCTION_PREFIX = "line_"
-"""The scripts set `_PKN_COMPLETE` to this prefix and their shell's name. click's scripts use other values."""
+"""Prefix that identifies a request from one of this module's scripts.
+
+A script sets `_PKN_COMPLETE` to this prefix followed by its shell's name. click's own scripts set other
+values.
+"""
 
 SCRIPTS = {
     "bash": r"""_pkn_completion() {
@@ -74,7 +81,10 @@ complete --no-files --command pkn --arguments '(_pkn_completion)'
 }
 
 _CURSOR_MARK = "\x01"
-"""Placeholder for the cursor, so that a line that ends in a space has a last word."""
+"""Character that is appended to a command line at the cursor, before the line is split into words.
+
+With it, a line that ends in a space still has a last word to complete.
+"""
 _QUOTES = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|(['"])""")
 _SPECIAL_CHARS_BY_QUOTE = {"": re.compile(r"""[\s'"\\$&();<>|`*?\[\]{}!#~]"""), '"': re.compile(r'["\\$`]')}
 
@@ -93,7 +103,10 @@ def completion_lines(root: click.Command, shell: str) -> Iterator[str]:
 
 
 def escaped_for_bash(text: str, open_quote: str = "") -> str:
-    """Escape a completion, which bash inserts as it is. Other shells do this themselves."""
+    """Escape a completion for bash, which would insert it unescaped.
+
+    The other shells escape completions themselves.
+    """
     if open_quote == "'":
         return text.replace("'", r"'\''")
     escaped = _SPECIAL_CHARS_BY_QUOTE[open_quote].sub(r"\\\g<0>", text)
@@ -109,8 +122,8 @@ def _split_command_line(line: str) -> list[str]:
 def _bash_replacement(candidate: CompletionItem, line: str, incomplete: str) -> str:
     """Return the escaped part of a completion that bash has to insert.
 
-    bash replaces only what follows the last `=`, `:` or open quote of a word, and names that part in
-    `PKN_REPLACED`.
+    bash does not replace the whole word at the cursor. It replaces only the text after the word's last `=`,
+    `:` or open quote. The script passes that text in `PKN_REPLACED`.
     """
     unreplaced = line.removesuffix(os.environ.get("PKN_REPLACED", ""))
     option = re.match(r"(?:--[^=]+=)?", incomplete)

@@ -1,4 +1,4 @@
-"""Record of the texts that the user has seen, and so may sign."""
+"""Reporting to the daemon which texts the user has seen. The user may sign only those as read."""
 
 from __future__ import annotations
 
@@ -12,7 +12,11 @@ from pkn_protocol.control import sign_offs
 def record_shown_text(
     app: App, item: str, shown_versions: tuple[str, ...], since_versions: tuple[str, ...] = ()
 ) -> None:
-    """Tell the daemon which versions the user has seen, since they may sign only a text that they saw."""
+    """Tell the daemon which versions of an item the user has seen.
+
+    The user may sign a text as read only after seeing it. With `since_versions`, the user saw only the
+    changes since those versions.
+    """
     # The text is printed already, and an older daemon has no such route.
     with suppress(Failure):
         app.client.json(sign_offs.NOTE_SHOWN.of(item), sign_offs.ShownText(shown_versions, since_versions))

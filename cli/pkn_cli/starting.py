@@ -31,6 +31,7 @@ _POLL_SECONDS = 0.02
 EXIT_HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are wrong.
 EXIT_WRONG_WORDS = 65
+"""Exit status of pknd when the recovery words are wrong."""
 # Less than a pipe can buffer.
 _MAX_RECOVERY_WORDS_BYTES = 4096
 _ERROR_TAIL_BYTES = 4096
@@ -44,7 +45,7 @@ class _DaemonRun(Protocol):
 
     errors: IO[bytes]
     pid: int | None
-    """None if a service manager starts the process."""
+    """Process id of the daemon, or None if a service manager starts the process."""
 
     def poll(self) -> int | None:
         """Return the exit status, or None while the daemon runs."""
@@ -55,12 +56,15 @@ def start_daemon(
 ) -> tuple[JsonObject, bool]:
     """Start pknd detached from this terminal, and wait until it answers.
 
-    Return its status, and whether this call started it, since another process may have done so at the same
-    moment. `recovery_words` go to its standard input. An installed service is used only without options and
-    words, which it could not pass on.
+    Return the daemon's status, and whether this call started the daemon. Another process may have started it
+    at the same moment.
+
+    `recovery_words` are written to the daemon's standard input. An installed service starts the daemon only
+    if there are no options and no recovery words, because a service cannot pass them on.
 
     Raises:
-        Failure: it ended (with its own message), or did not answer in time.
+        Failure: the daemon did not answer in time, or it exited. After an exit, the failure has the daemon's
+            own message.
     """
     with (
         StatusLine(status_text, enabled=not app.json) as status_line,
@@ -84,7 +88,10 @@ def start_daemon(
 
 
 def restart_system_unit(app: App, unit: str) -> JsonObject:
-    """Let systemd restart a server's daemon, and return its status. If systemd refuses, it keeps running."""
+    """Have systemd restart a server's daemon, and return the daemon's status.
+
+    If systemd refuses, the old daemon keeps running.
+    """
     try:
         run_manager("systemctl", "--no-ask-password", "restart", unit)
     except Failure as failure:
@@ -102,7 +109,7 @@ def ensure_daemon(app: App, options: Sequence[str], on_upgrade: Callable[[str], 
     """Start pknd unless it is running, and wait for its answer as long as its process lives.
 
     Raises:
-        Failure: it ended, or the service manager started none.
+        Failure: the daemon exited, or the service manager did not start a daemon.
     """
     if _fetch_status(app) is not None:
         return
@@ -134,7 +141,7 @@ def _await_daemon(app: App, on_upgrade: Callable[[str], None]) -> bool:
 
 
 def is_new_home(home: Path) -> bool:
-    """Tell whether the home has no identity yet, and no settings with a name."""
+    """Tell whether the home folder is unused: it has no identity, and no user name in its settings."""
     identity_files = ("keys/device.key", "keys/author.key", "keys/author.pub", "pkn.db")
     if any((home / name).exists() for name in identity_files):
         # If one of the keys is lost, the daemon says so.
@@ -165,7 +172,10 @@ def _launch(
 
 
 def _poll_upgrade_progress(home: Path) -> Iterator[str]:
-    """Yield an upgrade's progress at each poll, until it stays the same for `START_TIMEOUT_SECONDS`."""
+    """Poll the daemon's progress in upgrading its home folder, and yield the progress each time.
+
+    Stop when the progress has not changed for `START_TIMEOUT_SECONDS`.
+    """
     progress, deadline = "", time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
     while True:
         yield progress
@@ -177,7 +187,10 @@ def _poll_upgrade_progress(home: Path) -> Iterator[str]:
 
 
 def _read_upgrade_progress(home: Path) -> str:
-    """Read the progress of an upgrade. It is empty if there is none."""
+    """Read the daemon's progress in upgrading its home folder.
+
+    Return an empty text if no upgrade is running.
+    """
     try:
         return (home / UPGRADE_FILE).read_text("ascii", "replace")
     except OSError:
@@ -212,7 +225,7 @@ def _launch_directly(home: Path, options: Sequence[str], recovery_words: str) ->
 
 
 def _join_hyphenated_name(options: Sequence[str]) -> list[str]:
-    """Join a name with a leading hyphen to its option, since pknd would take it for another option."""
+    """Rewrite `--name -x` as `--name=-x`, because pknd would take `-x` for another option."""
     arguments = list(options)
     index = arguments.index("--name") if "--name" in arguments else None
     if index is not None and arguments[index + 1].startswith("-"):
@@ -221,7 +234,11 @@ def _join_hyphenated_name(options: Sequence[str]) -> list[str]:
 
 
 class _ServiceRun:
-    """Daemon that the service manager launched. It prints one line if it fails, and nothing else."""
+    """Daemon that the service manager launched.
+
+    The daemon writes to its error file only if it fails, and then one line. So new output in that file means
+    that the daemon has exited.
+    """
 
     def __init__(self, errors: IO[bytes]) -> None:
         self.errors = errors
@@ -268,10 +285,12 @@ def _start_failure(errors: IO[bytes], status: int, log_path: str) -> Failure:
 
 
 def stop_daemon(app: App) -> Stopping | None:
-    """Stop the daemon, and wait for its end. Return its last reply; None if no daemon was running.
+    """Stop the daemon, and wait until it has exited.
+
+    Return the daemon's last reply, or None if no daemon was running.
 
     Raises:
-        Failure: it does not end.
+        Failure: the daemon does not exit in time.
     """
     try:
         stopping = _ask_to_stop(app)
@@ -302,10 +321,12 @@ def _ask_to_stop(app: App) -> Stopping:
 
 
 def stop_daemon_when_ready(app: App) -> None:
-    """Stop a daemon that may still be starting. An upgrade of its home gets the time that it needs.
+    """Stop a daemon that may still be starting.
+
+    If the daemon is upgrading its home folder, wait as long as the upgrade makes progress.
 
     Raises:
-        Failure: it hangs.
+        Failure: the daemon hangs.
     """
     for _ in _poll_upgrade_progress(app.home):
         try:

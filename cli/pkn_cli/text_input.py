@@ -42,10 +42,10 @@ def text_from_stream(name: str) -> str:
 
 
 def text_from_file(path: str) -> str:
-    """Read a UTF-8 file whose text is sent to the daemon in place of its path.
+    """Read a UTF-8 file, so that the command can send the daemon the text instead of the path.
 
     Raises:
-        Failure: it is too long, or not UTF-8.
+        Failure: the file is too long, or not UTF-8.
     """
     with open(path, "rb") as file:  # noqa: PTH123
         return _decode_text(file.read(MAX_TEXT_BYTES + 1), path, "save it as UTF-8 text")
@@ -61,12 +61,13 @@ def _decode_text(data: bytes, name: str, hint: str) -> str:
 
 
 def text_from_arguments(words: Sequence[str], noun: str) -> str:
-    """Join the arguments to a text. For `-` read standard input, and without any open the editor.
+    """Return the text that the user gave as arguments, joined by spaces.
 
-    Without arguments and without a terminal, standard input is read too.
+    The single argument `-` means standard input. Without arguments, the editor opens if standard input is a
+    terminal. If it is no terminal, standard input is read.
 
     Raises:
-        Failure: it is empty, or as for the other two.
+        Failure: the text is empty, or `text_from_stdin` or `text_from_editor` failed.
     """
     if list(words) == ["-"]:
         return text_from_stdin()
@@ -86,10 +87,11 @@ def text_from_arguments(words: Sequence[str], noun: str) -> str:
 def text_from_editor(original: str = "", *, allow_unchanged: bool = False) -> str:
     """Open $VISUAL or $EDITOR with the text `original`, and return what the user wrote.
 
-    With `allow_unchanged`, saving it unchanged is enough. Leaving without a save always cancels.
+    With `allow_unchanged`, the user may accept the original by saving it unchanged. Leaving the editor
+    without saving always cancels.
 
     Raises:
-        Failure: there is no editor to open, it failed, or the user changed nothing.
+        Failure: there is no editor to open, the editor failed, or the user changed nothing.
     """
     if not can_open_editor():
         raise Failure(
@@ -110,10 +112,10 @@ def text_from_editor(original: str = "", *, allow_unchanged: bool = False) -> st
 
 
 def edited_text(file: EditorFile, original: str) -> str:
-    """Read what the editor has saved, in any encoding that an import reads.
+    """Return the text that the editor has saved. The file may have any encoding that `pkn import` accepts.
 
     Raises:
-        Failure: it is too long, or no text.
+        Failure: the file does not contain text.
     """
     if not file.is_changed:
         return original

@@ -7,17 +7,24 @@ from difflib import SequenceMatcher
 
 _WORD = re.compile(r"\w+")
 _MAX_PASSAGE_CHARS = 500
-"""A search result's passage is shorter than this. The time to find a passage grows with its length."""
+"""Maximum length of the passage to look for, since a longer passage takes longer to find.
+
+The passage of a search result is always shorter than this.
+"""
 _MIN_RUN_CHARS = 12
-"""A shorter run of words occurs in many places by accident."""
+"""Minimum length of a sequence of words that counts as a match for a part of the passage.
+
+A shorter sequence would occur in many places by accident.
+"""
 _MAX_CHARS_BEFORE_PASSAGE = 500
-"""A part begins at most this many characters before its passage."""
+"""Maximum number of characters before the passage at which the reading starts, in a very long line."""
 
 
 def start_of_passage(text: str, passage: str) -> int | None:
-    """Return the offset of the line that has a search result's passage, or None if the text lacks it.
+    """Return the offset of the line that contains a search result's passage, or None if the text lacks it.
 
-    A passage has no markup, and may be cut or joined from several places. So its longest run of words counts.
+    The passage may differ from the text: it has no markup, and may be shortened or joined from several
+    places. So without an exact match, the longest sequence of words that both have decides.
     """
     passage = passage[:_MAX_PASSAGE_CHARS].strip("… ")
     position = text.find(passage)

@@ -23,7 +23,10 @@ _MIN_TITLE_COLUMNS = 10
 
 
 def show_tree(app: App, request: TreeRequest) -> None:
-    """Print a tree of folders. Each shows its front page, then its other items and its subfolders."""
+    """Print a tree of folders.
+
+    Each folder lists its front page (the text that it shows first), then its other items and its subfolders.
+    """
     tree = app.call_for_result(TREE, request)
     children: dict[str, list[TreeEntry | TreeFolder]] = defaultdict(list)
     for folder in tree.folders:

@@ -24,10 +24,15 @@ __all__ = ["Client", "Error", "NotRunning", "Starting", "connect"]
 
 
 def connect(home: str | PathLike[str] | None = None, *, warn: Callable[[str], None] | None = None) -> Client:
-    """Return a client for the daemon of `home`, else of PKN_HOME, else of the usual home.
+    """Return a client for the daemon of a home folder.
 
-    Each call opens its own connection, so threads can share the client, and it outlasts restarts of the
-    daemon. `warn` gets problems that the daemon reports with any reply; without it they are logged.
+    The folder is `home` if that is given, else PKN_HOME, else the default home folder.
+
+    Each method call opens its own connection. So threads can share the client, and the client keeps working
+    after a restart of the daemon.
+
+    The daemon may attach warnings to any reply. `warn` is called with each warning. Without `warn`, the
+    warnings are logged.
     """
     # Every command imports this package, and must not pay for loading all shapes.
     from logging import getLogger

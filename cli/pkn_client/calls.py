@@ -20,15 +20,21 @@ _SLOW_TIMEOUT_SECONDS = 3600.0
 
 
 class Caller(Transport):
-    """Client for any route of `pkn_protocol.control`. A call without a request uses the defaults."""
+    """Client for any route of `pkn_protocol.control`.
+
+    If a call gives no request, all fields of the route's request have their default values.
+    """
 
     def call(self, route: Route[Request, Result], request: Request | None = None) -> Result:
-        """Call a route, and return its reply; for a long job or a query, the stream's last line."""
+        """Call a route, and return its reply.
+
+        A long job or a query replies with a stream of lines. The result in the last line is returned then.
+        """
         with self._convert_errors():
             return read(route.reply, self.json(route, request))
 
     def json(self, route: Route[Request, Any], request: Request | None = None) -> JsonObject:
-        """Return the reply as it was received, with the keys that a newer daemon has added."""
+        """Call a route, and return its raw JSON reply, including any keys that a newer daemon has added."""
         with self._convert_errors():
             if route.reply is bytes:
                 raise TypeError(f"{route} sends bytes; use open()")
@@ -48,9 +54,11 @@ class Caller(Transport):
         *,
         ready: Callable[[], object] | None = None,
     ) -> Generator[Event, None, None]:
-        """Yield the typed content of each line of a stream. Closing the iterator ends the daemon's work.
+        """Yield the content of each line of a streamed reply, converted to its type.
 
-        `ready` is called before the first line. The stream misses nothing that happens from then on.
+        Closing the iterator ends the daemon's work on the request.
+
+        `ready` is called before the first line. The stream misses nothing that happens after that call.
         """
         with self._convert_errors(), closing(self.lines(route, request, ready=ready)) as lines:
             for line in lines:
@@ -67,7 +75,7 @@ class Caller(Transport):
         *,
         ready: Callable[[], object] | None = None,
     ) -> Generator[JsonObject, None, None]:
-        """Yield the lines of a stream as they were received. `ready`: as in `events`."""
+        """Yield each line of a streamed reply as raw JSON. `ready` has the same meaning as in `events`."""
         if not hasattr(route, "events"):
             raise TypeError(f"{route} is no stream; use call()")
         seconds = _SLOW_TIMEOUT_SECONDS if route.slow else STREAM_SECONDS if route.last else None
@@ -89,7 +97,10 @@ class Caller(Transport):
 
 
 def read(shape: type[Result], reply: object) -> Result:
-    """Convert a JSON reply to the dataclass `shape`, or raise Error. Keys of a newer daemon are ignored."""
+    """Convert a JSON reply to the dataclass `shape`, or raise Error.
+
+    Keys that the dataclass lacks are ignored, because a newer daemon may have added them.
+    """
     try:
         return from_json(shape, reply)
     except BadShape as error:

@@ -51,7 +51,10 @@ from pkn_protocol.control.sign_offs import (
 
 
 class Client(Caller):
-    """Client of one home's daemon. All methods raise Error, and NotRunning if no daemon answers."""
+    """Client of the daemon of one home folder.
+
+    Any method may raise `Error`. It raises the subclass `NotRunning` if no daemon answers.
+    """
 
     def publish(
         self, text: str, *, title: str | None = None, to: str | None = None, tags: Sequence[str] = ()
@@ -61,15 +64,18 @@ class Client(Caller):
         return self.call(PUBLISH, PublishRequest(text=text, title=title, audience=to, tags=tags))
 
     def query(self, words: str, *, limit: int = DEFAULT_HITS, local: bool = False) -> QueryResult:
-        """Search by words as `pkn query` takes them. `local`: ask no peers."""
+        """Search for `words`, which have the syntax of `pkn query`. With `local`, no peers are asked."""
         return self.call(
             QUERY, QueryRequest(words, limit=limit, scope=Scope.LOCAL if local else Scope.HORIZON)
         )
 
     def show(self, item: str, *, fetch: bool = True, page: int = 0) -> ItemDetail:
-        """Return an item with its text and comments. `fetch`: ask peers for a text that is missing.
+        """Return an item with its text and comments.
 
-        `page` 1 has only the newest 50 comments and backlinks, and 2 the next.
+        With `fetch`, peers are asked for the text if it is not on this machine.
+
+        With `page` 1, the reply has only the newest 50 comments and backlinks. With `page` 2 it has the next
+        50, and so on.
         """
         return self.call(ITEM.of(item), ShowOptions(fetch=fetch, page=page))
 
@@ -80,9 +86,10 @@ class Client(Caller):
     def comment(
         self, item: str, text: str, *, quote: str | None = None, occurrence: int | None = None
     ) -> Remark:
-        """Comment on an item or on its words `quote`, or reply to a comment.
+        """Comment on an item, or reply to a comment if `item` names a comment.
 
-        `occurrence` counts from 1, for words that the text has several times.
+        With `quote`, the comment is about those words of the item's text. If the text has the words several
+        times, `occurrence` says which time is meant, counting from 1.
         """
         return self.call(ADD_COMMENT.of(item), CommentRequest(text, quote=quote, occurrence=occurrence))
 
@@ -97,7 +104,10 @@ class Client(Caller):
     def ask_to_read(
         self, item: str, *, people: Sequence[str] = (), due: date | str | None = None, note: str = ""
     ) -> SignOffWritten:
-        """Ask some members, or the item's whole circle, to read its present text by the day `due`."""
+        """Ask members of the item's team to read and sign the item's current text by the day `due`.
+
+        Without `people`, the whole team is asked.
+        """
         people = (people,) if isinstance(people, str) else tuple(people)
         return self.call(ASK.of(item), AskRequest(people, None if due is None else str(due)[:10], note))
 
@@ -106,7 +116,10 @@ class Client(Caller):
         return tuple(request for request in self.call(TO_READ).requests if request.waits)
 
     def sign(self, item: str, *, shown: Sequence[str] = ()) -> SignOffWritten:
-        """Sign "I have read this". Pass as `shown` the field `shown` of the `ItemDetail` that was read."""
+        """Sign "I have read this" for an item.
+
+        `shown` names the versions that the user has read. Take it from `ItemDetail.shown`.
+        """
         return self.call(SIGN.of(item), SignRequest(tuple(shown)))
 
     def approve(self, item: str, *, shown: Sequence[str] = ()) -> SignOffWritten:
@@ -114,11 +127,14 @@ class Client(Caller):
         return self.call(APPROVE.of(item), SignRequest(tuple(shown)))
 
     def signatures(self, item: str) -> SignOffRecord:
-        """List who has and has not signed, as the asker or an admin."""
+        """List who has and who has not signed an item.
+
+        The user must be the person who asked for the signatures, or an admin.
+        """
         return self.call(RECORD.of(item))
 
     def pins(self, circle: str) -> tuple[shelf.Shelved, ...]:
-        """List the pages on a team's home, in the order of pinning."""
+        """List the pages that are pinned on a team's start page, in the order in which they were pinned."""
         return self.call(shelf.PINNED.of(circle)).items
 
     def set_pin(self, item: str, *, on: bool = True) -> shelf.Marks:
@@ -130,13 +146,17 @@ class Client(Caller):
         return self.call(shelf.TEMPLATES.of(circle)).items
 
     def set_template(self, item: str, *, on: bool = True) -> shelf.Marks:
-        """Offer a page to its team as a template, or stop that."""
+        """Offer a page to its team as a template, or withdraw the offer if `on` is false."""
         return self.call((shelf.SET_TEMPLATE if on else shelf.UNSET_TEMPLATE).of(item))
 
     def publish_from_template(
         self, item: str, *, title: str | None = None, circle: str | None = None, folder: str | None = None
     ) -> Published:
-        """Publish a page with a template's text and tags, in its team or in the section `circle`."""
+        """Publish a new page with the text and tags of the template `item`.
+
+        The page goes to the template's team. With `circle`, it goes to that section (a restricted part) of
+        the team.
+        """
         return self.call(shelf.FROM_TEMPLATE.of(item), shelf.FromTemplateRequest(title, circle, folder))
 
     def favourites(self) -> tuple[shelf.Shelved, ...]:
@@ -154,7 +174,10 @@ class Client(Caller):
     def use_mailbox(
         self, circle: str, address: str, *, user: str = "", password: str = "", hint: str | None = None
     ) -> Mailbox:
-        """Set the place of a team's mailbox: an absolute folder, or a WebDAV or S3 address."""
+        """Set the location of a team's mailbox (encrypted files through which the team syncs).
+
+        `address` is the absolute path of a folder, or a WebDAV or S3 address.
+        """
         return self.call(USE_MAILBOX.of(circle), MailboxRequest(MailboxPlace(address, user, password), hint))
 
     def peers(self) -> Peers:
@@ -181,10 +204,14 @@ class Client(Caller):
         circle: str | None = None,
         ready: Callable[[], object] | None = None,
     ) -> Generator[NewsLine, None, None]:
-        """Yield a line for each new item. `follow`: then wait for more.
+        """Yield a line of news for each new item.
 
-        `mark_seen`: lines stop being news, also for the user, once the loop has handled their whole batch.
-        `ready`: as in `events`.
+        With `follow`, keep waiting for more news afterwards.
+
+        The lines arrive in batches. With `mark_seen`, a batch is marked as seen once the caller has handled
+        all its lines. The user then no longer gets those lines as news either.
+
+        `ready` has the same meaning as in `events`.
         """
         news_filter = NewsFilter(MAX_LINES, bundle=False, circle=circle)
         for batch in self.events(FOLLOW_NEWS, news_filter, ready=ready):

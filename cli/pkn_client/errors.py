@@ -7,23 +7,29 @@ from typing import NamedTuple
 
 
 class Suggestion(NamedTuple):
-    """Candidate for an ambiguous reference. `ref` can be typed instead; `label` is untrusted text."""
+    """One of the things that an ambiguous reference could mean."""
 
     ref: str
+    """A reference that the user can type instead of the ambiguous one."""
     label: str
+    """A description for the user. It is untrusted text."""
 
 
 class Error(Exception):
-    """Failed call. `code` is stable, `message` says in one line what was wrong, and `hint` what to do."""
+    """Failure of a call to the daemon."""
 
     def __init__(
         self, code: str, message: str, hint: str = "", *, candidates: Sequence[Suggestion] = ()
     ) -> None:
         super().__init__(message)
         self.code = code
+        """The kind of error. Codes are stable, so programs can rely on them."""
         self.message = message
+        """What was wrong, in one line."""
         self.hint = hint
+        """What the user can do about the error."""
         self.candidates = tuple(candidates)
+        """What an ambiguous reference could mean."""
         if hint:
             self.add_note(hint)
 

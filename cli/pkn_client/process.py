@@ -11,9 +11,10 @@ _LOCK_FILE_NAME = "lock"
 
 
 def find_daemon_pid(home: Path) -> int | None:
-    """Return the id of the daemon's process; None if there is none.
+    """Return the process id of a home's daemon, or None if there is no daemon.
 
-    This does not try the lock: a daemon that starts at that moment would find the home in use.
+    The id is read from the lock file, without trying to take the lock. Holding the lock even briefly would
+    make a starting daemon believe that the home is in use.
     """
     try:
         pid = int((home / _LOCK_FILE_NAME).read_bytes()[:20])

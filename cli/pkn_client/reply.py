@@ -11,9 +11,10 @@ _MAX_HEAD_BYTES = 64 * 1024
 
 
 class Reply(ReplyHead):
-    """HTTP reply whose status line and headers have been read. A stream has no `length`.
+    """HTTP reply whose status line and headers have been read.
 
-    The constructor and reads of `body` raise BadReply, and the errors of `connection`.
+    For a streamed reply, `length` is None. The constructor, and any read from `body`, may raise BadReply or
+    an error of `connection`.
     """
 
     def __init__(self, connection: io.BufferedReader) -> None:
@@ -27,7 +28,7 @@ class Reply(ReplyHead):
 
 
 class _Body(io.RawIOBase):
-    """Reader of a reply's body: `length` bytes, or chunked if that is None."""
+    """Reader of a reply's body, which has `length` bytes, or uses chunked encoding if `length` is None."""
 
     def __init__(self, connection: io.BufferedReader, length: int | None) -> None:
         self._connection = connection

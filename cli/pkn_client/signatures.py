@@ -11,10 +11,12 @@ from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, check_proof
 
 
 def check_signatures(path: str | PathLike[str]) -> tuple[CheckedFile, tuple[bytes, ...]]:
-    """Check a file from `pkn export signatures`. Return what it proves, and the content of each version.
+    """Check a file that `pkn export signatures` wrote.
+
+    Return what the file proves, and the content of each version in the file.
 
     Raises:
-        Error: with the code `bad-signatures`, and the line that is wrong.
+        Error: the check failed. The code is `bad-signatures`, and the message names the wrong line.
         OSError: the file cannot be read.
     """
     if Path(path).stat().st_size > MAX_FILE_BYTES:

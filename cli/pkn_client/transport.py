@@ -1,4 +1,7 @@
-"""Client of the control API (docs/control-api.md): HTTP over a socket that both ends check."""
+"""Client of the control API (docs/control-api.md), which is HTTP over a local socket.
+
+Client and daemon each check that the other end belongs to the same user.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +29,10 @@ Parameters = Sequence[tuple[str, str]]
 
 # The daemon answers such requests at once. The rest is for a very busy machine.
 ANSWER_SECONDS = 60.0
+"""Default timeout for a single reply."""
 # Between two lines of a stream or two pieces of a content: a large file is hashed, or a peer is slow.
 STREAM_SECONDS = 600.0
+"""Default timeout for the next data of a streamed reply."""
 _CONNECT_TIMEOUT_SECONDS = 5.0
 # A reply may carry a text of 16 MiB, and JSON may make six characters of one.
 _MAX_REPLY_BYTES = 128 * 1024 * 1024
@@ -35,11 +40,7 @@ _PIECE_BYTES = 256 * 1024
 
 
 class Content:
-    """Content of an item as it arrives; `size` is in bytes.
-
-    If the transfer breaks off, `why_not` gets the offset, and asks the daemon for the reason. `errors`
-    returns the context manager that wraps the reading, to convert its errors.
-    """
+    """Content of an item, which is read in pieces as it arrives."""
 
     def __init__(
         self,
@@ -48,6 +49,13 @@ class Content:
         why_not: Callable[[int], Error | None],
         errors: Callable[[], AbstractContextManager[None]] = nullcontext,
     ) -> None:
+        """Prepare to read the body of `response`.
+
+        If the transfer breaks off, `why_not` is called with the number of bytes received, and asks the daemon
+        for the reason.
+
+        `errors` returns a context manager that is held during the reading, and may convert its errors.
+        """
         self._convert_errors = errors
         self._response = response
         self._watchdog = guard
@@ -55,6 +63,7 @@ class Content:
         if response.length is None:
             raise Error("bad-answer", "pknd did not say how large the content is")
         self.size = response.length
+        """Size of the content in bytes."""
         self.media_type = response.headers.get("content-type", "text/plain").partition(";")[0].strip().lower()
 
     def pieces(self) -> Iterator[bytes]:
@@ -81,7 +90,7 @@ class Content:
         raise Error("broken-off", problem, "run the same command again to continue")
 
     def _read_piece(self) -> bytes:
-        """Return the next bytes; none at the end, or after the transfer broke off."""
+        """Return the next bytes. Return empty bytes at the end, or if the transfer broke off."""
         try:
             return self._response.body.read1(_PIECE_BYTES)
         except TimeoutError as error:
@@ -93,9 +102,9 @@ class Content:
 
 
 class Transport:
-    """Client for untyped requests to one home's daemon.
+    """Client for untyped requests to the daemon of one home folder.
 
-    All methods raise Error, and NotRunning if no daemon answers.
+    Any method may raise `Error`. It raises the subclass `NotRunning` if no daemon answers.
     """
 
     def __init__(
@@ -106,7 +115,12 @@ class Transport:
         warn: Callable[[str], None] = lambda problem: None,
         program: str = "pkn",
     ) -> None:
-        """`warn` gets problems that the daemon reports with any reply. Advice names `program`."""
+        """Prepare a client for the daemon of `home`.
+
+        The daemon may attach warnings to any reply. `warn` is called with each warning.
+
+        `program` is how the user calls pkn. The commands that the daemon suggests in its hints begin with it.
+        """
         self._headers = {PROGRAM_HEADER: quote(program, errors="replace"), VERBS_HEADER: "1"}
         self._home = home
         self._socket_path = system.control_path(home)
@@ -201,7 +215,10 @@ class Transport:
         timeout_s: float | None,
         headers: Mapping[str, str] | None = None,
     ) -> Iterator[tuple[Reply, Watchdog]]:
-        """Open the reply to a request, its body unread. Exceptions of the reader pass through unchanged."""
+        """Send a request, and yield its reply with the body still unread, together with its watchdog.
+
+        Exceptions from the caller's `with` block pass through unchanged.
+        """
         target = f"{path}?{urlencode(parameters, errors='surrogateescape')}" if parameters else path
         data = b"" if body is None else json.dumps(body).encode("ascii")
         headers = {**(headers or {}), **({} if body is None else {"Content-Type": "application/json"})}
@@ -287,7 +304,7 @@ def _explain_socket_errors(timeout_s: float | None, watchdog: Watchdog) -> Itera
 
 
 class _Connection:
-    """HTTP connection over the control socket, after the safety checks of the control API."""
+    """HTTP connection over the control socket. Connecting includes the control API's safety checks."""
 
     def __init__(self, home: Path, path: Path, start_hint: str, timeout_s: float | None) -> None:
         self._exit_stack = ExitStack()

@@ -1,4 +1,4 @@
-"""Detection of a daemon that has stopped answering, without ending long work."""
+"""Detection of a daemon that has stopped answering, without aborting requests that merely take long."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from pkn_system import system
 
 # Silence before the first probe, and the time for its answer. After both the user gets a message.
 _QUIET_SECONDS = 2.5
+"""Time without data after which the daemon is probed."""
 PROBE_SECONDS = 2.5
 UNRESPONSIVE_SECONDS = _QUIET_SECONDS + PROBE_SECONDS
 # Work that has made progress gets more time, because a busy machine may delay the daemon.
@@ -17,11 +18,11 @@ _MAX_FAILED_PROBES = 12
 
 
 class Watchdog:
-    """Thread that watches one request, and aborts it when the daemon does not answer probes either.
+    """Thread that watches one request, and aborts it if the daemon has stopped answering.
 
-    `probe` tells whether the daemon answers a small request within `PROBE_SECONDS`. `give_up` breaks the
-    connection, which ends the wait for the reply. `make_error` returns the error with advice for the user. A
-    request that has made progress gets more time, and `warn` gets that error after its first failed probe.
+    While no data arrives, the thread probes the daemon with small requests. If the watched request has
+    received no data yet, the first failed probe aborts it. Otherwise it is aborted after `_MAX_FAILED_PROBES`
+    failed probes in a row.
     """
 
     def __init__(
@@ -32,9 +33,13 @@ class Watchdog:
         warn: Callable[[Error], None],
     ) -> None:
         self._probe = probe
+        """Function that tells whether the daemon answers a small request within `PROBE_SECONDS`."""
         self._give_up = give_up
+        """Function that breaks the connection, and so ends the wait for the reply."""
         self._warn = warn
+        """Function that gets the error after the first failed probe, if the request is given more time."""
         self.make_error = make_error
+        """Function that returns the error to report, with advice for the user."""
         self._closed = threading.Event()
         self._progress = 0
         self.gave_up = False

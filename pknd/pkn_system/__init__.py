@@ -1,7 +1,10 @@
-"""Code that differs between Linux, macOS and Windows, for the command and the daemon.
+"""Code that differs between Linux, macOS and Windows, for both `pkn` and the daemon.
 
-The module `interface` describes the object `system`. No other package asks which system it runs on. Each
-command loads this package, so its modules import the daemon's dependencies only where they use them.
+The object `system` is the implementation for the running system. The module `interface` describes its
+methods. No other package checks which operating system it runs on.
+
+Every `pkn` command loads this package. So its modules import the daemon's dependencies only inside the
+functions that use them.
 """
 
 from __future__ import annotations

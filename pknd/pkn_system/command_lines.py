@@ -1,4 +1,4 @@
-"""Commands that messages advise, written so that the user can paste them into their shell."""
+"""Formatting of the commands that messages suggest, so that the user can paste them into a shell."""
 
 from __future__ import annotations
 
@@ -8,16 +8,17 @@ from typing import NamedTuple
 from pkn_system import system
 
 Value = str | int | Sequence[str]
-"""One word of a command, or several."""
+"""Value for one `{}` of a command's pattern: one word, or a sequence of words."""
 
 _PLACEHOLDER = "{}"
 
 
 class _Word(NamedTuple):
-    """One word of a command. `is_value` tells that it has a filled-in value, which needs quoting."""
+    """One word of a command."""
 
     text: str
     is_value: bool
+    """Whether the word contains a value that was filled in for `{}`, and so needs quoting."""
 
     @property
     def is_option(self) -> bool:
@@ -29,10 +30,12 @@ class _Word(NamedTuple):
 
 
 def command_line(pattern: str, *values: Value) -> str:
-    """Write a command such as `share {} --to {}`, with a quoted value for each `{}`.
+    """Format a command from a pattern such as `share {} --to {}`, with a shell-quoted value for each `{}`.
 
-    The word after an option counts as its value, so a flag stands last or before another option. If an
-    argument begins with a hyphen, the options move to the front, and `--` ends them.
+    The word after an option is taken as that option's value. So in the pattern, an option without a value
+    must stand last or before another option.
+
+    If a filled-in argument begins with a hyphen, the options are moved before it, and `--` is put after them.
     """
     words = list(_fill_pattern(pattern, values))
     arguments: list[_Word] = []

@@ -1,4 +1,4 @@
-"""Advice on each firewall that `system.firewalls` names."""
+"""Instructions for letting peers through each of the firewalls that `system.firewalls` can detect."""
 
 from __future__ import annotations
 

@@ -10,13 +10,19 @@ from pkn_system import system
 _STORE_PYTHON_HOME_GLOB = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/pkn"
 
 TRACE_FILE_NAME = "pknd.trace"
-"""This file exists while the daemon runs, and stays if it ends unexpectedly."""
+"""Name of the file in the home folder that exists while the daemon runs.
+
+The file stays behind if the daemon ends unexpectedly.
+"""
 FAILURE_FILE_NAME = "pknd.failure"
-"""This file says why the last run gave up, until the next start."""
+"""Name of the file in the home folder that says why the daemon's last run failed.
+
+The next start deletes the file.
+"""
 SOCKET_CHECK_SECONDS = 5.0
-"""The daemon replaces a deleted socket file within this time."""
+"""Longest time that the daemon takes to replace its socket file, if that file was deleted."""
 MIN_FREE_BYTES = 500_000_000
-"""With less free space the user is warned."""
+"""Free disk space below which the user is warned."""
 MOVE_HOME_HINT = "stop pkn, move that folder to a local disk, and name its new place in PKN_HOME"
 _REMOTE_FUSE_TYPES = tuple(
     f"fuse.{name}"
@@ -36,15 +42,19 @@ _REMOTE_FUSE_TYPES = tuple(
 
 
 def shows_unexpected_end(trace: Path) -> bool:
-    """Tell whether the trace file of a stopped daemon shows that it ended unexpectedly.
+    """Tell whether the trace file of a stopped daemon shows that the daemon ended unexpectedly.
 
-    The file has stacks only after a crash.
+    The file contains stack traces only after a crash. An empty file counts too, except on systems that end a
+    daemon at logout without a signal.
     """
     return trace.exists() and (system.announces_logout or trace.stat().st_size > 0)
 
 
 def home_folder(home_option: str | None) -> Path:
-    """Return `--home`, else PKN_HOME, else the platform's data folder; absolute, with links resolved."""
+    """Return the home folder as an absolute path, with links resolved.
+
+    The folder is `--home` if that was given, else PKN_HOME, else the platform's data folder for pkn.
+    """
     chosen = home_option or os.environ.get("PKN_HOME") or _data_folder()
     return Path(os.path.realpath(Path(chosen).expanduser()))
 
@@ -73,7 +83,10 @@ def is_in_app_package(folder: Path) -> bool:
 
 
 def network_drive_warning(folder: Path) -> str | None:
-    """Warn of a home on a network drive. SQLite's write-ahead log needs a local disk."""
+    """Return a warning if a home folder is on a network drive, or else None.
+
+    SQLite's write-ahead log needs a local disk.
+    """
     kind = system.remote_volume_type(folder)
     # Most other file systems in user space are local, such as those of containers and encrypted folders.
     if kind is None or (kind.startswith("fuse.") and not kind.startswith(_REMOTE_FUSE_TYPES)):

@@ -1,6 +1,6 @@
-"""The interface that each operating system implements.
+"""The interface that pkn implements for each operating system.
 
-Methods block and raise OSError. A method that is not abstract has a default.
+Any method may block, and may raise OSError. A method that is not abstract has a default implementation.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ class Files(ABC):
 
     @abstractmethod
     def open_descriptor(self, path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
-        """Open a file that others can still write, rename and delete.
+        """Open a file and return its descriptor. Other programs can still write, rename and delete the file.
 
-        Reading does not wait for a pipe in its place, and a new file is for its owner alone.
+        If the path is a named pipe, opening it for reading does not block. A newly created file is accessible
+        only to its owner.
         """
 
     @abstractmethod
@@ -41,11 +42,18 @@ class Files(ABC):
 
     @abstractmethod
     def write_at(self, descriptor: int, data: bytes | bytearray | memoryview, offset: int) -> int:
-        """Write as `read_at` reads, and return the number of bytes."""
+        """Write at `offset` without moving the file's position, and return the number of bytes written.
+
+        Threads may share the descriptor.
+        """
 
     @abstractmethod
     def lock_file(self, descriptor: int) -> None:
-        """Lock a file until it is closed; it stays readable. Raises BlockingIOError if it is locked."""
+        """Lock a file until the descriptor is closed. Other processes can still read the file.
+
+        Raises:
+            BlockingIOError: the file is already locked.
+        """
 
     def sync_file(self, descriptor: int) -> None:
         """Wait until a file that is open for writing is on disk."""
@@ -79,23 +87,29 @@ class Files(ABC):
         return name
 
     def long_path(self, folder: Path) -> Path:
-        """Return a form of a folder's path below which paths may have any length."""
+        """Return a folder's path in a form that lifts the system's limit on the length of paths inside it."""
         return folder
 
     def entry_mark(self, entry: os.DirEntry[str]) -> EntryMark | None:
-        """Classify an entry as a link, a cloud file that reading downloads, or hidden; else None."""
+        """Tell whether a folder entry is a "link", a "cloud" file or "hidden". Return None for any other.
+
+        A cloud file is a placeholder whose content is downloaded when the file is read.
+        """
         return "link" if entry.is_symlink() else None
 
     def birth_time(self, path: Path | str, file_stat: os.stat_result) -> int | None:
-        """Return a file's creation time in ns, or None if unknown. `file_stat` is its `lstat`."""
+        """Return a file's creation time in nanoseconds, or None if it is unknown.
+
+        `file_stat` is the result of `lstat` for the file.
+        """
         seconds = getattr(file_stat, "st_birthtime", None)
         return None if seconds is None else int(seconds * 1e9)
 
     @abstractmethod
     def remote_volume_type(self, path: Path) -> str | None:
-        """Return the type of a path's file system if it may change without events, or else None.
+        """Return the type of a path's file system if it is a network drive or the like, or else None.
 
-        This applies to network drives and the like.
+        Files on such a file system may change without the system reporting an event.
         """
 
 
@@ -103,7 +117,10 @@ class Privacy(ABC):
     """File ownership and permissions, which keep other users out."""
 
     private_files_are_portable = True
-    """Whether a private file can be made on a NAS, and read by its owner on their next computer."""
+    """Whether the permissions of a private file also work on other machines.
+
+    If they do, such a file can be made on a NAS, and its owner can read it on a new computer.
+    """
 
     @abstractmethod
     def user_id(self) -> int | str:
@@ -119,20 +136,29 @@ class Privacy(ABC):
 
     @abstractmethod
     def make_private(self, folder: Path) -> None:
-        """Keep other users out of a folder and all within."""
+        """Keep other users out of a folder and out of everything in it."""
 
     def close_to_sandbox(self, folder: Path) -> None:
-        """Keep the user's sandboxed processes out of a folder, on systems where they can open files."""
+        """Keep the user's sandboxed processes out of a folder.
+
+        This is needed only on systems where a sandboxed process can open files.
+        """
 
     @abstractmethod
     def privacy_command(self, file: Path) -> str:
         """Return the shell command that makes a file of the home private."""
 
     def keep_new_files_private(self) -> None:
-        """Make this process's new files private, on systems where they do not inherit a folder's rights."""
+        """Make the files that this process creates from now on private.
+
+        This is needed only on systems where a new file does not inherit its folder's permissions.
+        """
 
     def share_like_folder(self, path: Path) -> None:
-        """Give a new file or folder the rights of its parent, where it does not inherit them."""
+        """Give a new file or folder the permissions of its parent folder.
+
+        This is needed only on systems where permissions are not inherited.
+        """
 
 
 class ProcessLaunch(NamedTuple):
@@ -147,13 +173,16 @@ class Processes(ABC):
     """Starting, finding and limiting processes."""
 
     announces_logout = True
-    """Whether a daemon gets a signal before the system ends it."""
+    """Whether the system sends the daemon a signal before it ends the daemon at logout."""
 
     @abstractmethod
     def start_detached(
         self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
     ) -> Popen[bytes]:
-        """Start a process that neither Ctrl-C nor the end of the terminal reaches, in the root folder."""
+        """Start a process that is not ended by Ctrl-C or by closing the terminal.
+
+        Its working folder is the root folder.
+        """
 
     @abstractmethod
     def is_running(self, pid: int) -> bool:
@@ -169,7 +198,7 @@ class Processes(ABC):
             return None
 
     def find_launches(self, word: str) -> Iterator[ProcessLaunch]:
-        """Yield the launch of each visible process that has `word` within an argument."""
+        """Yield a `ProcessLaunch` for each visible process that has `word` within one of its arguments."""
         import psutil
 
         for process in psutil.process_iter():
@@ -185,7 +214,7 @@ class Processes(ABC):
         """Return the shell command that ends a process."""
 
     def prepare_daemon(self, open_files: int) -> None:
-        """Tune the heap for a long-running process, and raise its limit of open files to `open_files`."""
+        """Tune this process's heap for a long run, and raise its limit of open files to `open_files`."""
 
     @abstractmethod
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[Signals], None]) -> None:
@@ -195,7 +224,7 @@ class Processes(ABC):
         """Go on running when the terminal of this process closes."""
 
     def ignore_interrupts(self) -> None:
-        """Leave Ctrl-C to the main thread."""
+        """Keep Ctrl-C away from the calling thread, so that the main thread receives it."""
 
     @abstractmethod
     def lower_priority(self, niceness: int) -> None:
@@ -203,7 +232,10 @@ class Processes(ABC):
 
     @abstractmethod
     def limit_resources(self, pid: int, niceness: int, memory_bytes: int) -> None:
-        """Lower a process's priority, and limit its memory where the system can. It may have ended."""
+        """Lower a process's priority, and limit its memory if the system supports that.
+
+        It is no error if the process has already ended.
+        """
 
     def lower_thread_priority(self) -> None:
         """Lower the CPU priority of the calling thread."""
@@ -217,7 +249,10 @@ class Processes(ABC):
 
     @abstractmethod
     def confine(self, memory_bytes: int) -> None:
-        """Sandbox this process: limit its memory, and give up what rights it can (SECURITY.md)."""
+        """Sandbox this process: limit its memory, and drop as many of its rights as the system allows.
+
+        SECURITY.md has the details.
+        """
 
     @abstractmethod
     def set_exit_timer(self, seconds: int) -> None:
@@ -225,11 +260,11 @@ class Processes(ABC):
 
 
 class ControlListener(ABC):
-    """The daemon's end of the control channel."""
+    """The daemon's listening socket for the control API, through which commands call the daemon."""
 
     socket: socket
     proof: Mapping[str, str] = {}
-    """Reply headers that prove to an admitted client that it has reached the daemon."""
+    """Headers for the reply to a client that passed `admit`. They prove that the daemon sent the reply."""
 
     @abstractmethod
     def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
@@ -237,10 +272,10 @@ class ControlListener(ABC):
 
 
 class Network(ABC):
-    """The control channel, sockets, routes and firewalls."""
+    """Network functions that differ between systems: the control API's socket, ports, routes, firewalls."""
 
     has_system_ca_file = False
-    """Whether OpenSSL's file of certificate authorities is the system's own list."""
+    """Whether OpenSSL's default file of certificate authorities holds the ones that the system trusts."""
 
     @abstractmethod
     def control_path(self, home: Path) -> Path:
@@ -250,28 +285,42 @@ class Network(ABC):
     def listen_for_control(self, path: Path) -> ControlListener:
         """Listen for control connections, replacing the file that a dead daemon left at `path`.
 
-        Raises UnsafeSocket, and FileExistsError for a foreign file.
+        Raises:
+            UnsafeSocket: other users could interfere with the socket.
+            FileExistsError: the file at `path` was not made by a daemon.
         """
 
     @abstractmethod
     def connect_to_control(self, path: Path, seconds: float) -> tuple[socket, Mapping[str, str]]:
-        """Connect to the user's own daemon. Return the socket, and headers that each request needs.
+        """Connect to the user's own daemon. Return the socket, and the headers that each request needs.
 
-        Raises UnsafeSocket; without a daemon FileNotFoundError or ConnectionRefusedError.
+        Raises:
+            UnsafeSocket: the socket may belong to another user, or other users could interfere with it.
+            FileNotFoundError: there is no file at `path`, so no daemon runs.
+            ConnectionRefusedError: the file exists, but no daemon is listening.
         """
 
     def new_event_loop(self) -> AbstractEventLoop:
-        """Make a loop that has `add_reader` and takes duplicated sockets. It may lack subprocesses."""
+        """Make an event loop that supports `add_reader` and duplicated sockets.
+
+        The loop need not support subprocesses.
+        """
         import asyncio
 
         return asyncio.SelectorEventLoop()
 
     def address_events(self) -> socket | None:
-        """Open a socket that receives a message when an address changes; None if the caller must poll."""
+        """Open a socket that receives a message whenever one of this machine's IP addresses changes.
+
+        Return None if the system has no such socket. The caller must then poll for changes.
+        """
         return None
 
     def allow_rebinding(self, listener: socket) -> None:
-        """Let a listener take a port whose last connections are still closing, but no port in use."""
+        """Let a listening socket bind to a port whose previous connections are still closing.
+
+        Binding to a port that is in use still fails.
+        """
 
     @abstractmethod
     def share_port(self, connection: socket) -> None:
@@ -283,7 +332,10 @@ class Network(ABC):
 
     @abstractmethod
     def firewalls(self, root: Path) -> Iterator[str]:
-        """Name the active firewalls. Their rules are for administrators to read."""
+        """Yield the names of the active firewalls.
+
+        Their rules are not checked, because only administrators may read the rules.
+        """
 
 
 class ServiceManager(Protocol):
@@ -301,10 +353,13 @@ class ServiceManager(Protocol):
 
 
 class Icon(Protocol):
-    """The user's entry in the system's menu, which also opens invitation files."""
+    """The entry for pkn in the system's application menu. It also opens invitation files."""
 
     def install(self, command: Sequence[str]) -> None:
-        """Let a click run a command of this Python. A file's path is added to it."""
+        """Install the icon, so that a click on it runs `command`, which starts this installation's Python.
+
+        When the user opens an invitation file, the file's path is appended to the command.
+        """
 
     def remove(self) -> None: ...
 
@@ -318,23 +373,33 @@ class Desktop(ABC):
     has_pager = True
     """Whether the system's own pager shows UTF-8."""
     login_risk: str | None = None
-    """A warning for the user about starting at login. If there is one, that start is off by default."""
+    """Warning for the user about the risks of starting pkn at login, or None.
+
+    On a system with such a warning, pkn does not start at login by default.
+    """
 
     def login_item(self, name: str) -> ServiceManager:
-        """Return the manager of a program's start at login, on a system without a `service_manager`."""
+        """Return the object that sets up a program to start at login.
+
+        This is used only on a system without a `service_manager`.
+        """
         raise NotImplementedError
 
     @abstractmethod
     def icon(self) -> Icon: ...
 
     def prepare_icon_process(self) -> None:
-        """Prepare a process that the icon started: it can then print, and starts a terminal's Python."""
+        """Prepare a process that was started by a click on the icon, and so may have no console.
+
+        Afterwards the process can print. Its subprocesses use the same Python program as those of a command
+        in a terminal.
+        """
 
     def is_terminal(self, stream: TextIO) -> bool:
         return stream.isatty()
 
     def prepare_streams(self) -> None:
-        """Make the standard streams take any character, and a terminal take escape sequences."""
+        """Set up the standard streams to accept any character, and the terminal to obey escape sequences."""
 
     @abstractmethod
     def notifier(self) -> Notifier:
@@ -342,7 +407,10 @@ class Desktop(ABC):
 
     @abstractmethod
     def terminal_name(self, descriptor: int) -> str:
-        """Return a file name for a terminal that no later terminal gets."""
+        """Return a name for the terminal at `descriptor`, which is usable as a file name.
+
+        No later terminal gets the same name.
+        """
 
     @abstractmethod
     def shell_quote(self, text: str) -> str:
@@ -354,7 +422,10 @@ class Desktop(ABC):
 
     @abstractmethod
     def run_editor(self, editor: str, path: Path) -> int:
-        """Run an editor's command line on a file and on the user's terminal. Return its exit status."""
+        """Open a file in an editor on the user's terminal, and return the editor's exit status.
+
+        `editor` is the editor's command line.
+        """
 
     def expand_paths(self, word: str) -> list[str]:
         """Expand `~` and wildcards in an argument, where the shell leaves that to programs."""
@@ -365,7 +436,11 @@ class Desktop(ABC):
 
     @abstractmethod
     def file_opener(self) -> Callable[[Path], None]:
-        """Return a function that shows a file in its usual program. Raises FileNotFoundError without one."""
+        """Return a function that opens a file in the default program for its type.
+
+        Raises:
+            FileNotFoundError: the system's program for opening files is not installed.
+        """
 
 
 class System(Files, Privacy, Processes, Network, Desktop):

@@ -23,14 +23,17 @@ if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
 
 _THREAD_NICENESS = 5
-"""Niceness that gives a background thread a third of the CPU weight of the event loop's thread.
+"""Niceness of background threads, which gives each a third of the CPU weight of the event loop's thread.
 
-New records then wait less while large contents are read.
+The event loop can then handle new records sooner while a background thread reads large contents.
 """
 _M_ARENA_MAX = -8
 """`M_ARENA_MAX` of glibc's malloc.h."""
 _ADDRESS_GROUPS = 0x110
-"""`RTMGRP_IPV4_IFADDR` and `RTMGRP_IPV6_IFADDR` of rtnetlink(7)."""
+"""Netlink groups that report address changes: `RTMGRP_IPV4_IFADDR` and `RTMGRP_IPV6_IFADDR`.
+
+See rtnetlink(7).
+"""
 _REMOTE_TYPE_PREFIXES = (
     "nfs",
     "cifs",
@@ -58,7 +61,10 @@ _AT_SYMLINK_NOFOLLOW = 0x100
 _STATX_BTIME = 0x800
 _STATX_BYTES = 256
 _STATX_FIELDS = "=I76xqI"
-"""`stx_mask` and `stx_btime` of statx(2), which Python does not wrap."""
+"""Format with which `struct` unpacks `stx_mask` and `stx_btime` from the result of statx(2).
+
+Python has no wrapper for that system call.
+"""
 
 
 @cache
@@ -196,7 +202,7 @@ class Linux(Posix):
 
 
 def _call_glibc(name: str, *arguments: int) -> None:
-    """Call a function that other C libraries may lack."""
+    """Call a function of glibc. Do nothing if the system's C library lacks the function."""
     import ctypes
 
     if (function := getattr(ctypes.CDLL(None), name, None)) is not None:
@@ -208,9 +214,10 @@ def _read_nul_separated(file: Path) -> list[str]:
 
 
 def _stat_field(pid: int, number: int) -> str:
-    """Read a field of /proc/PID/stat by its number in proc(5); empty without /proc.
+    """Return a field of /proc/PID/stat, numbered as in proc(5), or an empty text if it cannot be read.
 
-    Field 2 may hold spaces and parentheses.
+    The fields are counted from the last closing parenthesis, because field 2 may contain spaces and
+    parentheses.
     """
     try:
         return Path(f"/proc/{pid}/stat").read_text("ascii", "replace").rpartition(")")[2].split()[number - 3]

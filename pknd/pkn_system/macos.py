@@ -20,9 +20,9 @@ if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
 
 _PATH_BYTES = 1024
-"""MAXPATHLEN, which is what F_GETPATH fills."""
+"""Size of the buffer that `fcntl` fills with a path for F_GETPATH. macOS calls this size MAXPATHLEN."""
 _DATALESS = 0x40000000
-"""SF_DATALESS: the content is in the cloud, and reading it would fetch it."""
+"""The file flag SF_DATALESS: the content is only in the cloud, and reading the file would download it."""
 _REMOTE_TYPE_PREFIXES = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
 """Prefixes of the file system types that other machines write to."""
 _FIREWALL_PROGRAM = "/usr/libexec/ApplicationFirewall/socketfilterfw"

@@ -28,6 +28,7 @@ _GROUP_AND_OTHER_BITS = stat.S_IRWXG | stat.S_IRWXO
 
 class Posix(System):
     _opener: str
+    """Name of the program that opens a file in its default application."""
 
     def open_descriptor(self, path: Path | str, flags: int = os.O_RDONLY, *, follow_link: bool = True) -> int:
         flags |= (os.O_NONBLOCK if flags == os.O_RDONLY else 0) | (0 if follow_link else os.O_NOFOLLOW)
@@ -217,7 +218,8 @@ class Posix(System):
 def _survives_pasting(character: str) -> bool:
     """Tell whether a character stays intact when it is copied from a terminal and pasted.
 
-    Besides Python's printable characters, this covers the other spaces, joiners and newer emoji in names.
+    This is true of the characters that Python calls printable. It is also true of some others that occur in
+    names: special spaces, zero-width joiners and newer emoji.
     """
     is_emoji = "\U0001f000" <= character <= "\U0001faff"
     return character.isprintable() or is_emoji or character in "\xa0\u202f\u3000\u200c\u200d"

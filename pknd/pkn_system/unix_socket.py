@@ -1,4 +1,4 @@
-"""The control channel of Linux and macOS."""
+"""The Unix socket through which commands call the daemon on Linux and macOS."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def connect(path: Path, seconds: float) -> socket.socket:
 
 
 class UnixListener(ControlListener):
-    """A socket of mode 0600 from its first moment, in a folder that the user owns."""
+    """Listening Unix socket in a folder that the user owns. The socket has mode 0600 from its creation."""
 
     def __init__(self, path: Path) -> None:
         with suppress(FileExistsError):

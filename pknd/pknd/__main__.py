@@ -1,4 +1,4 @@
-"""`python -m pknd`."""
+"""The entry point of `python -m pknd`, which starts the daemon."""
 
 from __future__ import annotations
 

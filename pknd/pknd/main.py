@@ -45,7 +45,10 @@ from pknd.storage.store.errors import HomeInUse
 CANCEL_AFTER_SECONDS = 2.0
 EXIT_AFTER_SECONDS = 5.0
 _OPEN_FILES = 4096
-"""Each download keeps some dozen files open, and macOS allows a process only 256 unless it asks."""
+"""The limit on open files that the daemon asks the system for.
+
+Each download keeps a few dozen files open, and the default limit on macOS is only 256.
+"""
 # EX_TEMPFAIL of sysexits.h: if two daemons start at the same moment, the loser's caller can wait for the
 # other.
 EXIT_HOME_IN_USE = 75
@@ -53,10 +56,17 @@ EXIT_HOME_IN_USE = 75
 EXIT_WRONG_WORDS = 65
 _MAX_INPUT_CHARS = 4096
 _FILE_SYSTEM_FAILURES = ("socket-unusable", "store-unreadable", "home-unusable", "system")
-"""A network drive may cause these, since many lack sockets, locks or owners."""
+"""Codes of the errors that may mean that pkn's data folder is on a network drive.
+
+Many network drives do not support sockets, locks or file owners.
+"""
 
 RunDaemon = Callable[[ConfigFile, Home, asyncio.Event], Awaitable[None]]
-"""The daemon's main function. It runs until it or the caller sets the event, and closes everything."""
+"""Type of the daemon's main function.
+
+The function runs until the event is set, by the caller or by the daemon itself. It closes everything before
+it returns.
+"""
 
 
 def main(arguments: Sequence[str] | None = None, run: RunDaemon | None = None) -> int:
@@ -116,9 +126,10 @@ def main(arguments: Sequence[str] | None = None, run: RunDaemon | None = None) -
 
 
 def _serve(run: RunDaemon, config: ConfigFile, home: Home, settings: dict[str, str]) -> None:
-    """Run the daemon, and again whenever the browser has restored a home.
+    """Run the daemon, and restart it each time the user has restored a home (data folder) in the browser.
 
-    The process and its lock stay, so a service manager notices nothing.
+    The restart happens inside this process, which keeps its lock on the home. A service manager therefore
+    does not notice the restart.
     """
     while True:
         _remember_start(home, settings)
@@ -191,9 +202,10 @@ def load_daemon() -> RunDaemon:
 
 
 def _load_aiohttp() -> None:
-    """Import aiohttp without the system's certificate authorities, which it would read twice.
+    """Import aiohttp, and keep it from loading the system's CA certificates during the import.
 
-    Its default TLS context then lacks them. Each of the daemon's clients brings its own.
+    aiohttp would load the certificates twice. As a result, aiohttp's default TLS context has no CA
+    certificates. Each HTTP client of the daemon passes a TLS context of its own.
     """
     previous = os.environ.get("SSL_CERT_FILE")
     os.environ["SSL_CERT_FILE"] = os.devnull
@@ -313,9 +325,9 @@ def _exit_timer() -> threading.Timer:
 
 
 def _report_failure(error: Exception, folder: Path, *, background: bool) -> int:
-    """Print in one line what went wrong and what to do, and return the exit status.
+    """Print one line that says what went wrong and what to do. Return the exit status.
 
-    In the background the log is not stderr, so the line is also logged.
+    With `background`, the failure is also logged, because the log then goes to a file instead of stderr.
     """
     failure = _explain_error(error, folder)
     if failure is None:
@@ -334,7 +346,10 @@ def _report_failure(error: Exception, folder: Path, *, background: bool) -> int:
 
 
 def _explain_error(error: Exception, folder: Path) -> DomainError | None:
-    """Find the user-facing error, and name a network drive if that is its likely cause."""
+    """Find the user-facing error inside `error`, or return None if there is none.
+
+    If the likely cause is that `folder` is on a network drive, the returned error says so.
+    """
     failure = _find_user_error(error)
     if failure is None or failure.code not in _FILE_SYSTEM_FAILURES:
         return failure

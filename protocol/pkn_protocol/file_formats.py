@@ -1,6 +1,7 @@
-"""The table of file formats that contain text, and the reader of each.
+"""The table of the file formats that contain text, with the parser (`reader`) of each format.
 
-A new format is a row here and its reader. Pictures, recordings and films are known by their signatures.
+To add a format, add a row here and write its parser. Pictures, recordings and films are recognised by their
+magic bytes instead.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ class FileFormat(NamedTuple):
 PDF = "application/pdf"
 _ZIP = rb"PK\x03\x04"
 _ZIP_OR_LOCKED = _ZIP + rb"|\xd0\xcf\x11\xe0"
+"""The pattern of the first bytes of an Office file: a zip archive, or the container of an encrypted file."""
 _OFFICE_TYPE_PREFIX = "application/vnd.openxmlformats-officedocument."
 _OPEN_DOCUMENT_PREFIX = "application/vnd.oasis.opendocument."
 
@@ -36,7 +38,7 @@ NOTES = (
     FileFormat("text/plain", (".tid",), "tiddler"),
     FileFormat("text/html", (".html", ".htm", ".xhtml"), "html"),
 )
-"""Formats of texts that people write. The reader is a syntax that `pknd.formats.capture` knows."""
+"""The formats of texts that people write. Each `reader` names a syntax of `pknd.formats.capture`."""
 DATA = (
     FileFormat("text/csv", (".csv",), "data"),
     FileFormat("application/json", (".json",), "data"),
@@ -62,22 +64,26 @@ DOCUMENTS = (
     FileFormat("message/rfc822", (".eml",), "mail:read_mail", rb"From |[!-9;-~]+:"),
     FileFormat("application/x-ipynb+json", (".ipynb",), "notebook:read_notebook", rb"\{"),
 )
-"""Formats whose text must be extracted. The reader is a function in `pknd.formats.media.documents`.
+"""The formats whose text must be extracted. Each `reader` is a function in `pknd.formats.media.documents`.
 
-No media type here may be that of a text, since peers compare the sketch of a text with its bytes.
+No format here may have the media type of a text. For such types, peers compare the published sketch (the list
+of words) with the file's raw bytes.
 """
 WORD_PROCESSOR_SUFFIXES = (".docx", ".odt", ".rtf")
 """Suffixes of the documents that can be converted to a page."""
 PAGE_LABEL_BY_SUFFIX = {".pdf": "Page", ".pptx": "Slide", ".odp": "Slide"}
 """The word for one page in each format that has fixed pages, by the format's first suffix."""
 PAGE_BREAK = "\f"
-"""Stands before each page or slide of an extracted text, except the first."""
+"""The character that precedes each page or slide of an extracted text, except the first."""
 STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods")
 """Suffixes of the documents whose readers also extract headings, lists, tables and pictures."""
 ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")
 """Media types of the documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")
-"""Suffixes of documents that have no reader. Users expect searches to find them, so they are warned."""
+"""The suffixes of documents whose text pkn cannot extract.
+
+Users expect searches to find such documents, so the users get a warning.
+"""
 TRANSCRIPT_SUFFIXES = (".vtt", ".srt")
 """Suffixes of the plain texts that can be the transcript of a recording."""
 
@@ -96,14 +102,18 @@ def suffix_of(name: str) -> str:
 
 
 def text_format(name: str) -> FileFormat:
-    """Find the format of a text file. A name without a suffix means prose, an unknown suffix code."""
+    """Find the format of a text file by the file's name.
+
+    A name without a suffix means prose. An unknown suffix means source code.
+    """
     return _TEXT_BY_SUFFIX.get(suffix_of(name) or ".txt", _SOURCE_CODE)
 
 
 def document_format(media_type: str, name: str | None) -> FileFormat | None:
-    """Find the format of a stored document; None for other contents.
+    """Find the format of a stored document, or return None if the content is no document.
 
-    The name counts too: earlier releases typed mails and notebooks as plain text, and guessed at zip files.
+    The file name counts as well as the media type. Earlier releases gave mails and notebooks the type of
+    plain text, and guessed the type of zip files.
     """
     by_type = DOCUMENT_BY_TYPE.get(media_type)
     by_name = DOCUMENT_BY_SUFFIX.get(suffix_of(name or ""))

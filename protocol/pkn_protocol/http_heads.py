@@ -1,6 +1,7 @@
 """Encoding and parsing of HTTP/1.1 message heads (RFC 9112), for the control API and block clients.
 
-http.client parses them with the mail package. Loading it takes a fifth of a command's time.
+`http.client` is avoided because it parses heads with the `email` package. Importing that package takes a
+fifth of a command's run time.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ _MAX_DIGITS = 18
 
 
 class BadReply(ValueError):
-    """The reply is not HTTP as a daemon speaks it."""
+    """The error that a reply is not in the form of HTTP that the daemon sends."""
 
 
 def request_head(method: str, target: str, headers: Mapping[str, str]) -> bytes:
@@ -51,7 +52,7 @@ class ReplyHead:
 
 
 def number(text: str, base: int = 10) -> int:
-    """Parse digits without sign or spaces. Raises BadReply."""
+    """Parse a status or length that consists only of digits, without sign or spaces. Raises BadReply."""
     if not 0 < len(text) <= _MAX_DIGITS or text.lower().strip("0123456789abcdef"[:base]):
         raise BadReply("a status or length is not a number")
     return int(text, base)

@@ -1,7 +1,7 @@
 """Set operations on numpy arrays of integers.
 
-numpy's own (`unique`, `isin`, `setdiff1d`) load its masked arrays at their first call. That takes 1.3 MiB,
-and blocks all other threads for some 30 ms just when two machines first meet.
+numpy's own functions (`unique`, `isin`, `setdiff1d`) import `numpy.ma` at their first call. That import takes
+1.3 MiB. It also blocks all other threads for some 30 ms, just when two machines first meet.
 """
 
 from __future__ import annotations

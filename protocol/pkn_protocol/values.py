@@ -1,7 +1,8 @@
 """Dataclasses that are quick to define.
 
-The standard decorator compiles up to six methods for each class. For pkn's 800 classes that took a quarter of
-the daemon's start. Here `__init__` is compiled at its first use, and the others need no compiler.
+The standard decorator compiles up to six methods for each class. For pkn's 800 classes, that took a quarter
+of the daemon's start-up time. Here `__init__` is compiled only when it is first used, and the other methods
+need no compiling.
 """
 
 from __future__ import annotations
@@ -21,16 +22,19 @@ if TYPE_CHECKING:
 else:
 
     def dataclass(*, frozen: bool = False, slots: bool = False, eq: bool = True) -> Callable[[type], type]:
-        """Stand in for `dataclasses.dataclass`, with the options that pkn uses. It takes no `InitVar`."""
+        """Replace `dataclasses.dataclass` with a quicker decorator that has the options which pkn uses.
+
+        `InitVar` fields are not supported.
+        """
         return lambda cls: _define_dataclass(cls, frozen=frozen, slots=slots, eq=eq, hashable=frozen)
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 def value_class(cls: type[T]) -> type[T]:
-    """Make a hashable dataclass with slots that is frozen for the type checker only.
+    """Make a hashable dataclass with slots, which only the type checker treats as frozen.
 
-    With `frozen=True` each field is set through `object.__setattr__`, which takes several times as long.
-    A record passes through some hundred fields on its way to the disk.
+    A really frozen dataclass sets each field through `object.__setattr__`, which takes several times as long.
+    That matters because about a hundred fields are set for each record on its way to the disk.
     """
     return _define_dataclass(cls, frozen=False, slots=True, eq=True, hashable=True)
 

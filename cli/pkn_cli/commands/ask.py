@@ -33,6 +33,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 
 ONWARD_CONSENT = "pass it on to a friend, a colleague or a team, with your name"
+"""Wording of what `--onward` allows the readers of a question to do, for prompts and help."""
 _MAX_LISTED_EXPERTS = 3
 
 

@@ -285,7 +285,7 @@ def _finish_export(app: App, left_out: Sequence[FileNote]) -> None:
     """Print the files that were left out of an export, and fail if there are any.
 
     Raises:
-        ReportedFailure: there is something.
+        ReportedFailure: at least one file was left out.
     """
     _print_file_notes(app, left_out)
     if left_out:

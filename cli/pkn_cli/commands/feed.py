@@ -334,7 +334,7 @@ def _list_served_feeds(app: App) -> None:
 
 
 def _choice_as_options(choice: FeedChoice) -> str:
-    """Format a feed's choice of items as the command-line options that would select them."""
+    """Format the filter that selects a feed's items as command-line options, such as `--tag TAG`."""
     arguments = [
         *(f"--tag {tag}" for tag in choice.tags),
         *([f"--author {choice.author}"] if choice.author else []),

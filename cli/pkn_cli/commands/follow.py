@@ -191,7 +191,10 @@ def follow(
 
 
 def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:
-    """Share the files that were kept back. The request lists them, so that no later file is included."""
+    """Share the files of a followed folder that pkn kept back until the user agrees to share them.
+
+    The request names each file. So a file that is kept back in the meantime is not shared unseen.
+    """
     if (folder := _find_followed_folder(app, path)) is None:
         raise Failure(
             ErrorCode.NO_SUCH_FOLDER, f"{path} is not followed", f"to see the folders: {typed('follow')}"
@@ -279,7 +282,11 @@ def _describe_state(folder: FollowedFolder) -> str:
 
 
 def _print_file_problems(app: App, folders: Sequence[FollowedFolder]) -> None:
-    """Print the files that failed, the items of deleted files, and the items with too many readers."""
+    """Print the problems with the files of followed folders.
+
+    These are files that failed to import, items whose file was deleted, and items that have more readers than
+    their file now allows.
+    """
     failed = tuple(file for followed in folders for file in followed.failed)
     if failed:
         print_failed_files(app, failed)

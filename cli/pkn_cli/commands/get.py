@@ -92,7 +92,10 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
 
 
 def _warn_of_missing_versions(app: App, item: str) -> None:
-    """Warn if the content leaves out a version. It is written already, so a failure here is ignored."""
+    """Warn if the item's content lacks the changes of one of its versions.
+
+    The command has already written the content, so a failure of this check is ignored.
+    """
     with suppress(Failure):
         detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
         for line in conflict_lines(detail) if detail.id in detail.heads else ():
@@ -100,7 +103,10 @@ def _warn_of_missing_versions(app: App, item: str) -> None:
 
 
 def _item_file_name(app: App, item: str) -> str:
-    """Return the name of the file that the item came from, else its title with the suffix of its type."""
+    """Return the name of the file that the item was published from.
+
+    If the item has no such name, return the item's title with the suffix of its media type.
+    """
     detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
     if detail.name:
         return safe_name(detail.name)
@@ -108,7 +114,10 @@ def _item_file_name(app: App, item: str) -> str:
 
 
 def _confirm_overwrite(item: str, output: str) -> None:
-    """Ask before overwriting a file. A device or pipe has nothing to lose, and a folder is refused later."""
+    """Ask before overwriting a regular file.
+
+    A device or pipe needs no question, because it has no content to lose. A folder is refused later.
+    """
     if not os.path.isfile(output):  # noqa: PTH113
         return
     if can_ask():

@@ -50,7 +50,10 @@ from pkn_protocol.control.work import (
 # Limit on the lines about single files. --json has all of them.
 _MAX_FILE_LINES = 10
 _MAX_CAUTION_LINES = 100
-"""Higher limit for the lines about files that the user has to check one by one."""
+"""Maximum number of lines in a list of files that the user has to check one by one.
+
+It is higher than `_MAX_FILE_LINES`, the limit for other lists.
+"""
 _PLAN_COLUMNS = 100
 
 
@@ -220,7 +223,7 @@ def run_import(app: App, request: ImportRequest, activity: str) -> dict[str, obj
 
 
 def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
-    """List the files that were kept back, and ask whether to share them."""
+    """List the files that pkn kept back for the user's consent, and ask whether to share them."""
     for file in kept_back[:_MAX_CAUTION_LINES]:
         click.echo(sanitized(f"{short_path(file.path)}: {file.note}"), err=True)
     if len(kept_back) > _MAX_CAUTION_LINES:
@@ -231,7 +234,10 @@ def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
 def run_with_widen_fallback(
     app: App, route: Work[Any, ImportSummary], request: ImportRequest | FollowRequest, activity: str
 ) -> dict[str, object]:
-    """Run an import or follow request. Retry without `widen` for an older daemon, which needs none."""
+    """Run a request to import or follow. If an older daemon refuses the key `widen`, retry without it.
+
+    `widen` is the user's consent to give files more readers. An older daemon does not need that consent.
+    """
     try:
         return run_with_progress(app, route, request, activity)
     except Failure as failure:
@@ -241,7 +247,10 @@ def run_with_widen_fallback(
 
 
 def _choose_ignored_files(app: App, request: ImportRequest, *, should_ask: bool) -> ImportRequest:
-    """Ask about each secret and each kind of ignored file, and return a request with the chosen paths."""
+    """Ask which ignored files to import anyway, and return a request that includes the chosen paths.
+
+    There is one question for each file with a secret, and one for each kind of other ignored file.
+    """
     if not should_ask:
         raise Failure(
             "usage",
@@ -310,7 +319,7 @@ def _audience_counts(summary: ImportSummary) -> str:
 
 
 def _offer_retraction(app: App, earlier_items: Sequence[LeftItem]) -> None:
-    """Offer to retract the earlier items that have more readers than their files now allow."""
+    """Offer to retract items from earlier imports that have more readers than their files now allow."""
     items = tuple(
         dict.fromkeys(earlier_item.id for earlier_item in earlier_items if _is_too_wide(earlier_item))
     )
@@ -355,7 +364,7 @@ def _describe_new_audience(earlier_item: LeftItem) -> str:
 
 
 def _is_too_wide(earlier_item: LeftItem) -> bool:
-    """Tell whether a file's earlier item has readers that the file no longer allows."""
+    """Tell whether the item from a file's earlier import has readers that the file no longer allows."""
     if earlier_item.too_wide is None:
         # An older daemon does not say.
         return earlier_item.audience != "private" and earlier_item.now != "public"
@@ -423,7 +432,10 @@ def _is_empty(summary: ImportSummary) -> bool:
 
 
 def _print_bundles(app: App, summary: ImportSummary) -> None:
-    """Print a line for each bundle, and on stderr the parts of it that were not stored."""
+    """Print a line for each imported bundle (a file of exported records).
+
+    The parts of a bundle that were not stored are reported on stderr.
+    """
     for bundle in summary.bundles:
         name = sanitized(short_path(bundle.path))
         if summary.dry_run:
@@ -468,7 +480,7 @@ def _warn_of_location_data(app: App, summary: ImportSummary) -> None:
 
 
 def print_failed_files(app: App, failed: Sequence[FailedFile]) -> None:
-    """Print a table of the files that failed. Of many files, name the first few for each problem."""
+    """Print a table of the files that failed. If there are many, name only the first few for each problem."""
     rows = failed_rows(failed, short_path)
     print_table(["file", "problem"], rows, flexible=1)
     if len(rows) < len(failed):

@@ -137,7 +137,10 @@ def _request_merge(app: App, item: str, request: MergeRequest) -> tuple[object, 
 
 
 def _merge_by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[object, Merged]:
-    """Let the user resolve the conflicts in the editor. A text that is not accepted is kept in a file."""
+    """Let the user resolve the conflicts in the editor, and send the merged text.
+
+    If the daemon refuses the text or no editor can open, save the text in a file and raise `Failure`.
+    """
     text = merged.text or ""
     reason = f"{count(merged.conflicts, 'place')} changed in several versions"
     if not merged.is_based:

@@ -90,7 +90,7 @@ def move_item(
 ) -> None:
     """Move an item or folder within its tree, or change its readers, as the `move_options` specify.
 
-    It may also give a folder a title or, with new readers, give an item a new kind.
+    The options can also set a folder's title. When an item gets new readers, they can also change its kind.
     """
     sharing_flags = {name: option_values.pop(name) for name in ("keep", "others", "signatures")}
     move_request = MoveRequest(folder, **option_values)
@@ -115,7 +115,7 @@ def move_item(
 
 
 def _move_in_tree(app: App, target: str, request: MoveRequest) -> None:
-    """Move, reorder or retitle an item, or a folder if `target` ends in a slash."""
+    """Move or reorder an item or a folder, or change a title. A folder's `target` ends in a slash."""
     request = replace(request, folder=target) if target.endswith("/") else replace(request, item=target)
     reply = run_with_progress(app, MOVE, request, "moving")
     summary = read(MoveSummary, reply)

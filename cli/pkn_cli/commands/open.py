@@ -24,7 +24,10 @@ from pkn_system import system
 
 _TEMP_FOLDER_PREFIX = "pkn-open-"
 _MAX_COPY_AGE_SECONDS = 24 * 3600
-"""Age after which `pkn open` deletes a copy. Until then a program may still read it."""
+"""Age at which `pkn open` deletes its temporary copy of an item.
+
+A younger copy may still be open in another program.
+"""
 _SAFE_SUFFIXES = {
     "application/pdf": (".pdf",),
     "application/ogg": (".ogg", ".oga", ".ogv"),
@@ -60,7 +63,10 @@ _SAFE_SUFFIXES = {
     "video/webm": (".webm",),
     "video/x-matroska": (".mkv",),
 }
-"""Media types that programs show but do not run, each with its suffixes, the usual one first."""
+"""File suffixes by media type, for the types that programs display but do not execute.
+
+The usual suffix of each type comes first.
+"""
 
 
 @command(
@@ -104,7 +110,7 @@ def _choose_file_name(item: str, detail: ItemDetail) -> str:
     """Return a safe file name with a suffix that fits the item's media type.
 
     Raises:
-        Failure: there is nothing to open, or the content could run.
+        Failure: the item has no content, or opening its media type could execute code.
     """
     if not detail.size:
         raise Failure(

@@ -32,12 +32,13 @@ from pkn_protocol.control.summaries import ITEMS, ListFilter
 
 _URL = re.compile(r"https?://\S+", re.IGNORECASE)
 _OTHER_DASHES = "\u2212\u2043\u02d7\u2796\u2500\xad"
-"""Minus signs and their like, which Unicode does not count as dashes."""
+"""Characters that look like dashes but are not in Unicode's category of dashes, such as the minus sign."""
 _MAX_COUNTED_FILES = 100_000
 # Errors that would make all the remaining files fail too.
 _FATAL_ERROR_CODES = frozenset(
     {"not-running", "unsafe-socket", "cut-off", "timed-out", "busy", "no-room", "store-damaged"}
 )
+"""Error codes that concern the daemon rather than one file."""
 
 
 @command(
@@ -142,9 +143,9 @@ def publish(
 
 
 def _check_mistyped_audience(app: App, arguments: tuple[str, ...]) -> None:
-    """Publish nothing if a missing file looks like a mistyped --to.
+    """Fail before anything is published if an argument is no file and looks like a mistyped `--to`.
 
-    The other files would get the wrong readers.
+    Without this check, the files among the arguments would be published to the wrong readers.
     """
     missing = [
         word for word in arguments if word != "-" and not (os.path.lexists(word) or _URL.fullmatch(word))
@@ -202,9 +203,10 @@ def _publish_source(app: App, request: PublishRequest, source: dict[str, str]) -
 def _send_with_confirmation(
     app: App, request: PublishRequest, source: dict[str, str], *, is_old_daemon: bool = False
 ) -> JsonObject:
-    """Send a publish request, and ask the user to confirm if the content has keys or covered pictures.
+    """Send a publish request, and ask the user to confirm if the content may reveal something secret.
 
-    The daemon checks the readers first.
+    That is a key or password, or a part of a picture that is only covered by a shape. The daemon checks the
+    readers before it checks the content.
     """
     try:
         return _send(

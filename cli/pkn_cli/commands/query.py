@@ -150,8 +150,8 @@ def _offer_team_searches(app: App, teams: tuple[str, ...]) -> None:
 def _wait_for_final_result(app: App, request: QueryRequest) -> JsonObject:
     """Run a query, and return its final result.
 
-    Meanwhile a terminal previews the first result, or the hits as ranked by words before the ranking by
-    meaning.
+    During the wait, a terminal shows the hits of the first interim result. If the daemon goes on to rank the
+    hits by meaning, the terminal shows them in their ranking by words until then.
     """
     events = app.client.lines(QUERY, request)
     with StatusLine("searching", enabled=not app.json):

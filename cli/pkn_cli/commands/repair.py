@@ -94,7 +94,10 @@ def _try_lock(descriptor: int) -> bool:
 
 
 def _stop_and_repair(app: App) -> JsonObject:
-    """Stop the daemon and repair. A daemon that is just starting ends by itself when it meets the damage."""
+    """Stop the daemon, and repair the database.
+
+    If a daemon is just starting, wait and try again: that daemon exits when it finds the damage.
+    """
     deadline = time.monotonic() + _RETRY_TIMEOUT_SECONDS  # noqa: TID251
     while True:
         try:

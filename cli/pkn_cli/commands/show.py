@@ -39,6 +39,7 @@ from pkn_protocol.file_formats import document_format
 _DEFAULT_TIMEOUT_SECONDS = 5.0
 # Code of an error that the item's detail explains better.
 _LOST_ORIGINAL_CODE = "original-changed"
+"""Error code for an item whose source file has changed since the item was published."""
 _FULL_ID_PATTERN = re.compile("[a-z2-7]{52}")
 # HTML source is not shown.
 _HTML = "text/html"
@@ -153,7 +154,10 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
 
 
 def _print_paging_hints(app: App, detail: ItemDetail, page: int) -> None:
-    """Say how many comments and links the reply lacks, and where the next ones are."""
+    """Print the total number of comments or backlinks if the reply has only some of them.
+
+    If there are older ones, add the command that shows the next page.
+    """
     next_page = max(page, 1) + 1
     for shown_count, total, noun in (
         (len(detail.comments) if page else detail.comment_count, detail.comment_count, "comments"),
@@ -166,7 +170,10 @@ def _print_paging_hints(app: App, detail: ItemDetail, page: int) -> None:
 
 
 def _should_ask_go_between(detail: ItemDetail) -> bool:
-    """Tell whether a go-between may have updates to an item, or have the items that it links to."""
+    """Tell whether to ask a go-between for updates to an item, or for the items that it links to.
+
+    A go-between is a friend or colleague whose computer supplies items from people further away.
+    """
     is_public_page_edit = (detail.kind, detail.audience) == ("page", "public") and detail.id != detail.item
     return detail.id in detail.heads and bool(
         detail.through or is_public_page_edit or len(detail.links) > len(detail.linked)

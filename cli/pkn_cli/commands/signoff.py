@@ -121,7 +121,11 @@ def list_signatures(app: App, item: str | None, request: str | None) -> None:
 
 
 def _require_read_versions(app: App, item: str) -> tuple[str, ...]:
-    """Return the versions to sign. Raises Failure unless the user has read, written or named them."""
+    """Return the ids of the item's versions that the user would sign.
+
+    Raises:
+        Failure: the user has not read or written these versions, and has not named them in the command.
+    """
     to_sign = app.client.call(sign_offs.TO_SIGN.of(item))
     if to_sign.is_known:
         return to_sign.text.versions
@@ -155,7 +159,10 @@ _ACTION_FLAGS = {
     "remind": (remind, ("person", "request", "share")),
     "end-request": (end, ("request",)),
 }
-"""Released flags of `pkn comment`, each with its subcommand and options."""
+"""Old sign-off flags of `pkn comment`, which must keep working because they were released.
+
+Each flag maps to the subcommand of `pkn signoff` that replaces it, and to the options that it accepts.
+"""
 comment_options = options.hidden(
     *(click.option(f"--{act}", is_flag=True) for act in _ACTION_FLAGS),
     _by_option,
@@ -169,7 +176,10 @@ comment_options = options.hidden(
 def run_comment_options(
     item: str, text: tuple[str, ...], option_values: Mapping[str, Any], *, has_other_marks: bool
 ) -> bool:
-    """Run the subcommand that a sign-off flag of `pkn comment` stands for. Return False if none is set."""
+    """Run the subcommand of `pkn signoff` that an old flag of `pkn comment` stands for.
+
+    Return False if the user gave no such flag.
+    """
     used_flags = [
         name.replace("_", "-").replace("people", "person") for name, value in option_values.items() if value
     ]

@@ -153,9 +153,10 @@ def _describe_backup(backup: NightlyBackup | None) -> str:
 
 
 def _describe_clock_offset(state: Status) -> str:
-    """Describe how far this machine's clock differs from the peers', unless an alert already does.
+    """Describe how far this machine's clock differs from the clocks of its peers.
 
-    An older daemon has no alert that names the computer.
+    Return an empty text if the daemon has a clock alert, which also names the computer. An older daemon has
+    no such alert.
     """
     offset_s = state.clock_off_s
     if offset_s is None or any(alert.code == CLOCK for alert in state.alerts):
@@ -168,5 +169,8 @@ def _describe_clock_offset(state: Status) -> str:
 
 
 def _missing_name_hint(state: Status) -> str:
-    """Return advice on setting a name. A recovered home needs none: it gets its name from friends."""
+    """Return advice on how to set the user's name.
+
+    After a recovery of the identity there is no advice, because friends' computers send the name back.
+    """
     return "" if state.recovered else f"no name is set yet; choose one with {typed('up --name NAME')}"

@@ -490,7 +490,10 @@ def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
 
 
 def _print_continuations(app: App, circle: Circle) -> None:
-    """Print the offers to continue a team and how to answer them, or how to continue one without admins."""
+    """Print each offer to continue the team under a new admin, with the commands to join or decline.
+
+    If there is no offer and no admin is left, print the command with which the user becomes the new admin.
+    """
     for continuation in circle.continuations:
         app.note(
             f"{_member_name(continuation.founder)} continues {circle.name!r} as its admin, and "
@@ -504,7 +507,11 @@ def _print_continuations(app: App, circle: Circle) -> None:
 
 
 def _print_change(app: App, circle: Circle, ending_verb: str = "") -> None:
-    """Print a team after a change, or that the user has left or deleted it, and then any warnings."""
+    """Print a team after a change, followed by any warnings.
+
+    If the user has left or deleted the team, `ending_verb` says which, and a sentence is printed instead of
+    the team.
+    """
     if ending_verb and not (ending_verb == "left" and circle.warnings and circle.joined):
         app.say(f"You have {ending_verb} {sanitized(circle.name)}")
     else:

@@ -80,8 +80,8 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
 def _find_person(app: App, reference: str, *, accept_claimed_name: bool) -> Person:
     """Look up a person.
 
-    `accept_claimed_name` also accepts a name that only one person claims. That is safe only because the user
-    then sees the fingerprint.
+    With `accept_claimed_name`, the reference may be a name that exactly one person has given themselves.
+    Anybody can claim any name, so this is safe only because the user then sees the person's fingerprint.
     """
     try:
         return app.client.call(PERSON.of(reference))

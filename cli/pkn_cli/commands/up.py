@@ -93,7 +93,11 @@ def _start(
     invitation: str | None,
     browser_asks_name: bool,
 ) -> None:
-    """Start the daemon, with a recovery or a join if requested. If it already runs, print its status."""
+    """Start the daemon. If it already runs, print its status.
+
+    With `recover` or `new_key`, the daemon recovers the user's identity. With `invitation`, this machine
+    joins the user's other machines.
+    """
     if new_key:
         recover = True
         options = [*options, "--new-key"]
@@ -136,12 +140,15 @@ def _start(
 
 
 def _lacks_name(status: JsonObject) -> bool:
-    """Tell whether the user still has to choose a name. A recovered home gets its name from friends."""
+    """Tell whether the user still has to choose a name.
+
+    After a recovery of the identity the user need not, because friends' computers send the name back.
+    """
     return not status["name"] and not status.get("recovered")
 
 
 def _ask_name_if_missing(app: App, status: JsonObject) -> JsonObject:
-    """Ask on a terminal for the name of a daemon that runs without one, and return its new status."""
+    """Ask for the user's name on a terminal if the running daemon has none. Return the daemon's status."""
     if _lacks_name(status) and can_ask() and not app.json:
         return _set_name(app, _ask_for_name(app))
     return status

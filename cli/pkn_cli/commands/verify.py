@@ -113,7 +113,8 @@ def _read_file_start(typed: str) -> bytes | None:
 def _not_an_export_failure(path: str, file_start: bytes, item_failure: Failure | None = None) -> Failure:
     """Return the failure for a file that has no signatures.
 
-    `item_failure` came from looking `path` up as an item. Scripts still get its code and status.
+    `item_failure` is the failure of an attempt to look up `path` as an item. The returned failure takes over
+    its code and exit status, for the sake of scripts.
     """
     hint = f"ask for the .jsonl file from: {shell_command('pkn export signatures ITEM FILE.jsonl')}"
     if is_readers_table(file_start):
@@ -177,7 +178,10 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
 
 
 def _describe_signer(mark: CheckedMark) -> str:
-    """Return the proven name in a signature, with the exporter's name for its key if that differs."""
+    """Return the signer's name as the signature proves it.
+
+    If the person who exported the file has another name for the signer, add that name.
+    """
     signer, name = (" ".join(sanitized(text).split()) for text in (mark.signer, mark.name))
     return signer if name in ("", signer) else f"{signer or 'no name'} (the exporter says: {name})"
 

@@ -39,7 +39,7 @@ from pkn_protocol.control.news import (
 
 
 class _WatchGroup(DefaultGroup):
-    """Group that takes everything except its subcommands as words to watch for."""
+    """Command group of `pkn watch`. Arguments that name no subcommand are taken as words to watch for."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if args and args[0] not in self.commands and not args[0].startswith("-"):
@@ -230,7 +230,7 @@ def list_watches(app: App) -> None:
 
 
 def _format_filters(saved: Watch) -> str:
-    """Format a saved question's filters, except those that its query already contains."""
+    """Format the filters of a saved search, except those that are already written in its query."""
     filters = [
         *(("tag", tag) for tag in saved.tags),
         *([("author", person_ref(saved.author, saved.author_name))] if saved.author else []),

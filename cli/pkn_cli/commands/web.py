@@ -59,7 +59,10 @@ def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
 
 
 def _print_pairing(app: App, pairing: Pairing) -> None:
-    """Print a pairing's QR code and address. The advice comes first, so a small screen keeps the code."""
+    """Print the QR code and the address with which a phone's browser is paired.
+
+    The advice is printed first, so that it does not scroll the QR code off a small screen.
+    """
     app.note(f"open this on your phone; it pairs one browser, until {format_time(pairing.expires)}")
     app.note("that browser will read all your notes and write as you, so show it to nobody else")
     if pairing.proxy_to:

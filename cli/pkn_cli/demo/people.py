@@ -51,12 +51,14 @@ class DemoFailed(Failure):
 
 
 class Step(NamedTuple):
-    """A command that the demo shows. `output` is its result, and `notes` its advice on standard error."""
+    """A command that the demo shows, with its output."""
 
     person: str
     command: str
     output: str
+    """What the command printed on standard output."""
     notes: str
+    """The advice that the command printed on standard error."""
 
 
 def print_step(step: Step) -> None:
@@ -84,7 +86,7 @@ class Person:
             self.pkn("up", "--name", self.name, *options, show=show)
 
     def stop(self) -> None:
-        """Stop the daemon, and remove what it has outside its home."""
+        """Stop the daemon, and remove its service and its socket folder, which lie outside the home."""
         stop_daemon_when_ready(App(str(self.home)))
         if service := installed_service(self.home):
             service.remove()
@@ -100,10 +102,10 @@ class Person:
         self.pkn("import", str(notes_folder), "--yes", show=show)
 
     def pkn(self, *words: str, text: str = "", show: bool = True, may_fail: bool = False) -> str:
-        """Run a command with `text` on standard input, and return its standard output.
+        """Run a pkn command with `text` on standard input, and return its standard output.
 
         Raises:
-            DemoFailed: it failed, and not `may_fail`.
+            DemoFailed: the command failed, and `may_fail` is false.
         """
         status, output, errors = self._run(words, text)
         if status != 0 and not may_fail:
@@ -113,7 +115,10 @@ class Person:
         return output
 
     def pkn_on_screen(self, *words: str) -> None:
-        """Show a command, and let it fit its result to the user's terminal. Its advice is left out."""
+        """Print a command, and run it with its standard output on the user's terminal.
+
+        The command can so fit its output to the terminal. Its advice on standard error is not shown.
+        """
         click.echo(bold(f"{self.name} $ {self._format_command(words)}"))
         status, _, errors = self._run(words, "", stdout=None)
         if status != 0:

@@ -38,7 +38,10 @@ def run_prompt(people: Sequence[Person]) -> None:
 
 
 def split_line(line: str, *, separator: str = os.sep) -> list[str]:
-    """Split a line as a shell does. A backslash is no escape if it is the path `separator`."""
+    """Split a line into words as a shell does.
+
+    Where the path `separator` is a backslash, as on Windows, a backslash does not escape anything.
+    """
     splitter = shlex.shlex(line, posix=True)
     splitter.whitespace_split = True
     splitter.commenters = ""

@@ -1,4 +1,7 @@
-"""Signals that end the demo, turned into KeyboardInterrupt so that it can stop its daemons first."""
+"""Handling of the signals that end the demo.
+
+They are turned into KeyboardInterrupt, so that the demo can stop its daemons before it exits.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Desktop notifications, for errors of the icon when there is neither a browser nor a terminal."""
+"""Desktop notifications, which report an error after a click on pkn's desktop icon.
+
+They are used when there is neither a browser nor a terminal to show the error.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,10 @@ from contextlib import suppress
 from pkn_system import system
 
 _DISPLAY_SECONDS = 15.0
-"""Time to stay running, since Windows and GNOME remove a notification when its sender exits."""
+"""How long the process keeps running after it has sent a notification.
+
+Windows and GNOME remove a notification when its sender exits.
+"""
 
 
 def notify(title: str, text: str) -> None:

@@ -21,7 +21,10 @@ from pkn_protocol.control.status import OPEN_BROWSER
 from pkn_system import system
 
 _DOUBLE_CLICK_SECONDS = 5.0
-"""Time in which a second click is ignored. A later one opens a tab: the user may have closed the first."""
+"""Time after a click on the icon in which a second click is ignored.
+
+A later click opens a new tab, because the user may have closed the first tab.
+"""
 _STARTING_VIEW = View("pkn is starting…", "This page goes on by itself.")
 _SLOW_START_VIEW = View(
     "pkn is starting…", "This takes longer than usual. If it never ends, restart your computer."
@@ -36,10 +39,10 @@ _FAILURE_ADVICE = (
 
 
 def open_pkn(app: App, file: Path | None) -> None:
-    """Start the daemon, and open a browser tab that shows pkn or says why it cannot.
+    """Start the daemon, and open a browser tab that shows pkn, or shows why pkn did not start.
 
     Raises:
-        Failure: no browser came, so the user has seen nothing.
+        Failure: no browser opened the tab, so the user has seen nothing.
     """
     with _debounce_click(app.home) as is_first:
         if is_first or file:
@@ -73,7 +76,10 @@ def _start_and_get_outcome(app: App, file: Path | None, tab: Tab) -> str | View:
 
 
 def describe_error(error: Exception) -> str:
-    """Return an error's message for the user, with a failure's message and hint as sentences."""
+    """Return the text that tells the user of an error.
+
+    For a `Failure`, the text has the message and the hint, each as a sentence.
+    """
     if isinstance(error, Failure):
         parts = filter(None, (error.message.removeprefix("pknd did not start: "), error.hint))
         return " ".join(f"{_capitalise(part).removesuffix('.')}." for part in parts)

@@ -1,6 +1,9 @@
-"""The icon's only window: a tab of the browser, served on loopback until it has shown the outcome.
+"""The browser tab that shows the progress of the start after a click on pkn's desktop icon.
 
-Not every desktop has a program for dialogs, and a browser in a sandbox could not read a private file.
+A server on the loopback address serves the tab until the tab has shown the outcome of the start.
+
+The tab is the only window, because not every desktop has a program for dialogs. The page is not a file,
+because a sandboxed browser could not read a private file.
 """
 
 from __future__ import annotations
@@ -22,10 +25,16 @@ from pkn_cli.failures import Failure
 
 _HOST = "127.0.0.1"
 _FIRST_PAGE_DELAY_SECONDS = 0.4
-"""Delay before the waiting page is sent. A running daemon answers sooner, so the user never sees it."""
+"""Delay before the page "pkn is starting" is sent.
+
+A daemon that already runs answers within this delay, so the user does not see that page then.
+"""
 _POLL_SECONDS = 10.0
 _BROWSER_TIMEOUT_SECONDS = 120.0
-"""Time for a browser's cold start, or for the next request of a tab in the background."""
+"""Longest wait for the browser to fetch the outcome.
+
+It allows for a browser's cold start, and for a tab in the background, whose next request may be late.
+"""
 _HEADERS = {
     "Content-Type": "text/html; charset=utf-8",
     "Content-Security-Policy": "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'",
@@ -78,9 +87,10 @@ class Tab:
             self._changed.notify_all()
 
     def end_with(self, outcome: str | View) -> None:
-        """Redirect the tab to an address, or leave it on a last view.
+        """Redirect the tab if `outcome` is an address, or else show `outcome` as the tab's final page.
 
-        Raise Failure if no browser has opened the tab.
+        Raises:
+            Failure: no browser has opened the tab.
         """
         with self._changed:
             self._outcome = outcome
@@ -143,7 +153,7 @@ class _RequestHandler(BaseHTTPRequestHandler):
         self._send(status, {"Refresh": "1"} if refresh else {}, page.encode("utf-8", "replace"))
 
     def log_message(self, *_: object, **__: object) -> None:
-        """Keep the secret paths out of the desktop's log."""
+        """Log nothing, because the secret request paths must stay out of the desktop's log."""
 
     def _send(self, status: HTTPStatus, headers: dict[str, str], body: bytes) -> None:
         self.send_response_only(status)

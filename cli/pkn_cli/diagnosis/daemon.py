@@ -44,7 +44,7 @@ def check_state(status: Status) -> Iterator[Finding]:
 
 
 def explain_removal() -> Finding:
-    """Explain why a removed machine has no peers."""
+    """Return the finding that peers refuse this machine because it was removed from the user's devices."""
     return Finding(
         "device",
         "this machine was removed from your devices, so peers refuse it",

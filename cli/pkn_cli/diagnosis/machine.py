@@ -46,7 +46,7 @@ def explain_not_running(home: Path, failure: NotRunning) -> Finding:
 
 
 def check_disk(home: Path) -> Finding:
-    """Check the place of the home, and the free space there."""
+    """Check that the home folder lies in a safe location, and that its disk has enough free space."""
     if is_in_app_package(home):
         install_command = shell_command("uv run start.py")
         return Finding(
@@ -93,7 +93,7 @@ def check_clock(home: Path) -> Finding:
 
 
 def check_service(home: Path) -> Finding:
-    """Check that the installed service names a program that exists, and watches the daemon."""
+    """Check that the installed service runs this installation of pkn, and that it supervises the daemon."""
     if unit := system_unit_of(home):
         return _check_system_unit(home, unit)
     if (manager := installed_service(home)) is None:
@@ -139,7 +139,10 @@ def _check_system_unit(home: Path, unit: Path) -> Finding:
 
 
 def check_editor() -> Finding:
-    """Check that the visual editor is installed. If it is not, the wheel's build has left the reason."""
+    """Check that the browser's visual editor is installed.
+
+    If the editor is missing, report the reason from a file that was written when pkn's wheel was built.
+    """
     daemon_spec = find_spec("pknd")
     build_folder = (
         Path(daemon_spec.origin or "" if daemon_spec else "").parent / "faces" / "web" / "static" / "built"

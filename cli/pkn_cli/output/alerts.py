@@ -15,9 +15,10 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.status import Status
 
 _OLD_RELEASE_PREFIXES = tuple(f"0.{minor}." for minor in range(1, 7))
-"""Releases whose daemons do not notice an upgrade.
+"""Version prefixes of the releases whose daemons do not notice that pkn was upgraded.
 
-They are listed because reading the installed version would slow down every status.
+Comparing with the installed version would need no list, but reading that version would slow down every `pkn
+status`.
 """
 
 
@@ -34,7 +35,10 @@ def note_old_daemon(app: App, status: Status) -> None:
 
 
 def note_defaults(app: App, status: Status) -> None:
-    """Point out each default setting once. A notice to a script does not count for the terminal."""
+    """Tell the user once about each default setting that the daemon reports.
+
+    If only a script has received a notice so far, it is shown once more on a terminal.
+    """
     for default in status.defaults:
         if claim_hint(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
             change_command = typed("config set {} {}", default.setting, default.other_value)
@@ -42,11 +46,12 @@ def note_defaults(app: App, status: Status) -> None:
 
 
 def claim_hint(home: Path, name: str, interval_s: float = math.inf) -> bool:
-    """Tell whether a hint is due, and if so record it as shown now.
+    """Tell whether a hint is due, and if so record that it is being shown now.
 
-    It is due if it has not appeared in this home for `interval_s` seconds.
+    A hint is due if it has not been shown for `interval_s` seconds.
 
-    An empty file in the home remembers the time. If the home is not writable, the hint appears each time.
+    The time is recorded as the modification time of an empty file in the home folder. If that folder is not
+    writable, the hint is always due.
     """
     stamp_file = home / f".told-{name}"
     with suppress(OSError):

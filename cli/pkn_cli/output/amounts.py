@@ -36,7 +36,10 @@ def ago(time_ms: int) -> str:
 
 
 def format_time(time_ms: int) -> str:
-    """Format a timestamp in local time, to the minute; in milliseconds if it is out of range."""
+    """Format a timestamp in local time, to the minute.
+
+    A timestamp outside the range of dates is given as a number of milliseconds.
+    """
     try:
         return time.strftime("%Y-%m-%d %H:%M", time.localtime(time_ms / 1000))
     except (OverflowError, OSError, ValueError):

@@ -1,4 +1,8 @@
-"""Lines about a circle's items that are on one machine only, lost, withheld or missing."""
+"""Lines about a team's items that are at risk.
+
+Such an item is on one machine only, is lost, or has not reached this machine yet. Or it is withheld: it has
+no effect until an admin accepts it.
+"""
 
 from __future__ import annotations
 

@@ -20,7 +20,10 @@ def note_undelivered(app: App, groups: Sequence[Undelivered], advice: str = "") 
 
 
 def note_delivery_state(app: App, undelivered: Undelivered | None) -> None:
-    """Say how far a new record has been delivered, unless a connected reader is about to fetch it."""
+    """Print how far the delivery of a new record to its readers has got.
+
+    Print nothing if a reader is connected and about to fetch the record.
+    """
     if undelivered is not None and (undelivered.files or not undelivered.online):
         reason = undelivered.reason or "no other person has it yet"
         app.note(f"{STAGE_WORDS.get(undelivered.stage, undelivered.stage)}; {reason}")
@@ -33,7 +36,7 @@ def note_deletions(app: App) -> None:
 
 
 def add_undelivered_changes(app: App, reply: Any) -> Any:
-    """With `--json`, add to a reply the deletions and removals that no other person has yet."""
+    """With `--json`, add to a reply the deletions and membership changes that have reached nobody yet."""
     undelivered = (
         [group for group in _list_undelivered(app) if group.deletions or group.member_changes]
         if app.json

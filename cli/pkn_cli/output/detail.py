@@ -1,6 +1,7 @@
 """Layout of one item for `pkn show`: its text, then comments, then ratings and related items.
 
-Threads of comments and answers have the nearest people first. Comments by strangers are folded away.
+Threads of comments and answers are sorted by how close their authors are to the user in the web of trust.
+Comments by strangers are collapsed.
 """
 
 from __future__ import annotations
@@ -62,10 +63,11 @@ def detail_lines(
     all_links: bool = False,
     notes: Mapping[str, str] | None = None,
 ) -> Iterator[str]:
-    """Yield the lines that show an item, with its excerpt if the text is not on this machine.
+    """Yield the lines that show an item. If its text is not on this machine, show its excerpt.
 
-    `show_all` adds the folded parts, and all fields of the item's record. `notes` has the texts of the
-    answers' notes by id.
+    `show_all` adds the parts that are otherwise collapsed, and all fields of the item's record.
+
+    An answer to a question may come with a note. `notes` maps the id of each such note to its text.
     """
     title = title_of(item.title)
     yield from map(bold, _wrap_to_terminal(title))
@@ -257,7 +259,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
 
 
 def _record_fields(item: ItemDetail) -> Iterator[Field]:
-    """Yield the fields of the item's record, and where its content is."""
+    """Yield the technical fields of the item's record, including the location of the item's content."""
     content = [sanitized(item.media_type or ""), size(item.size) if item.size else ""]
     yield "item", sanitized(item.id)
     yield "author", sanitized(item.author)
@@ -282,7 +284,10 @@ def _describe_location(item: ItemDetail) -> str:
 
 
 def _format_ratings(item: ItemDetail, show_all: bool) -> str:
-    """Format the mean rating and each person's rating. The daemon's reply lists only the newest ones."""
+    """Format the mean rating and each person's rating.
+
+    The daemon's reply lists only the newest ratings, so the others are only counted.
+    """
     if item.ratings.mean is None:
         return ""
     ratings = [f"{name_of(rating, own=rating.own)} {rating.value}" for rating in item.ratings.by]
@@ -295,7 +300,7 @@ def _format_ratings(item: ItemDetail, show_all: bool) -> str:
 
 
 def _join_names(names: Sequence[str], show_all: bool, *, total: int = 0) -> str:
-    """Join the first names, and count the others."""
+    """Join the first few names, or all names with `show_all`, and append the number of the rest."""
     listed = names if show_all else names[:_MAX_FIELD_ENTRIES]
     hidden_count = max(total, len(names)) - len(listed)
     return ", ".join([*listed, *([f"{hidden_count} more"] if hidden_count else [])])
@@ -358,7 +363,7 @@ def _thread_lines(
 def _note_lines(
     note: AnswerNote | None, texts: Mapping[str, str], indent: int, *, show_all: bool
 ) -> Iterator[str]:
-    """Lay out an answer's note inside it, or say why it is missing."""
+    """Lay out the note that came with an answer, or say why the note is missing."""
     if note is None:
         return
     margin = " " * indent

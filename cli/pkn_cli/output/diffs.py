@@ -32,7 +32,10 @@ def suggestion_lines(change: SuggestedChange, *, with_diff: bool = True) -> Iter
 
 
 def diff_lines(diff: str) -> Iterator[str]:
-    """Yield the lines of a unified diff with changed words in colour; without colours, the plain diff."""
+    """Yield the lines of a unified diff, with the changed words in colour.
+
+    If colours cannot be used, yield the plain diff.
+    """
     lines = sanitized(diff, lines=True, prose=True).split("\n")[:-1]
     if not can_use_colour():
         yield from lines

@@ -23,7 +23,7 @@ _SEPARATOR = " · "
 
 @contextmanager
 def preview_hits(hits: Sequence[Hit]) -> Iterator[None]:
-    """Show the headlines of results on a terminal, and take them away at the end."""
+    """Show the headlines of search results on a terminal, and erase them when the `with` block ends."""
     visible_hits: Sequence[Hit] = ()
     if hits and terminal_width() and os.environ.get("TERM") != "dumb":
         import shutil
@@ -48,7 +48,11 @@ def _print_headline(rank: int, hit: Hit) -> None:
 
 
 def print_hit(rank: int, hit: Hit) -> None:
-    """Print rank, reference and title; author, distance, age and tags; the passage."""
+    """Print one search result.
+
+    The first line has its rank, reference and title. The second has its author, the author's distance from
+    the user, its age and its tags. The matching passage follows.
+    """
     _print_headline(rank, hit)
     for line in wrap(_SEPARATOR.join(_list_facts(hit)), prose_width() - len(_INDENT)):
         click.echo(f"{_INDENT}{dim(line)}")
@@ -101,7 +105,10 @@ def _list_facts(hit: Hit) -> list[str]:
 
 
 def _describe_variants(variants: Sequence[Variant]) -> str:
-    """Count a hit's variants by kind, such as copies and cuttings, and say how to see them."""
+    """Describe the other items that have a search result's text, and say how to see them.
+
+    They are counted by kind, such as exact copies and cuttings (items made from a part of another item).
+    """
     counts = Counter(sanitized(variant.likeness) for variant in variants)
     names = {"same": ("copy", "copies"), "cutting": ("cutting", "cuttings")}
     parts = [
@@ -112,9 +119,10 @@ def _describe_variants(variants: Sequence[Variant]) -> str:
 
 
 def highlight_passage(passage: str, marks: Sequence[Mark]) -> list[str]:
-    """Wrap a passage, with its marked words in bold on a terminal and between ** elsewhere.
+    """Wrap a passage into lines, and highlight the words that `marks` points to.
 
-    Sanitizing replaces characters one for one, so the offsets of the marks stay valid.
+    The words are bold if colours can be used, and stand between ** otherwise. Sanitizing replaces characters
+    one for one, so the offsets in `marks` stay valid.
     """
     text = sanitized(passage, prose=True)
     bold_on, bold_off = (BOLD_ON, BOLD_OFF) if can_use_colour() else ("**", "**")

@@ -20,7 +20,10 @@ _MAX_LINES = 12
 _NAME_COLUMNS = 40
 _LARGE_FILE_BYTES = 10_000_000
 _PLAIN_NOTE_SUFFIXES = frozenset(NOTE_SUFFIXES) - {*note_suffixes("html"), ".asc"}
-"""Suffixes of notes that need no remark. Saved web pages and PGP files do get one."""
+"""Suffixes of ordinary notes, which the plan does not point out as unusual.
+
+Saved web pages and PGP files are not in this set, so the plan points them out.
+"""
 
 _AUDIENCE_HEADINGS = {
     "public": "To everybody (public)",
@@ -30,7 +33,10 @@ _AUDIENCE_HEADINGS = {
 
 
 def plan_lines(plan: ImportSummary, roots: Sequence[str], columns: int) -> Iterator[str]:
-    """Yield the files for each audience, the widest first, then what is left out; at most `columns` wide."""
+    """Yield the lines of an import's plan, each at most `columns` wide.
+
+    The files are grouped by audience, starting with the public ones. The files that are left out come last.
+    """
     yield from export_lines(plan)
     exports = {export.path for export in plan.exports}
     formatter = _PathFormatter(roots, columns, exports)
@@ -53,7 +59,10 @@ def plan_lines(plan: ImportSummary, roots: Sequence[str], columns: int) -> Itera
 
 
 def export_lines(summary: ImportSummary) -> Iterator[str]:
-    """Yield a line for each export of another program: which program made it, and how much is in it."""
+    """Yield a line for each imported path that another program has exported.
+
+    The line names that program, and counts the entries in its export.
+    """
     for export in summary.exports:
         yield (
             f"{sanitized(PurePath(export.path).name)}: {sanitized(export.name)}, "
@@ -69,7 +78,7 @@ def _file_lines(files: Iterable[PlannedFile], formatter: _PathFormatter) -> Iter
 
 
 def _folder_summary_lines(files: Sequence[PlannedFile], formatter: _PathFormatter) -> Iterator[str]:
-    """Yield folders with counts, then each unusual file."""
+    """Yield each top folder with its number of files, then a line for each unusual file."""
     folders = Counter(formatter.top_folder(file.path) for file in files)
     limit = _MAX_LINES if len(folders) <= _MAX_LINES else _MAX_LINES - 1
     listed_folders = sorted(folders.most_common(limit))
@@ -99,7 +108,7 @@ def _folder_summary_lines(files: Sequence[PlannedFile], formatter: _PathFormatte
 
 
 def _remark_lines(remarks: Mapping[str, str], formatter: _PathFormatter) -> Iterator[str]:
-    """Yield the first few paths, each with its remark, and count the rest."""
+    """Yield the first few paths, each with the plan's note about it, and count the rest."""
     for path, remark in list(remarks.items())[:MAX_LISTED_FILES]:
         yield from formatter.file_lines(path, remark)
     if len(remarks) > MAX_LISTED_FILES:
@@ -151,7 +160,7 @@ class _PathFormatter:
         return first + os.sep if slash else ""
 
     def file_lines(self, path: str, remark: str) -> Iterator[str]:
-        """Yield a file and a remark about it, on two lines if they do not fit on one."""
+        """Yield a file's path and the plan's note about it, on two lines if they do not fit on one."""
         name = self.display_path(path)
         remark = sanitized(remark)
         width = self._columns - 2
@@ -172,7 +181,10 @@ class _PathFormatter:
 
 
 def _clip_start(text: str, width: int) -> str:
-    """Cut the start off a path to fit `width` columns. The end stays, because names differ there."""
+    """Shorten a path to `width` columns by removing its start.
+
+    The end is kept, because that is where the paths of a list differ.
+    """
     if display_width(text) <= width:
         return text
     while display_width(text) > width - 1:

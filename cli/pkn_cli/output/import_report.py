@@ -13,7 +13,11 @@ _MAX_NAMES = 5
 
 
 def import_report_lines(account: ImportAccount | None, *, pages: bool) -> Iterator[str]:
-    """Yield a line on the texts if they have links or pictures, and one for each kind of omission."""
+    """Yield the lines of an import's report.
+
+    If the imported texts have links or pictures, the first line says how many of those work. Then each kind
+    of content that was left out gets a line.
+    """
     if account is None:
         return
     parts = [

@@ -29,7 +29,10 @@ _MIN_WRAP_COLUMN = 50
 
 
 def formula_rule(state: StateInline, silent: bool) -> bool:
-    """Parse a TeX formula and keep it unchanged. A rule for markdown-it, whose others remove backslashes."""
+    """Parse a TeX formula and keep its text unchanged, as an inline rule of markdown-it.
+
+    Without this rule, markdown-it's other rules would remove the formula's backslashes.
+    """
     match = _FORMULA.match(state.src, state.pos, state.posMax)
     if match is None:
         return False
@@ -40,7 +43,10 @@ def formula_rule(state: StateInline, silent: bool) -> bool:
 
 
 def inline_text(block: SyntaxTreeNode, *, styled: bool) -> Text:
-    """Return the styled text of a paragraph, a heading or a cell. Its line breaks are to be kept."""
+    """Return the styled text of a paragraph, a heading or a table cell.
+
+    The caller must keep any line breaks in the returned text.
+    """
     text = Text()
     for line in block.children:
         _append_nodes(text, line.children, "", styled)
@@ -74,7 +80,7 @@ def _append_nodes(text: Text, nodes: Iterable[SyntaxTreeNode], style: str, style
 
 
 def _append_link(text: Text, node: SyntaxTreeNode, style: str, styled: bool) -> None:
-    """Add the text and the address of a link, once where both are the same."""
+    """Append a link's text to `text`, followed by the link's address unless the two are the same."""
     start = len(text)
     _append_nodes(text, node.children, f"{style} underline", styled)
     address = _readable_address(str(node.attrs.get("href", "")))
@@ -83,7 +89,7 @@ def _append_link(text: Text, node: SyntaxTreeNode, style: str, styled: bool) -> 
 
 
 def _readable_address(address: str) -> str:
-    """Return a URL as it is, and the path of a file without percent-encoding."""
+    """Return a link's address for display. A file path is percent-decoded, and a URL is not."""
     return sanitized(address if ":" in address else unquote(address))
 
 

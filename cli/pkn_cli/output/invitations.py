@@ -23,7 +23,10 @@ def _invite_command(invitation: Invitation) -> str:
 
 
 def print_invitation(app: App, invitation: Invitation, *, message: str | None = None) -> None:
-    """Print an invitation, or a message with it. Its QR code appears on a terminal that has room for it."""
+    """Print an invitation, or instead the `message` that contains the invitation.
+
+    Without a message, the invitation's QR code is printed too, if the terminal has room for the code.
+    """
     if invitation.state is not InvitationState.OPEN:
         app.say(sanitized(invitation.invitation))
         verb = "expired" if invitation.state is InvitationState.EXPIRED else "was used"

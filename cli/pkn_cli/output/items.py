@@ -1,4 +1,4 @@
-"""Tables of items, and the formatting of an item's author, age, reference, title and verdicts."""
+"""Tables of items, and the formatting of an item's author, age, reference, title and review marks."""
 
 from __future__ import annotations
 
@@ -15,7 +15,11 @@ from pkn_protocol.control.verdicts import Verdict
 
 
 def author_of(item: ItemSummary) -> str:
-    """Return the author to show: the feed's name, or else the signer, after the speaker if there is one."""
+    """Return the name to show as an item's author.
+
+    For an entry of a feed, this is the feed's name. For any other item, it is the name of the person who
+    signed the item. If the signer only forwarded somebody's words, it is `SPEAKER, through SIGNER`.
+    """
     return sanitized(item.feed or "") or name_with_speaker(item.speaker, signer_of(item))
 
 
@@ -26,7 +30,7 @@ def signer_of(item: ItemSummary) -> str:
 
 
 def age_of(item: ItemSummary) -> str:
-    """Return the date that an item states, or else its age."""
+    """Return the item's own date if it has one, or else the time since the item was written."""
     return format_age(item.time) if item.dated is None else format_date(item.dated)
 
 
@@ -36,12 +40,16 @@ def writers_of(item: ItemSummary) -> str:
 
 
 def ref_of(item: ItemSummary) -> str:
-    """Return the reference of an item, which edits do not change. A page may have two current versions."""
+    """Return the short reference under which an item is listed.
+
+    This is the item's reference, which edits do not change. For a page it is the version's reference, because
+    a page may have two current versions.
+    """
     return item_ref(listed_id(item))
 
 
 def listed_id(item: ItemSummary) -> str:
-    """Return the full id under which an item is listed: its version's for a page, otherwise the item's."""
+    """Return the full id to list for an item: the version's id for a page, and otherwise the item's id."""
     return item.id if item.kind == Kind.PAGE else item.item
 
 
@@ -76,6 +84,6 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
 
 
 def describe_verdict(verdict: Verdict) -> str:
-    """Format a review mark with its author and its age."""
+    """Format a review mark, such as "still true", with its author and its age."""
     mark = sanitized(verdict.mark.replace("-", " "))
     return f"{mark}: {name_of(verdict, own=verdict.own)}, {ago(verdict.time)}"

@@ -1,7 +1,7 @@
-"""Markdown as lines for a terminal: headings, lists, code, quotes and tables.
+"""Rendering of Markdown as lines for a terminal: headings, lists, code, quotes and tables.
 
-It loads rich, so commands import it where they use it. HTML, and what other programs add to Markdown, stay as
-they were typed.
+This module loads the library rich, so commands import the module only where they use it. HTML and other
+programs' extensions of Markdown are shown as they were typed.
 """
 
 from __future__ import annotations
@@ -46,11 +46,12 @@ _TASK_CHECKBOX = re.compile(r"\[([ xX])\] ")
 def render_markdown(
     text: str, columns: int, *, title: str = "", targets: Mapping[str, str] | None = None
 ) -> Iterator[str] | None:
-    """Lay out a text in lines of at most `columns`; only code and long words may be wider.
+    """Lay out a text in lines of at most `columns`. Only code and long words may be wider.
 
-    A first heading that repeats the `title` is left out. `targets` has the id of each link's item.
+    A first heading that repeats the `title` is left out. `targets` maps the address of each link to the id of
+    the linked item.
 
-    Returns None for a text without Markdown, and for one that is nested too deep or has too many cells.
+    Return None if the text has no Markdown, is nested too deeply, or has too many table cells.
     """
     tokens = _parse(sanitized(text, lines=True, prose=True))
     if any(token.level >= _MAX_NESTING - 1 for token in tokens) or not (
@@ -67,7 +68,11 @@ def render_markdown(
 
 
 def _parse(text: str) -> list[Token]:
-    """Parse a text. A block with a merge conflict stays raw, or its markers would be headings and quotes."""
+    """Parse a Markdown text into tokens.
+
+    A block with a merge conflict is not parsed, because its conflict markers would be read as headings and
+    quotes.
+    """
     lines = split_lines(text)
     conflicts = find_conflicts(lines) if BEGIN_MARKER in text else []
     if not conflicts:
@@ -104,7 +109,7 @@ def _parser() -> MarkdownIt:
 
 
 def _is_markup(token: Token) -> bool:
-    """Tell whether a token stands for more than plain lines, which may be indented."""
+    """Tell whether a token is Markdown formatting. Plain or merely indented lines do not count."""
     return token.type not in _PLAIN_TOKEN_TYPES or any(
         child.type not in _PLAIN_TOKEN_TYPES for child in token.children or ()
     )
@@ -128,7 +133,7 @@ class _Renderer:
             yield from map(self._to_ansi, self._render_block(node, self._width))
 
     def _to_ansi(self, line: Text) -> str:
-        """Return a line with its styles as escape sequences. None of them contains a URL."""
+        """Return a line with its styles as ANSI escape sequences. No escape sequence contains a URL."""
         line.rstrip()
         if not self._styled:
             return line.plain
@@ -246,7 +251,10 @@ def wrap_styled(text: Text, width: int) -> list[Text]:
 
 
 def _inner_width(width: int, indent: int) -> int:
-    """Return the width of an indented block. Where it would be too narrow, the block is not indented."""
+    """Return the width that is left for a block after indenting it by `indent`.
+
+    If that would be too narrow, return the full `width`, and the block is not indented.
+    """
     return width - indent if width - indent >= _MIN_COLUMNS else width
 
 
@@ -260,7 +268,10 @@ def _prefix_lines(first_prefix: Text, other_prefix: Text, lines: Sequence[Text],
 
 
 def _insert_link_refs(tokens: Sequence[Token], targets: Mapping[str, str]) -> None:
-    """Replace the path of each link with its item's reference, and append the reference to wiki links."""
+    """Make the links in the tokens show the short references of the items that they point to.
+
+    In a Markdown link, the reference replaces the path. In a wiki link, the reference is appended.
+    """
     refs = {unquote(href).replace("\\|", "|"): item_ref(item) for href, item in targets.items()}
 
     def with_ref(link: re.Match[str]) -> str:

@@ -27,7 +27,10 @@ def meaning_search_hint() -> str:
 
 
 def offer_model_for_question(app: App, question: str) -> None:
-    """Offer the English model, if this home was never offered it. A script does not use up the offer."""
+    """Suggest downloading the English model for search by meaning, once for each home folder.
+
+    The suggestion appears only on a terminal, so a run from a script does not count as that one time.
+    """
     if app.json or not is_terminal(sys.stderr):
         return
     # An older daemon has no such route.
@@ -54,7 +57,10 @@ def _describe_activity(state: MeaningState) -> str:
 
 
 def wait_for_model(app: App) -> None:
-    """Show the download, until the model works or has failed. The daemon goes on after an interrupt."""
+    """Show the progress of the model's download, until the model is ready or has failed.
+
+    If the user presses Ctrl-C, the daemon continues the download.
+    """
     with StatusLine("loading the model") as status_line:
         while (state := app.client.call(STATUS).meaning) and state.model != OFF:
             if state.ready or state.problem:

@@ -1,4 +1,4 @@
-"""News and matches, one line each."""
+"""Printing of news, and of items that match a watched search, one line each."""
 
 from __future__ import annotations
 
@@ -37,9 +37,12 @@ _PLURAL_REMARK_ACTIONS = {"rating": "{count:,} people rated", "share": "shared {
 
 
 def print_news(line: NewsLine, number: str = "") -> None:
-    """Print a line of news: reference, author and action, title, kind and age, and a comment's start.
+    """Print one line of news.
 
-    `number` begins the line, and ends with spaces.
+    The line has the item's reference, who did what, the title, the kind and the age. For a comment it also
+    has the comment's first words.
+
+    `number` is the line number to print first, including the spaces that follow it.
     """
     title = title_of(line.item.title)
     quote = line.mention_line or line.plain_quote or line.quote

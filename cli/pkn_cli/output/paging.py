@@ -15,7 +15,10 @@ _PROMPT_ROWS = 2
 
 
 def print_paged(lines: Iterable[str]) -> None:
-    """Print lines, in the pager if they do not fit the terminal. It opens before all lines are generated."""
+    """Print lines, through the pager if they do not fit the terminal.
+
+    The pager opens as soon as one screen is full, before the remaining lines are generated.
+    """
     width = terminal_width()
     if width is not None and (system.has_pager or os.environ.get("PAGER")):
         import shutil

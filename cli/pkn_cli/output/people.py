@@ -40,7 +40,7 @@ def _self_given_name(person: Person) -> str:
 
 
 def trust_line(person: Person) -> str:
-    """Describe a person's trust, distance and vouchers in one line."""
+    """Describe in one line how the user trusts a person, how distant they are, and who vouches for them."""
     parts = [relationship_label(person)]
     if person.doubted:
         parts.append("summaries found false")
@@ -67,7 +67,7 @@ def relationship_label(person: Person | Peer | Expert) -> str:
 
 
 def advice_on_strangers(peers: Sequence[Peer]) -> str:
-    """Name trust as the next step if strangers are online; otherwise return an empty text."""
+    """Return the advice to run `pkn trust` if strangers are online, or else an empty text."""
     online = [
         peer for peer in peers if peer.state is PeerState.ONLINE and relationship_label(peer) == "stranger"
     ]

@@ -38,7 +38,7 @@ def print_published(app: App, item: Published) -> None:
 
 
 def print_remark(app: App, remark: Remark, outcome: str) -> None:
-    """Print the outcome of a remark, the title of its item, and who may read it."""
+    """Print the outcome of a remark, such as a comment or rating, with the item's title and the readers."""
     # Comments and shares have references of their own.
     has_own_ref = remark.kind in ("comment", "share", "bookmark", "question")
     _print_outcome(
@@ -76,5 +76,5 @@ def _describe_readers(item: Published | Remark) -> str:
 
 
 def old_versions_note() -> str:
-    """Return the warning that a new reader of earlier items can also read their old versions."""
+    """Return the warning that a person who gets access to items can also read their old versions."""
     return f"old versions of edited items are readable too; to drop them: {typed('history ITEM --drop-old')}"

@@ -1,4 +1,4 @@
-"""QR codes on a terminal, two rows of modules in a line."""
+"""QR codes on a terminal. Each line of text shows two rows of the code's squares (modules)."""
 
 from __future__ import annotations
 
@@ -9,17 +9,19 @@ import sys
 from pkn_cli.output.terminal import can_use_colour, is_terminal
 
 _MARGIN = 2
-"""Light modules around the code. The standard asks for 4, and phones are content with 2."""
+"""Width of the light border around the code, in modules. The standard asks for 4, but phones read 2."""
 _BLACK_ON_WHITE = "\x1b[38;5;16;48;5;231m"
 _RESET_COLOURS = "\x1b[0m"
 _HALF_BLOCKS = " ▄▀█"
 
 
 def qr_code(text: str, *, reserved_lines: int) -> list[str]:
-    """Return the lines of a text's QR code; none if it and `reserved_lines` do not fit the terminal.
+    """Return the lines of the QR code for a text.
 
-    The colours are fixed, so that a phone can read the code on a dark and on a light terminal. Without
-    colours it is drawn for a dark one.
+    Return no lines if the terminal has no room for the code and for `reserved_lines` further lines.
+
+    The colours are fixed, so that a phone can read the code on a dark and on a light terminal. If colours
+    cannot be used, the code is drawn for a dark terminal.
     """
     if not is_terminal(sys.stdout) or os.environ.get("TERM") == "dumb" or not _can_print_blocks():
         return []

@@ -1,4 +1,7 @@
-"""Short references to items, people and devices, and display names that mark self-given names as claimed."""
+"""Short references to items, people and devices, and people's names for display.
+
+A name that a person gave themselves is shown as "claimed", because anybody can claim any name.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,11 @@ def short_ref(reference: str) -> str:
 
 
 def version_ref(identifier: str, item: str, *, current: bool) -> str:
-    """Return the reference of a version. The item's id alone means its newest version, not the first."""
+    """Return the short reference of a version.
+
+    An item's first version has the same id as the item, and that id alone means the newest version. So a
+    first version that is no longer current gets the suffix `FIRST_VERSION`.
+    """
     return item_ref(identifier) + (FIRST_VERSION if identifier == item and not current else "")
 
 
@@ -114,7 +121,10 @@ def person_name(petname: str | None, name: str | None) -> str:
 
 
 def distance_label(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
-    """Write the distance of a person: you, in a circle, distance 1 to 3, stranger, or blocked."""
+    """Return a label for how close a person is to the user in the web of trust.
+
+    The label is `you`, `in TEAM`, `distance 1` to `distance 3`, `stranger` or `blocked`.
+    """
     if blocked:
         return "blocked"
     if circles and distance not in (0, 1):
@@ -125,9 +135,9 @@ def distance_label(distance: int | None, *, blocked: bool = False, circles: tupl
 
 
 def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
-    """Return labels for how an item's author is related to the user, and for its audience.
+    """Return a label for how an item's author is related to the user, and a label for the item's audience.
 
-    For a colleague's item a single label, such as `in aero`, says both.
+    For a colleague's item, the single label `in TEAM` says both.
     """
     if item.trust is Trust.NONE and item.distance == 1:
         if item.audience == "me":
@@ -144,5 +154,5 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
 
 
 def audience_label(audience: str) -> str | None:
-    """Return `to garden` for an audience that is a circle or one person; None for any other."""
+    """Return `to NAME` for an audience that is a team or one person, or None for any other audience."""
     return None if audience in ("public", "trusted", "private") else f"to {sanitized(audience)}"

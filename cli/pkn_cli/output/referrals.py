@@ -34,7 +34,7 @@ def question_state_lines(conversation: Conversation | None) -> Iterator[str]:
 
 
 def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
-    """Yield lines on the answer that a note came with, and on how to reply to it."""
+    """Yield lines for a note that was sent with an answer: which question it answers, and how to reply."""
     if origin is None or origin.question is None or origin.comment is None:
         return
     yield f"it came with an answer to {item_ref(origin.question)}"
@@ -47,7 +47,7 @@ def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
 
 
 def next_command(question: Question) -> str:
-    """Return the command for the next step of a listed question, with its purpose."""
+    """Return the hint that names the user's next step for a listed question, such as `to answer: COMMAND`."""
     reference = item_ref(question.item)
     passing = question.passing or Passing()
     if question.act == SEND_NOTE and passing.notes:
@@ -69,7 +69,10 @@ def _recipient_argument(person: Contributor) -> str:
 
 
 def passing_lines(passing: Passing | None, reference: str, *, own: bool = False) -> Iterator[str]:
-    """Yield lines on passing a question on: who got it, who may know, and the commands to use."""
+    """Yield lines about forwarding a question to other people.
+
+    They say who has already got the question, who may know the answer, and which commands to use.
+    """
     if passing is None:
         return
     if passing.problem:
@@ -103,7 +106,10 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
 
 
 def conversation_lines(comment: Comment) -> Iterator[str]:
-    """Yield the next steps to show below a comment that a friend passed on, or that brings a note."""
+    """Yield hints on the user's next steps, to be shown below a comment.
+
+    There are hints for a comment that a friend forwarded, and for a comment that comes with a note.
+    """
     reference = item_ref(comment.id)
     introduce_command = typed("comment {} --introduce", reference)
     if comment.introduces:

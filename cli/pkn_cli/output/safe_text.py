@@ -1,8 +1,10 @@
 """Sanitizing of other people's text before it reaches a terminal.
 
-Titles, names, tags, texts and file names are other people's. Control characters could move the cursor or
-retitle the window, bidirectional controls could make `exe.txt` of `txt.exe` (CVE-2021-42574), tag characters
-and the like hide text. Each is replaced by U+FFFD, one for one, so that offsets into the text stay true.
+Any title, name, tag, text or file name may come from another person. Control characters in it could move the
+cursor or change the window's title. Bidirectional controls could make `txt.exe` look like `exe.txt`
+(CVE-2021-42574). Unicode tag characters and the like could hide text.
+
+Each such character is replaced by one U+FFFD, so that offsets into the text stay valid.
 """
 
 from __future__ import annotations
@@ -20,23 +22,33 @@ _ALLOWED_FORMAT_CHARS = frozenset(
     "\u0600\u0601\u0602\u0603\u0604\u0605\u06dd\u070f\u0890\u0891\u08e2\U000110bd\U000110cd"
 )
 _DIRECTION_MARKS = frozenset("\u200e\u200f\u061c")
-"""Marks that mixed Hebrew or Arabic prose needs. In a name or path they could reorder its parts."""
+"""Invisible direction marks, which prose needs if it mixes Hebrew or Arabic with other scripts.
+
+They are allowed only in prose, because they could reorder the parts of a name or path.
+"""
 _EMOJI_RANGE = ("\U0001f000", "\U0001faff")
-"""The first and last character of the blocks that get new emoji, which Python's tables may not know yet."""
+"""The first and last character of the Unicode blocks to which new emoji are added.
+
+The whole range is allowed, because Python's Unicode tables may not know the newest emoji.
+"""
 _FLAG_EMOJI = [
     "\U0001f3f4" + "".join(chr(0xE0000 + ord(letter)) for letter in region) + "\U000e007f"
     for region in ("gbeng", "gbsct", "gbwls")
 ]
-"""The only emoji with tag characters that Unicode recommends: England, Scotland and Wales."""
+"""The flags of England, Scotland and Wales.
+
+They are the only emoji recommended by Unicode that contain tag characters.
+"""
 # Controls, formats, surrogates, private use, not assigned, line and paragraph separators.
 _UNSAFE_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"})
 _WHITESPACE = frozenset("\t\n\v\f\r\x85\u2028\u2029")
 
 
 def sanitized(text: str, *, lines: bool = False, prose: bool = False) -> str:
-    """Make text safe to print and keep its length.
+    """Make a text safe to print, without changing its length.
 
-    Line breaks and tabs become spaces unless `lines`. Only `prose`, an item's text, keeps marks of direction.
+    Line breaks and tabs become spaces, unless `lines` is true. Direction marks are kept only if `prose` is
+    true, as for an item's text.
     """
     if text.isprintable():
         return text

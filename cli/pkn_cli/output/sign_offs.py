@@ -1,4 +1,7 @@
-"""Sign-offs on a terminal: their state above a text, the requests to read, and the table of signers."""
+"""Terminal output for sign-offs: members' signed "I have read this", and admins' approvals.
+
+This covers the state that is shown above a text, the requests to read a text, and the table of signers.
+"""
 
 from __future__ import annotations
 
@@ -95,12 +98,18 @@ def print_read_requests(app: App, requests: Sequence[ReadRequest]) -> None:
 
 
 def sharing_advice(item: str) -> str:
-    """Return the advice on how to send a request, with its text, to members who cannot open it."""
+    """Return the command hint for members who cannot open a request to read an item.
+
+    The command sends the request again, together with the item's current text.
+    """
     return f"to send it with the present text: {typed('signoff remind {} --share', item_ref(item))}"
 
 
 def describe_shut_out(item: str, people: Sequence[Contributor], title: str = "it") -> str:
-    """Say which members cannot open a request because they joined without the team's history."""
+    """Say which members cannot open a request to read an item, and how to send it to them.
+
+    These members joined without access to what the team had written before.
+    """
     problem = f"{_join_names(people)} joined without the past, and cannot open the request to read {title}"
     return f"{problem}; {sharing_advice(item)}"
 

@@ -1,4 +1,7 @@
-"""Tables and fields that fit the terminal. wcwidth is loaded only when foreign text needs it."""
+"""Tables and name-value lists that fit the terminal's width.
+
+The library wcwidth is loaded only for text that may have wide or combining characters.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,10 @@ _PROSE_INDENT = "    "
 
 
 def team_column_header() -> str:
-    """Return the header of the team column: "team", or the released word "circle" for scripts."""
+    """Return the header of the team column: "team" on a terminal, and "circle" elsewhere.
+
+    Scripts may rely on "circle", which earlier releases printed.
+    """
     return "circle" if terminal_width() is None else "team"
 
 
@@ -36,13 +42,17 @@ def print_table(
 ) -> None:
     """Print rows under headers, with all cells sanitized.
 
-    The first column holds references that can be typed. `flexible`, `shrinkable` and `droppable` are indexes
-    of columns. On a terminal each row fits in a line: the `flexible` and `shrinkable` columns are cut. If
-    that is not enough, the `droppable` ones are left out, in the given order. A flexible last column is
-    prose, and is wrapped instead.
+    The first column holds references that the user can type. `flexible`, `shrinkable` and `droppable` are
+    indexes of columns.
 
-    Without a terminal nothing is cut, and an unusually long row sticks out. `numbered` is for terminals, and
-    for tables without prose.
+    On a terminal, each row is made to fit on one line. First the `flexible` and `shrinkable` columns are
+    truncated. If that is not enough, the `droppable` columns are left out, in the given order.
+
+    If the `flexible` column is the last column, it counts as prose, and is wrapped instead.
+
+    Without a terminal, nothing is truncated, so an unusually long row is wider than the others.
+
+    `numbered` adds line numbers, but only on a terminal, and not in a table with prose.
     """
     cells = [[sanitized("" if cell is None else str(cell)) for cell in row] for row in (headers, *rows)]
     total_width = terminal_width()
@@ -116,7 +126,10 @@ def _format_row(row: Sequence[str], widths: Sequence[int], *, header: bool) -> s
 
 
 def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int) -> None:
-    """Print rows whose last cell is wrapped, beside the others or below them where there is little room."""
+    """Print rows, and wrap the last cell of each row.
+
+    The last cell stands beside the other cells. If there is too little room there, it stands below them.
+    """
     widths = _column_widths([row[:-1] for row in cells])
     prefix_width = sum(widths) + _COLUMN_GAP * len(widths)
     fits_beside = total_width - prefix_width >= _MIN_PROSE_WIDTH

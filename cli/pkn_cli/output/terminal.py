@@ -29,7 +29,10 @@ def can_ask() -> bool:
 
 
 def can_use_colour() -> bool:
-    """Tell whether to use colours: on a terminal, unless NO_COLOR (no-color.org) or a dumb one forbids it."""
+    """Tell whether to use colours: stdout is a terminal, TERM is not "dumb", and NO_COLOR is not set.
+
+    See no-color.org for NO_COLOR.
+    """
     return is_terminal(sys.stdout) and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
@@ -43,7 +46,10 @@ def terminal_width(stream: TextIO | None = None) -> int | None:
 
 
 def prose_width() -> int:
-    """Return the width to wrap prose at: the terminal's, up to a limit, or a default without one."""
+    """Return the width at which to wrap prose.
+
+    This is the terminal's width, up to a limit. Without a terminal it is a default width.
+    """
     return min(terminal_width() or _DEFAULT_PROSE_COLUMNS, _MAX_PROSE_COLUMNS)
 
 

@@ -18,7 +18,10 @@ _FRONT_MATTER_FIELD = re.compile(r"[\w\"'-][^:=]*[:=]")
 def text_lines(
     text: str, *, markdown: bool, title: str = "", indent: int = 0, targets: Mapping[str, str] | None = None
 ) -> Iterable[str]:
-    """Lay out a text that is indented by `indent` columns. On a terminal it does not repeat its `title`."""
+    """Lay out a text, leaving room for an indent of `indent` columns.
+
+    On a terminal, a first heading or a whole text that only repeats `title` is left out.
+    """
     width = terminal_width()
     if width is None:
         return sanitized(text, lines=True, prose=True).rstrip("\n").expandtabs(4).split("\n")
@@ -37,7 +40,7 @@ def text_lines(
 
 
 def _plain_lines(text: str, width: int) -> Iterator[str]:
-    """Yield the lines as they are. A long one is wrapped, and continues below its first word."""
+    """Yield a text's lines without rendering them. A long line is wrapped, and keeps its indent."""
     for line in sanitized(text, lines=True, prose=True).strip("\n").expandtabs(4).split("\n"):
         yield from wrap(line, width, indent=" " * min(len(line) - len(line.lstrip(" ")), width // 2))
 

@@ -1,6 +1,7 @@
-"""Wrapping of prose by display width: at spaces, and between wide characters, whose scripts have none.
+"""Wrapping of prose by its display width.
 
-A command that a message advises is never broken, so that it can be pasted.
+Lines break at spaces. They also break between wide characters, because scripts such as Chinese have no
+spaces. A command that a message suggests is never broken, so that the user can paste it.
 """
 
 from __future__ import annotations
@@ -73,7 +74,10 @@ def _split_at_breaks(text: str) -> list[str]:
 
 
 def _split_words(text: str) -> list[str]:
-    """Split text into runs of spaces, words, and wide characters with their combining ones."""
+    """Split a text into words, runs of spaces, and single wide characters.
+
+    A combining character stays with the character before it.
+    """
     words: list[str] = _SPACES_OR_WORD.findall(text)
     if is_all_narrow(text):
         return words

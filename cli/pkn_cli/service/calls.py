@@ -14,7 +14,8 @@ def run_manager(*command: str) -> str:
     """Run a command of the service manager, and return its output.
 
     Raises:
-        Failure: it is missing, or failed; with the first line that it printed.
+        Failure: the program is missing, or it failed. The message then has the first line that the program
+            printed.
     """
     try:
         process = subprocess.run(

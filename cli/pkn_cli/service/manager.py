@@ -35,7 +35,7 @@ def installed_service(home: Path) -> ServiceManager | None:
 
 
 def service_name(home: Path) -> str:
-    """Return `pknd` for the usual home, and a name of its own for any other."""
+    """Return the name of a home's service: `pknd` for the default home, and `pknd-HASH` for any other."""
     from platformdirs import user_data_dir
 
     if home == Path(user_data_dir("pkn", appauthor=False)).resolve():

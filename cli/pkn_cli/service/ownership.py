@@ -1,4 +1,7 @@
-"""Checks of whether systemd supervises the daemon and so restarts it, and commands that make it do so."""
+"""Checks of whether systemd supervises the daemon, and commands that put the daemon under systemd.
+
+Only a supervised daemon is restarted after a crash.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,10 @@ def unit_state(unit: Path, *, is_user_unit: bool = False) -> UnitState | None:
 
 
 def can_take_over(unit: Path) -> bool:
-    """Tell whether a server's unit stops a running daemon by itself. Units from pkn up to 0.7 do not."""
+    """Tell whether a server's systemd unit first stops a daemon that is already running.
+
+    Units that were written by pkn 0.7 or earlier do not.
+    """
     return "\nExecStartPre=" in unit.read_text("utf-8", "replace")
 
 

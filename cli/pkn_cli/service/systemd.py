@@ -105,9 +105,10 @@ def build_user_unit(command: Sequence[str], errors: Path) -> str:
 
 
 def build_system_unit(command: Sequence[str], home: Path, user: str) -> str:
-    """Return the text of a server's unit. It has no restart limit, since no user is there to restart it.
+    """Return the text of the system-wide unit that runs the daemon on a server.
 
-    It first stops a daemon that an installation, an update or `pkn up` has started.
+    The unit has no restart limit, because a server has no user who could restart the daemon by hand. Before
+    it starts, the unit stops any daemon that an installation, an update or `pkn up` has started.
     """
     stop_command = [sys.executable, "-P", "-m", "pkn_cli.desktop", "--home", str(home), "--stop"]
     # Only commands have variables.
@@ -129,7 +130,10 @@ def _format_exec_line(command: Sequence[str]) -> str:
 
 
 def quote_word(word: str) -> str:
-    """Quote a word as systemd.syntax(7) reads it. A dollar sign would begin a variable."""
+    """Quote a word for a unit file, following systemd.syntax(7).
+
+    Dollar signs are doubled, because a single one would begin a variable.
+    """
     escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("$", "$$")
     return f'"{_escape_specifiers(escaped)}"'
 

@@ -1,4 +1,4 @@
-"""The icon's picture: the three bars of the web interface on a tile."""
+"""Drawing of the icon: three bars, as in the web interface, on a rounded square."""
 
 from __future__ import annotations
 
@@ -8,11 +8,14 @@ from PIL import Image, ImageDraw
 
 _ACCENT_COLOUR = "#8a1c5c"
 _GRID_CELLS = 16
-"""Cells along one side of the picture. Edges lie on this grid, so the smallest size is sharp."""
+"""Number of grid cells along one side of the picture.
+
+The edges of the bars lie on this grid, so the icon is sharp even at its smallest size.
+"""
 _BARS = ((3, 3, 5, 13), (7, 5, 9, 11), (11, 6, 13, 10))
 _CELL_PIXELS = 64
 _MAC_MARGIN_PIXELS = 124
-"""A Mac's tiles fill four fifths of their picture."""
+"""Transparent margin around the icon on macOS, where an icon fills four fifths of its picture's width."""
 
 
 def draw_icon(file: Path, pixels: int = 256) -> None:

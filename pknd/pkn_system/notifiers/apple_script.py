@@ -1,4 +1,7 @@
-"""Notifications on macOS, through AppleScript. Only a signed application could learn of a click."""
+"""Notifications on macOS, through AppleScript.
+
+Clicks on a notification are not reported, because macOS reports them only to a signed application.
+"""
 
 from __future__ import annotations
 

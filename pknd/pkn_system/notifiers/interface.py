@@ -9,17 +9,18 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 
 ANSWER_SECONDS = 5.0
-"""Timeout for the system's notification service. One that takes longer counts as hanging."""
+"""Timeout for a call to the system's notification service. A slower service is taken to hang."""
 
 
 class Notifier(ABC):
     """Sender of desktop notifications.
 
-    Methods run on the event loop, end within a few times `ANSWER_SECONDS`, and raise OSError.
+    Its methods run on the event loop, and may raise OSError. Each takes at most a small multiple of
+    `ANSWER_SECONDS`.
     """
 
     caveat = ""
-    """Instructions for the user, on a system that drops notifications without an error."""
+    """Instructions on how to allow notifications, for a system that may drop them without an error."""
 
     @abstractmethod
     async def connect(self) -> None:
@@ -27,7 +28,10 @@ class Notifier(ABC):
 
     @abstractmethod
     async def show(self, title: str, body: str, on_click: Callable[[], object]) -> None:
-        """Show two lines of plain text. After TimeoutError they may still appear."""
+        """Show a notification with a title and a body, both plain text.
+
+        The notification may still appear after this method has raised TimeoutError.
+        """
 
     async def open_address(self, address: str) -> None:
         """Open an address in the user's browser."""

@@ -25,7 +25,10 @@ _PORTAL = DBusAddress(
 )
 _CLICK_RULE = MatchRule(type="signal", interface=_BUS_NAME, member="ActionInvoked")
 _MAX_CLICKABLE = 100
-"""Most notifications whose click handlers are kept. Desktops keep fewer of one program."""
+"""Maximum number of notifications whose click handlers are kept.
+
+That is enough, because desktops keep fewer notifications from one program.
+"""
 
 
 class BusNotifier(Notifier):
@@ -34,7 +37,10 @@ class BusNotifier(Notifier):
         self._exit_stack = AsyncExitStack()
         self._capabilities: list[str] = []
         self._click_handlers: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(_MAX_CLICKABLE)
-        """By service and number, since a restarted service counts from 1 again."""
+        """Click handlers, by the bus name of the notification service and the notification's number.
+
+        The number alone is not unique, because a restarted service counts from 1 again.
+        """
 
     async def connect(self) -> None:
         try:
@@ -98,7 +104,7 @@ class BusNotifier(Notifier):
 
 @asynccontextmanager
 async def _bus_timeout() -> AsyncIterator[None]:
-    """Limit the time of a bus operation, and raise jeepney's errors as OSError."""
+    """Limit the time of a bus operation, and turn the errors of the D-Bus library jeepney into OSError."""
     try:
         async with asyncio.timeout(ANSWER_SECONDS):
             yield

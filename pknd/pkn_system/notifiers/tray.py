@@ -23,12 +23,15 @@ from pkn_system.notifiers.interface import ANSWER_SECONDS, Notifier
 from pkn_system.windows.errors import os_errors
 
 _gui: Any = win32gui
-"""`win32gui` without types, because its stubs refuse the tuples and dictionaries that it takes."""
+"""The module `win32gui`, typed as `Any`.
+
+Its type stubs reject tuples and dictionaries that its functions do accept.
+"""
 _ICON_MESSAGE = win32con.WM_APP
 _BALLOON_CLICK = win32con.WM_USER + 5
-"""NIN_BALLOONUSERCLICK."""
+"""The Windows message NIN_BALLOONUSERCLICK, which reports a click on a balloon."""
 _TITLE_UNITS, _BODY_UNITS = 63, 255
-"""The room in NOTIFYICONDATA, in units of UTF-16."""
+"""Maximum lengths of a balloon's title and body in Windows' NOTIFYICONDATA, in UTF-16 code units."""
 _BALLOON_TIMEOUT_MS = 30_000
 
 
@@ -89,7 +92,10 @@ class TrayNotifier(Notifier):
         _gui.Shell_NotifyIcon(_gui.NIM_MODIFY, (window, 0, flags | _gui.NIF_INFO, *icon, *balloon))
 
     def _run_window(self, window_future: Future[int]) -> None:
-        """Make the hidden window that gets the icon's clicks. It ends with this thread."""
+        """Create the hidden window that receives the clicks on the icon, and run its message loop.
+
+        The window exists as long as the calling thread does.
+        """
         try:
             with os_errors():
                 self._picture = _load_picture()

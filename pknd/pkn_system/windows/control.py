@@ -1,8 +1,13 @@
-"""The control channel: a port on loopback, and two secrets in a file that only the user can read.
+"""The connection between commands and the daemon on Windows: a TCP port on the loopback address.
 
-Python has no Unix sockets here, and named pipes need the event loop that cannot hand sockets on. Each request
-carries the `token`, and each reply to one the `proof`. A client waits for the proof before it says anything
-else, since another user may have taken the port of a daemon that was killed. Both are new for each run.
+Python has no Unix sockets on Windows. Named pipes would need asyncio's default event loop, which cannot hand
+a socket over to other code.
+
+Two secrets protect the port. They are new for each run of the daemon, and lie in a file that only the user
+can read. Each request carries the secret `token`. Each reply to such a request carries the secret `proof`.
+
+A client waits for the proof before it sends its real request. After a daemon was killed, another user may
+have taken its port.
 """
 
 from __future__ import annotations
@@ -39,7 +44,9 @@ class ControlAddress(NamedTuple):
     pid: int
     port: int
     token: str
+    """Secret that each request carries, to prove that it comes from the user."""
     proof: str
+    """Secret that each reply carries, to prove that it comes from the daemon."""
 
 
 class LoopbackListener(ControlListener):
@@ -66,7 +73,10 @@ class LoopbackListener(ControlListener):
 
 
 class _InterruptibleSocket(socket.socket):
-    """A socket whose reader stops waiting when another thread shuts it down, as on other systems."""
+    """Socket whose blocked read returns when another thread shuts the socket down.
+
+    On other systems, every socket behaves like this.
+    """
 
     _is_shut = False
 

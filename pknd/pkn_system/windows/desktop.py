@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
 
 _ESCAPE_SEQUENCES = 0x4
-"""ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
+"""The console mode ENABLE_VIRTUAL_TERMINAL_PROCESSING, which makes a console obey escape sequences."""
 
 
 class WindowsDesktop(Desktop):

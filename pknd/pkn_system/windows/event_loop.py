@@ -12,12 +12,19 @@ from collections.abc import Iterable
 assert sys.platform == "win32"
 
 _MAX_SOCKETS = 512
-"""FD_SETSIZE in Python's build. One more would raise an error in the event loop, and end the daemon."""
+"""Maximum number of sockets in one call of `select`. It is FD_SETSIZE in Python's build for Windows.
+
+With one more socket, the call would raise an error in the event loop, and the daemon would end.
+"""
 _POLL_SECONDS = 0.01
 
 
 class EventLoop(asyncio.SelectorEventLoop):
-    """A loop whose sockets can be handed on. The default loop ties them to a completion port for good."""
+    """Event loop whose sockets can be duplicated and handed over to other code.
+
+    The default loop on Windows prevents that, because it binds each socket to an I/O completion port for
+    good.
+    """
 
     def __init__(self) -> None:
         super().__init__(_WideSelector())
@@ -32,7 +39,10 @@ class EventLoop(asyncio.SelectorEventLoop):
 
 
 class _WideSelector(selectors.SelectSelector):
-    """A selector for more than `_MAX_SOCKETS` sockets. It waits for one group, and polls the others."""
+    """Selector that can handle more than `_MAX_SOCKETS` sockets.
+
+    It splits the sockets into groups of that size. It waits on the first group, and polls the other groups.
+    """
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if len(self.get_map()) <= _MAX_SOCKETS:

@@ -1,4 +1,7 @@
-"""File operations on Windows, where a program with an open file decides who may read, rename or delete it."""
+"""File operations on Windows.
+
+On Windows, a program that opens a file decides whether others may read, rename or delete the file meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -38,9 +41,16 @@ _CREATION_MODES = {
     os.O_CREAT | os.O_TRUNC: win32file.CREATE_ALWAYS,
 }
 _CLOUD_ATTRIBUTES = stat.FILE_ATTRIBUTE_OFFLINE | 0x40000 | 0x400000
-"""With FILE_ATTRIBUTE_RECALL_ON_OPEN and FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS, which OneDrive sets."""
+"""File attributes that mark a file whose content is only in the cloud.
+
+The two numbers are FILE_ATTRIBUTE_RECALL_ON_OPEN and FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS, which OneDrive
+sets.
+"""
 _LOCK_OFFSET = 1 << 30
-"""Offset of the byte that `lock_file` locks. It is far past the content, since others cannot read it."""
+"""Offset of the byte that `lock_file` locks.
+
+Other processes cannot read a locked byte, so the offset lies far beyond the file's content.
+"""
 _RETRY_SECONDS = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 """Delays between retries. Virus scanners and the search index hold a new file open for a moment."""
 _NO_FOLDER_SYNC_ERRORS = frozenset(
@@ -54,6 +64,7 @@ _NO_FOLDER_SYNC_ERRORS = frozenset(
 )
 _DEVICE_NAME_PATTERN = r"(?i)(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)"
 _POSITION_LOCKS = tuple(threading.Lock() for _ in range(256))
+"""Locks that keep two threads from moving the position of the same file descriptor at once."""
 
 
 class WindowsFiles(Files):
@@ -136,7 +147,10 @@ class WindowsFiles(Files):
 
 
 def _open_handle(path: Path | str, flags: int) -> Any:
-    """Open a file or folder. Python's own `open` would keep Word from saving it, and us from erasing it."""
+    """Open a file or folder, and return a Windows handle that lets others write, rename and delete it.
+
+    A file that Python's own `open` holds could not be saved by Word, nor erased by pkn.
+    """
     with os_errors(path):
         return win32file.CreateFileW(
             _extended_path(path),

@@ -18,11 +18,14 @@ from pkn_system.windows.errors import os_errors
 
 _ADMINISTRATORS = "S-1-5-32-544"
 _TRUSTED_SIDS = frozenset({_ADMINISTRATORS, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
-"""Accounts that may have rights to a private file: administrators, the system, and two for the owner."""
+"""Security identifiers, besides the user's, that may have rights to a private file.
+
+They are Administrators, Local System, Creator Owner and Owner Rights.
+"""
 _LABEL_INFORMATION = 0x10
 _NO_READ_UP = 0x2
 _MEDIUM_INTEGRITY_SDDL = "S:(ML;OICI;NWNR;;;ME)"
-"""A process below medium integrity may neither write nor read."""
+"""Integrity label, in SDDL notation, that keeps processes below medium integrity from reading and writing."""
 
 
 class WindowsPrivacy(Privacy):

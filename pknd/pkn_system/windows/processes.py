@@ -1,4 +1,4 @@
-"""Processes, their jobs and their integrity levels."""
+"""Process management on Windows, with job objects for resource limits and integrity levels as a sandbox."""
 
 from __future__ import annotations
 
@@ -29,8 +29,9 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
 _NEEDED_VARIABLES = ("SYSTEMROOT", "PATH")
-"""Without these a process does not find its libraries."""
+"""The environment variables without which a process does not find its libraries."""
 _LOW_INTEGRITY = "S-1-16-4096"
+"""The security identifier (SID) of Windows' low integrity level."""
 
 
 class WindowsProcesses(Processes):

@@ -1,4 +1,4 @@
-"""Shortcuts that run this Python without a window."""
+"""Windows shortcut files (.lnk) that run the current Python interpreter without a console window."""
 
 from __future__ import annotations
 
@@ -18,11 +18,14 @@ from pkn_system.icons import SUMMARY
 PYTHONW = str(Path(sys.executable).with_name("pythonw.exe"))
 ICON_FILE = Path(sys.prefix, "pkn.ico")
 _EVEN_IF_MISSING = 0x4000
-"""CSIDL_FLAG_DONT_VERIFY."""
+"""Windows' CSIDL_FLAG_DONT_VERIFY, which returns a special folder's path even if the folder is missing."""
 
 
 def shortcut_path(folder: int, name: str) -> Path:
-    """Return the path of a shortcut in the folder with a CSIDL."""
+    """Return the path of a shortcut in a special folder of Windows.
+
+    `folder` is the CSIDL number by which Windows identifies that folder.
+    """
     return Path(shell.SHGetFolderPath(0, folder | _EVEN_IF_MISSING, 0, 0), f"{name}.lnk")
 
 

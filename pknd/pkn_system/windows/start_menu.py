@@ -1,4 +1,7 @@
-"""The icon on Windows: a shortcut in the start menu, and a file type in the user's part of the registry."""
+"""pkn's desktop entry on Windows: a shortcut in the start menu, and a file type for invitations.
+
+The file type is registered in the user's part of the registry.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _TYPE_KEY = rf"Software\Classes\{_PROGRAM_ID}"
 
 
 class StartMenu:
-    """The icon on Windows: a start menu shortcut, which also opens invitation files."""
+    """Installer of pkn's start menu shortcut, and of the file type that opens invitation files with pkn."""
 
     def __init__(self) -> None:
         self._shortcut = shortcut_path(shellcon.CSIDL_PROGRAMS, "pkn")

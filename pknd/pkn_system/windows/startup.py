@@ -1,6 +1,7 @@
-"""Start at login by a shortcut in the Startup folder, which needs no administrator.
+"""Starting of the daemon at login, by a shortcut in Windows' Startup folder. This needs no administrator.
 
-The shortcut runs `supervisor`, since Windows itself would neither keep errors nor restart after a crash.
+The shortcut runs the module `supervisor`. Windows itself would not save the daemon's error output, and would
+not restart the daemon after a crash.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""`pythonw -m pkn_system.windows.supervisor ERRORS COMMAND...` runs the daemon, and again after a crash."""
+"""A supervisor process that runs the daemon, and restarts it after a crash.
+
+Usage: `pythonw -m pkn_system.windows.supervisor ERRORS COMMAND...`. The daemon's error output is appended to
+the file ERRORS.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,10 @@ from subprocess import DEVNULL
 from pkn_system import system
 
 _FINAL_STATUSES = (0, 75)
-"""Exit statuses that cause no restart: the daemon was asked to stop, or another one serves the home."""
+"""The daemon's exit statuses that cause no restart.
+
+They mean that the daemon was asked to stop, or that another daemon already uses the data folder.
+"""
 _MAX_FAILURES = 5
 _RESTART_DELAY_SECONDS = 5
 _STABLE_RUN_SECONDS = 60

@@ -1,4 +1,4 @@
-"""Small tools for all wings: the log, errors, threads and files.
+"""Utilities for all subsystems of the daemon: the log, errors, threads and files.
 
 Read `errors.py` first.
 """

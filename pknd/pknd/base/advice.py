@@ -1,7 +1,7 @@
-"""The next steps of errors and notices, written as `pkn` commands.
+"""Advice for the command line: the `pkn` command that the user should run after an error or a notice.
 
-No other part of the daemon names those commands. The texts appear in the hints of the control API, in the
-log, and in the daemon's own output. Other faces have their own wording.
+No other part of the daemon names `pkn` commands. The advice appears in the hints of the control API, in the
+log, and in the daemon's own output. Other front ends, such as the web interface, have their own wording.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from pkn_system import system
 from pkn_system.command_lines import command_line
 
 PROGRAM = ContextVar("PROGRAM", default="pkn")
-"""The way in which the user of this request calls `pkn`, perhaps with `--home`."""
+"""The command by which the user of the current request runs `pkn`, perhaps with the option `--home`."""
 KNOWS_NEW_COMMANDS = ContextVar("KNOWS_NEW_COMMANDS", default=True)
-"""False for a request of `pkn` 0.6.0 or earlier, which needs the old spellings."""
+"""False if the current request comes from `pkn` 0.6.0 or earlier, which has the old command names."""
 _OLD_SPELLINGS = {
     "{pkn} move": "{pkn} edit",
     "{pkn} trash add": "{pkn} retract --trash",
@@ -100,12 +100,19 @@ STEP_TEXTS: Mapping[Step, str] = {
     Step.REPAIR: "run `{installed} --home {home} repair --yes`; it keeps the damaged files, too",
 }
 RECOGNISE_AGAIN_COMMAND = "pkn config recognise-again"
-"""The command that a file's problem names. The problem is stored as text, and so cannot carry a step."""
+"""The command that repeats the recognition (OCR or transcription) of files.
+
+A file's problem message names this command. That message is stored as plain text, so it cannot carry a
+`NextStep`.
+"""
 
 _COMMAND = re.compile(r"`(\S+) ([^`]+)`")
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _SCALAR_TYPES = frozenset((str, int, float, bool, type(None)))
-"""Exact types that cannot hold a next step. Most values of a reply have one of them."""
+"""The types that `with_advice_in_json` skips, since their values cannot carry a `NextStep`.
+
+Most values of a reply have one of these types. Subclasses, such as `Notice`, do not count.
+"""
 
 
 def with_advice(text: str) -> str:
@@ -128,7 +135,10 @@ def with_advice_in_json(value: Json) -> Json:
 
 
 def join_command(invitation: str) -> str:
-    """Write the command with which a guest joins. It runs on their computer, so it has no `--home`."""
+    """Return the command with which an invited person accepts an invitation.
+
+    The command runs on that person's computer, so it has no `--home`.
+    """
     return f"pkn join {invitation}"
 
 
@@ -140,7 +150,7 @@ def _step_text(next_step: NextStep) -> str:
 
 
 def _fill_command(program: str, pattern: str, facts: Mapping[str, str]) -> str:
-    """Fill in one command of `STEP_TEXTS` with the step's facts."""
+    """Fill in the placeholders of one command from `STEP_TEXTS` with the values in `facts`."""
     if "{filters}" in pattern:
         options = list(_filter_options(facts))
         pattern = pattern.replace("{filters}", " ".join(f"--{name} {{}}" for name, _ in options))
@@ -159,7 +169,10 @@ def _filter_options(filters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
 
 
 def _installed_program() -> str:
-    """Return the path of the `pkn` that was installed with this daemon, or just `pkn` if a shell finds it."""
+    """Return the path of the `pkn` program that was installed with this daemon.
+
+    Return just `pkn` if that program is on the PATH, or is missing.
+    """
     installed = Path(sys.executable).with_name("pkn")
     on_path = shutil.which("pkn")
     if not installed.exists() or (on_path is not None and installed.samefile(on_path)):

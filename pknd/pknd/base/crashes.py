@@ -1,7 +1,8 @@
-"""The trace file, which shows that a daemon did not shut down cleanly.
+"""Detection of crashes by a trace file, which remains if the daemon does not shut down cleanly.
 
-A file exists while the daemon runs, and a fatal signal writes Python's stacks into it. The log cannot take
-them at that moment, since it is rotated and has one event a line. So the next start logs them.
+The trace file exists while the daemon runs. A fatal signal writes Python's stack traces into the file. They
+cannot go straight to the log, because the log is rotated and has one event per line. So the daemon logs the
+stack traces at its next start.
 """
 
 from __future__ import annotations

@@ -10,20 +10,26 @@ from pathlib import Path
 from pkn_system import system
 
 _MAX_STEM_BYTES = 200
-"""This leaves room for a suffix, since a file name has at most 255 bytes."""
+"""The length to which a file name is cut before a suffix is added. A file name has at most 255 bytes."""
 
 
 def set_aside(path: Path) -> Path:
-    """Rename `notes.car` to `notes.earlier-1.car`, or the next free number; return the new path."""
+    """Rename a file so that its name becomes free, and return the new path.
+
+    For example, `notes.car` becomes `notes.earlier-1.car`. If that name is taken, the next free number is
+    used.
+    """
     stem = _shorten_name(path.stem)
     names = (path.with_name(f"{stem}.earlier-{number}{path.suffix}") for number in itertools.count(1))
     return path.rename(next(name for name in names if not os.path.lexists(name)))
 
 
 class FileReplacement:
-    """A new `file` that replaces `path` at `commit`, and is deleted if the block ends without a commit.
+    """Context manager that writes a temporary file, and moves it to `path` when `commit` is called.
 
-    Until then it lies at `.NAME.new`, or at `part`. Concurrent writers must each give a `part` of their own.
+    Without a commit, the temporary file is deleted at the end of the block. The parameter `part` is the
+    temporary file's path, by default `.NAME.new` beside `path`. Concurrent writers must each pass a different
+    `part`.
     """
 
     def __init__(self, path: Path, *, part: Path | None = None, private: bool = False) -> None:
@@ -31,6 +37,7 @@ class FileReplacement:
         self._temporary_path = part or path.with_name(f".{_shorten_name(path.name)}.new")
         system.delete(self._temporary_path)
         self.file = open(self._temporary_path, "x+b", opener=system.open_descriptor if private else None)  # noqa: SIM115
+        """The open temporary file, to which the caller writes."""
 
     def __enter__(self) -> FileReplacement:
         return self

@@ -7,12 +7,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step, joined
 
 
 class DomainError(Exception):
-    """A failure with a reason that the user can understand.
-
-    `code` is stable (`pkn_protocol.control.errors.ErrorCode`, or a finer one of a captured source). `message`
-    says in one line what is wrong. `hint` says what to do: a plain sentence that fits every face, a step that
-    each face words itself, or a `Notice` with both. `candidates` are what an ambiguous reference may mean.
-    """
+    """A failure with a reason that the user can understand."""
 
     def __init__(
         self,
@@ -23,9 +18,20 @@ class DomainError(Exception):
     ) -> None:
         super().__init__(message)
         self.code = str(code)
+        """A stable code: an `ErrorCode` of `pkn_protocol.control.errors`, or a more specific code.
+
+        Errors from reading a file or another source as an item have such specific codes.
+        """
         self.message = message
+        """One line that says what is wrong."""
         self.hint = Notice("", hint) if isinstance(hint, NextStep) else hint
+        """Advice on what to do: a plain sentence, or a `Notice` with a sentence and a `NextStep`.
+
+        The sentence must fit every front end. Each front end puts the `NextStep` into its own words. A hint
+        that is given as a bare `NextStep` becomes a `Notice` without a sentence.
+        """
         self.candidates = candidates
+        """The possible meanings of an ambiguous reference."""
 
     def body(self) -> ErrorBody:
         """Return the error as the control API shows it."""
@@ -41,7 +47,10 @@ class DomainError(Exception):
 
 
 def summarise_error(error: BaseException) -> DomainError:
-    """Turn any error into a `DomainError` for an alert, without frames or any of the user's texts."""
+    """Turn any error into a `DomainError` for an alert.
+
+    The result has no traceback and no text of the user.
+    """
     default_hint = Notice("restart pkn, and report the fault if it stays", NextStep(Step.SHOW_LOG))
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]

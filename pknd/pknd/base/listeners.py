@@ -1,4 +1,4 @@
-"""Events that a wing passes to the wings above it."""
+"""Callbacks by which a subsystem reports events to the subsystems in higher layers."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ P = ParamSpec("P")
 
 
 class Listeners(Generic[P]):
-    """The callbacks of one event. They run in the order in which they were added, so lower wings first."""
+    """The callbacks of one event. They run in the order of their addition, so lower layers come first."""
 
     def __init__(self, *initial: Callable[P, Awaitable[None] | None]) -> None:
         self._listeners = list(initial)

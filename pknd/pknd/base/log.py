@@ -1,8 +1,10 @@
-"""The log: one event a line, key=value (logfmt) or JSON, and the newest events kept for `pkn log`.
+"""The daemon's log, with one event per line, as key=value pairs (logfmt) or as JSON.
 
-`event("peer.connected", device=..., rtt_ms=3.1)` is all a part of the daemon needs. Lines of libraries come
-in through the standard library's `logging` and take the same form. Foreign text cannot make a second line, a
-second key or a control sequence; a traceback is shown at debug level alone, escaped into its own line.
+To log an event, call `event("peer.connected", device=..., rtt_ms=3.1)`. Messages of libraries arrive through
+the standard `logging` module, and get the same form. The newest events also stay in memory for `pkn log`.
+
+Values are escaped, so untrusted text cannot add a line, a key or a terminal control sequence. A traceback is
+logged only at debug level, escaped into a single line.
 """
 
 from __future__ import annotations
@@ -125,7 +127,7 @@ class LogHistory:
     """The newest events of this run, as the control API gives them."""
 
     async def alerts(self) -> list[Alert]:
-        """Return an alert if errors were logged. Those of background work reach the user in no other way."""
+        """Return an alert if errors were logged. Errors in background work reach the user in no other way."""
         names = [
             entry.event
             for entry in _HISTORY.newest(MAX_HISTORY_EVENTS, None)
@@ -135,9 +137,10 @@ class LogHistory:
         return [Alert("errors-in-log", text)] if names else []
 
     async def entries(self, *, lines: int, follow: bool) -> AsyncGenerator[LogEntry, None]:
-        """Yield the newest `lines` events, oldest first; then, with `follow`, each new one.
+        """Yield the newest `lines` events, oldest first. With `follow`, go on to yield each new event.
 
-        A follower that falls `MAX_HISTORY_EVENTS` behind misses the events that did not fit.
+        Up to `MAX_HISTORY_EVENTS` events are queued for a slow caller. The caller misses any events beyond
+        that.
         """
         queue: asyncio.Queue[LogEntry] = asyncio.Queue(MAX_HISTORY_EVENTS)
         follower = (asyncio.get_running_loop(), queue)
@@ -152,10 +155,11 @@ class LogHistory:
 
 
 _Follower = tuple[asyncio.AbstractEventLoop, "asyncio.Queue[LogEntry]"]
+"""A client that receives each new event, as with `tail -f`: its event loop and its queue."""
 
 
 class _HistoryHandler(logging.Handler):
-    """Log handler that keeps the newest events in memory, and passes new ones to followers."""
+    """Log handler that keeps the newest events in memory, and passes new events to subscribed clients."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -196,7 +200,7 @@ def _put_unless_full(queue: asyncio.Queue[LogEntry], entry: LogEntry) -> None:
 
 class _StreamHandler(logging.StreamHandler[IO[str]]):
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - the name is logging's
-        """A log that cannot be written (a closed terminal) must not end the daemon."""
+        """Ignore a write error. A closed terminal, for example, must not end the daemon."""
 
 
 class _FileHandler(logging.handlers.RotatingFileHandler):
@@ -209,7 +213,7 @@ class _FileHandler(logging.handlers.RotatingFileHandler):
         return os.fdopen(descriptor, "a", encoding="utf-8")
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - the name is logging's
-        """A full disk must not end the daemon."""
+        """Ignore a write error. A full disk must not end the daemon."""
 
 
 class _Formatter(logging.Formatter):
@@ -289,7 +293,7 @@ def _format_logfmt(record: logging.LogRecord) -> str:
 
 
 def _quote_value(value: str) -> str:
-    """Quote a logfmt value unless it is safe as it is. Escape unprintable characters, bidi marks too."""
+    """Quote a logfmt value if it needs quotes. Escape unprintable characters, such as direction marks."""
     if value.isprintable() and _UNQUOTED_VALUE.fullmatch(value):
         return value
     return '"' + "".join(_escape_character(character) for character in value) + '"'

@@ -12,7 +12,7 @@ from pkn_protocol.caches import register
 
 T = TypeVar("T")
 _ENTRY_OVERHEAD_CHARS = 500
-"""Added to the size of each entry, so that empty results are bounded too."""
+"""The overhead that is added to each entry's size, so that the number of empty results is limited too."""
 
 
 class _Entry(NamedTuple):
@@ -22,9 +22,10 @@ class _Entry(NamedTuple):
 
 
 class Memo:
-    """A thread-safe LRU cache of results, which every erasure empties.
+    """A thread-safe LRU cache of results. It is emptied whenever content is erased (deleted for good).
 
-    `max_size` counts characters if `Slot.store` gets them, or else entries.
+    `max_size` is a number of characters if the callers pass `chars` to `Slot.store`. If they do not,
+    `max_size` is a number of entries.
     """
 
     def __init__(self, max_size: int) -> None:
@@ -34,7 +35,11 @@ class Memo:
         register(self)
 
     def slot(self, key: Hashable, *, stamp: Hashable = None) -> Slot[Any]:
-        """Look up a result, and return its slot. A result that was stored with another `stamp` is stale."""
+        """Look up `key`, and return a `Slot` that has the cached result or can store a new result.
+
+        `stamp` identifies the state of the result's inputs. A result that was stored with a different `stamp`
+        counts as missing.
+        """
         with self._lock:
             entry = self._entries.get(key)
             clear_count = self._clear_count

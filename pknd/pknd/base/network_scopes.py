@@ -9,7 +9,7 @@ _LOCAL_DOMAINS = (
     *("local", "localdomain", "lan", "home", "home.arpa", "fritz.box"),
     *("corp", "intern", "internal", "intra", "intranet", "private"),
 )
-"""Endings that no public registry gives out, and that routers and companies use."""
+"""Domain suffixes that routers and companies use internally, and that no public registry gives out."""
 _NAT64 = ipaddress.ip_network("64:ff9b::/96")
 """The NAT64 prefix. The last 32 bits of such an address are an IPv4 address (RFC 6052)."""
 
@@ -23,10 +23,10 @@ class NetworkScope(IntEnum):
 
 
 def scope_of_ip(address: str) -> NetworkScope:
-    """Classify the numeric address that a socket connects to.
+    """Return the kind of network that a numeric IP address belongs to.
 
     Raises:
-        ValueError: it is none.
+        ValueError: `address` is not an IP address.
     """
     ip = ipaddress.ip_address(address.partition("%")[0])
     if isinstance(ip, ipaddress.IPv6Address):
@@ -42,7 +42,10 @@ def scope_of_ip(address: str) -> NetworkScope:
 
 
 def scope_of_host(host: str, intranet: tuple[str, ...] = ()) -> NetworkScope:
-    """Classify the host of a web address by its form alone. `intranet` has the user's own domains."""
+    """Return the kind of network that a URL's host belongs to, judged without a DNS lookup.
+
+    `intranet` lists the user's own domains, which count as a private network.
+    """
     try:
         return scope_of_ip(host)
     except ValueError:

@@ -1,4 +1,4 @@
-"""The common prefix of texts. Python 3.15 deprecates its own function for that."""
+"""A replacement for `os.path.commonprefix`, which Python 3.15 deprecates."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Child processes that run once. The event loop has no subprocesses of its own on Windows."""
+"""Finding and running of external programs.
+
+Threads wait for the programs, because the event loop does not support subprocesses on Windows.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,13 @@ from typing import IO
 from pkn_system import system
 
 _USUAL_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
-"""Folders of installed programs, which the PATH of a daemon that starts at login may lack."""
+"""Folders where programs are often installed. A daemon that starts at login may not have them on its PATH."""
 _CHUNK_BYTES = 65536
 _DRAIN_SECONDS = 3.0
-"""Time to read the remaining output after a program's end. Its own child may hold the pipe for good."""
+"""The longest wait for the remaining output after a program has ended.
+
+A child process of that program may keep the pipe open for ever.
+"""
 
 
 def find_program(name: str, *windows_folders: str) -> str | None:
@@ -31,7 +37,7 @@ def find_program(name: str, *windows_folders: str) -> str | None:
 
 
 async def output_of(*command: str, with_errors: bool = False) -> bytes:
-    """Run a program to its end, and return its standard output. Cancelling kills it."""
+    """Run a program to its end, and return its standard output. Cancelling the call kills the program."""
     process = system.start_detached(
         command, stdin=DEVNULL, stdout=PIPE, stderr=STDOUT if with_errors else DEVNULL
     )

@@ -10,7 +10,10 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Upload:
-    """A note's file, signed but not yet stored. It is stored with that note, or else by `publish`."""
+    """A file that is attached to a note, and is signed but not yet stored.
+
+    The file is stored together with the note, or else by a call of `publish`.
+    """
 
     item: str
     size: int
@@ -20,18 +23,18 @@ class Upload:
 
 @value_class
 class PayloadContent:
-    """A stream of an item's content, or of a byte range of it.
-
-    `size` counts the complete content. `chunks` yields exactly the bytes from `start` to before `end`, or to
-    the content's end if that is None. Each chunk is verified. `name` is a file name.
-    """
+    """A stream of an item's content, or of a byte range of the content."""
 
     media_type: str
     size: int
+    """The size of the complete content in bytes, also if only a range is streamed."""
     name: str | None
+    """The content's file name, if it has one."""
     chunks: AsyncGenerator[bytes, None]
+    """Yields exactly the bytes from `start` up to `end`. Each chunk is verified."""
     start: int = 0
     end: int | None = None
+    """The exclusive end of the range, or None for the end of the content."""
 
 
 @value_class

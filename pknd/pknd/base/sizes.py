@@ -1,4 +1,7 @@
-"""Parsing and formatting of sizes in the units of settings. `pkn_protocol.amounts` formats all others."""
+"""Parsing and formatting of byte sizes as they are written in settings, such as `10 GiB`.
+
+`pkn_protocol.amounts` formats all other sizes.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +40,10 @@ def format_size(size: int) -> str:
 
 
 def rounded_size(size: int) -> str:
-    """Format a size in binary units with one decimal, for comparison with a setting.
+    """Format a size in binary units with one decimal, so that the user can compare it with a setting.
 
-    Stored feed entries have this form too: another one would make new versions of them.
+    Stored feed entries contain sizes in this format. A change of the format would create new versions of
+    those entries.
     """
     for unit, name in _BINARY_UNITS:
         if size >= unit:

@@ -16,20 +16,23 @@ T = TypeVar("T")
 Loop = Callable[[], Awaitable[None]]
 
 BACKOFF_SECONDS = 5.0
-"""First delay before a failed loop starts again. A full disk stays full for a while."""
+"""The first delay before a failed loop is restarted. A cause such as a full disk lasts a while."""
 _MAX_BACKOFF_SECONDS, _MAX_EXPECTED_BACKOFF_SECONDS = 300.0, 40.0
-"""The backoff doubles up to these limits.
+"""The limits up to which the restart delay doubles: after an unexpected error, and after a `DomainError`.
 
-That of an expected error is shorter, because the user can remove the cause and then waits for the work.
+The second limit is shorter, because the user can remove the cause, and then waits for the work to resume.
 """
 _FAILURES_FOR_ALERT = 3
 _MIN_STABLE_SECONDS, _MAX_STABLE_SECONDS = 30.0, 7200.0
-"""Work counts as stable once it has run for twice as long as it took to fail, within these bounds."""
+"""The bounds on the time that restarted work must run without an error to count as stable.
+
+Within these bounds, that time is twice the length of the run that failed.
+"""
 _log_failure = partial(log.failure, "daemon.task_failed")
 
 
 class FailureStreak(NamedTuple):
-    """Consecutive failures of one piece of work. The times are the event loop's."""
+    """Consecutive failures of one piece of work. The times are read from the event loop's clock."""
 
     name: str
     error: DomainError
@@ -42,11 +45,14 @@ class FailureStreak(NamedTuple):
 
 
 STREAKS = ContextVar[dict[object, FailureStreak]]("STREAKS")
-"""The failure streaks of this daemon. All its tasks inherit the dictionary."""
+"""The `FailureStreak` of each failing piece of work. All tasks of the daemon share this dictionary."""
 
 
 def record_failure(name: str, error: Exception, seconds: float = 900, *, key: object = None) -> None:
-    """Count a failure for the list of alerts. The streak ends unless another follows within `seconds`."""
+    """Count a failure of background work. Several failures in a row cause an alert.
+
+    The count starts again if no further failure follows within `seconds`.
+    """
     streaks = STREAKS.get({})
     now = asyncio.get_running_loop().time()
     previous = streaks.get(key or name)
@@ -95,7 +101,8 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
 class Tasks:
     """A set of background tasks that can be stopped together.
 
-    `on_error` gets their errors. Pass None if the callers that await a task report its error.
+    `on_error` is called with the error of each task that fails. Pass None if the code that awaits a task
+    reports the error itself.
     """
 
     def __init__(self, on_error: Callable[[BaseException], object] | None = _log_failure) -> None:
@@ -106,7 +113,7 @@ class Tasks:
         return len(self._running)
 
     def begin(self, work: Awaitable[T]) -> asyncio.Task[T]:
-        """Run `work` as a task of this set. A task that already runs joins it."""
+        """Run `work` as a task of this set. If `work` is already a running task, only add it to the set."""
         task = asyncio.ensure_future(work)
         self._running.add(task)
         task.add_done_callback(self._on_task_done)

@@ -1,4 +1,4 @@
-"""Threads beside the event loop: their priority, their heap, and calls back into the loop."""
+"""Helpers for worker threads: low priority, release of heap memory, and calls back into the event loop."""
 
 from __future__ import annotations
 

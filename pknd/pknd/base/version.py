@@ -11,11 +11,14 @@ from pknd.base.errors import DomainError
 
 VERSION = version("pknd")
 PEER_AGENT = f"pkn/{VERSION}"
-"""The name of this program among peers."""
+"""The name and version that this program reports to peers, like an HTTP user agent."""
 
 
 def _installation_stamp() -> tuple[int, bool] | None:
-    """Return a stamp that tells installations apart, even of one version: each writes this file again."""
+    """Return a value that differs after each installation of pkn, even of the same version.
+
+    The value includes this file's modification time, since each installation writes the file again.
+    """
     try:
         return Path(__file__).stat().st_mtime_ns, Path(sys.executable).exists()
     except OSError:
@@ -26,9 +29,9 @@ _STAMP_AT_START = _installation_stamp()
 
 
 def program_replaced_error() -> DomainError | None:
-    """Return an error if the program on disk is no longer the running one, or else None.
+    """Return an error if pkn was updated or removed on disk while the daemon runs, or else None.
 
-    Parts that load late then fail.
+    After such a change, modules that are loaded on demand may fail.
     """
     if _installation_stamp() == _STAMP_AT_START:
         return None
@@ -39,6 +42,9 @@ def program_replaced_error() -> DomainError | None:
 
 
 def release_numbers(text: str) -> tuple[int, ...]:
-    """Parse a release such as 0.5.0 for comparisons. Any other text, also a pre-release, gives no numbers."""
+    """Parse a release such as 0.5.0 into a tuple of numbers that can be compared.
+
+    Return an empty tuple for any other text, including a pre-release.
+    """
     match = re.fullmatch(r"\.".join(["(0|[1-9][0-9]{0,3})"] * 3), text)
     return tuple(map(int, match.groups())) if match else ()

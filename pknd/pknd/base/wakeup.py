@@ -21,7 +21,7 @@ class Wakeup:
     async def wait(self, seconds: float | None = None, *, debounce: float = 0) -> bool:
         """Wait at most `seconds` for a wake-up, and return whether there was one.
 
-        It then waits `debounce` seconds more, so that a burst causes only one pass.
+        Wait `debounce` seconds more before returning, so that a burst of wake-ups causes only one pass.
         """
         with suppress(TimeoutError):
             # In Python 3.11 `wait_for` loses a cancellation that comes together with an event.

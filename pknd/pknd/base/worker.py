@@ -1,9 +1,12 @@
 """Child processes that answer requests, one at a time.
 
-A message is a letter for its kind, a length (4 bytes, big-endian) and that many bytes. The daemon sends
-`REQUEST`, and the child's last message is `DONE`. A child that reads foreign files may have been taken over:
-decode its replies strictly, and never unpickle them. A child ends with its input, so also when the daemon is
-killed.
+A message has three parts: one letter for its kind, a length (4 bytes, big-endian), and that many bytes. The
+daemon sends `REQUEST`. The child's last message for that request is `DONE`.
+
+A child that reads untrusted files may be compromised. So decode its replies strictly, and never unpickle
+them.
+
+A child exits when its standard input closes. So it also exits when the daemon is killed.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ from pkn_system import system
 REQUEST = b"A"
 DONE = b"D"
 _CLEAR_CACHES = b"!"
-"""Tells a child to empty its caches of words. It has no reply."""
+"""The kind of message that tells a child to empty its text caches. The child sends no reply."""
 MAX_REPLY_BYTES = 32 * 1024 * 1024
 _HEADER = struct.Struct(">cI")
 ONE_THREAD_ENVIRONMENT = dict.fromkeys(
@@ -37,11 +40,14 @@ _EXIT_SECONDS = 1.0
 
 
 class WorkerFailed(Exception):
-    """The child could not start, ended, took too long, or broke the rules."""
+    """Error for a child process that could not start, ended, took too long, or sent an invalid reply."""
 
 
 class ProcessKilled(WorkerFailed):
-    """Another process ended the child, as the kernel does when memory runs out. Its input may be valid."""
+    """Error for a child that another process killed, as the kernel does when memory runs out.
+
+    The request that the child was working on may well be valid.
+    """
 
     def __init__(self) -> None:
         super().__init__("the process was killed, perhaps for lack of memory")
@@ -53,7 +59,7 @@ def is_kill_status(status: int | None) -> bool:
 
 
 class Pipes:
-    """One side's ends of the pipes between the daemon and a child."""
+    """The pipes between the daemon and a child process, as one of the two processes sees them."""
 
     def __init__(self, source: IO[bytes], target: IO[bytes], max_bytes: float = math.inf) -> None:
         self._source = source
@@ -62,13 +68,16 @@ class Pipes:
 
     @classmethod
     def to_daemon(cls) -> Pipes:
-        """Take over a child's standard streams, so that a library that prints spoils no reply."""
+        """Make the child's pipes to the daemon from its standard input and output.
+
+        Later prints go to standard error, so that a library's output cannot corrupt a reply.
+        """
         target = os.fdopen(os.dup(sys.stdout.fileno()), "wb")
         os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
         return cls(sys.stdin.buffer, target)
 
     def serve(self, answer: Callable[[bytes], bytes]) -> None:
-        """Answer the daemon's requests until it is gone."""
+        """Answer the daemon's requests until the daemon closes the pipes."""
         with suppress(BrokenPipeError):
             while True:
                 kind, request = self.receive()
@@ -105,10 +114,12 @@ OnMessage = Callable[[Pipes, bytes, bytes], None]
 
 
 class Worker:
-    """A module that runs as a child process. A request starts it, also after it has ended.
+    """A Python module that runs as a child process. A request starts the child if none is running.
 
-    The child is killed when a request takes more than `seconds`, or none comes for `idle_seconds`. A request
-    that starts the child has `start_seconds` more. The environment is empty unless one is given.
+    The child is killed when a request takes more than `seconds`. It is also killed when no request comes for
+    `idle_seconds`. A request that has to start the child gets `start_seconds` of extra time. The child has no
+    environment variables unless `environment` is given.
+
     All methods block, and several threads may call them.
     """
 
@@ -138,12 +149,18 @@ class Worker:
         return child.process.pid if child is not None and child.process.poll() is None else None
 
     def start(self) -> None:
-        """Let the child load its modules ahead of the first request, which reports a failure to start."""
+        """Start the child early, so that it loads its modules before the first request.
+
+        A failure to start is ignored here. The first request reports the failure.
+        """
         with self._lock, suppress(OSError):
             self._ensure_child().kill_at(time.perf_counter() + self._idle_seconds)
 
     def ask(self, request: bytes, on_message: OnMessage | None = None, *, timeout_factor: float = 1) -> bytes:
-        """Return the child's reply, or raise `WorkerFailed`. `timeout_factor` multiplies its time limit."""
+        """Send a request, and return the child's reply. Raise `WorkerFailed` if the child fails.
+
+        The request's time limit is multiplied by `timeout_factor`.
+        """
         with self._lock:
             seconds = timeout_factor * self._request_seconds + (0 if self.pid else self._start_seconds)
             deadline = time.perf_counter() + seconds
@@ -176,7 +193,10 @@ class Worker:
                     raise
 
     def cache_clear(self) -> None:
-        """Make the child empty its caches after its current request. Unlike the rest, this does not block."""
+        """Make the child empty its caches after its current request.
+
+        Unlike the other methods, this one does not block.
+        """
         if self._child is not None and not self._must_clear_caches:
             self._must_clear_caches = True
             threading.Thread(target=self._send_clear_caches, name="pkn-forget", daemon=True).start()
@@ -216,7 +236,10 @@ class Worker:
 
 
 class _Child:
-    """A process with a watchdog thread. Killing it also ends a blocked read or write of its pipes."""
+    """A child process, and a watchdog thread that kills the process at a deadline.
+
+    Killing the process also ends a blocked read or write of its pipes.
+    """
 
     def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
         # An interrupt from the terminal is for the daemon, which ends its children.

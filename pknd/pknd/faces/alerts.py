@@ -16,7 +16,10 @@ from pknd.storage.environment import Environment
 AlertCheck = Callable[[], Awaitable[Iterable[Alert]]]
 
 _CHECK_INTERVAL_SECONDS = 3600.0
-"""The time between two background checks. They date the alerts that have no start time of their own."""
+"""The time between two background runs of the checks.
+
+An alert that has no start time of its own gets the time of the first run that finds it.
+"""
 
 
 class AlertList:
@@ -32,7 +35,7 @@ class AlertList:
         self._first_seen: dict[AlertCheck, dict[Alert, int]] = {}
 
     def add_check(self, check: AlertCheck, *, slow: bool = False) -> None:
-        """Add a source of alerts, which runs for each status request and each home view.
+        """Add a function that checks for alerts. It runs for each status request and each visit to Home.
 
         A `slow` check runs only for `pkn doctor`.
         """

@@ -1,4 +1,7 @@
-"""The control API's operations on team mailboxes, and the alert that asks for a mailbox's place."""
+"""The control API's operations on mailboxes (encrypted files on a shared drive, through which a team syncs).
+
+This module also has the alert that asks the user for a mailbox's location.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from pknd.storage.store.store import Store
 
 @value_class
 class MailboxApi:
-    """Adapter that calls the mailbox service, and returns its states in the shapes of the control API."""
+    """Adapter that calls the mailbox service, and converts the results to replies of the control API."""
 
     store: Store
     people: CurrentView
@@ -31,7 +34,7 @@ class MailboxApi:
         return await self._describe_state(await self.mailboxes.state(team))
 
     async def use(self, team: str, request: MailboxRequest) -> Mailbox:
-        """Start using a team's mailbox, at the place in the request or else at its known address."""
+        """Start using a team's mailbox, at the location in the request, or else at the stored location."""
         place = request.place or MailboxPlace((await self.mailboxes.state(team)).address or "")
         if not place.address.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _name_place_hint(team))
@@ -41,7 +44,7 @@ class MailboxApi:
         return await self._describe_state(state)
 
     async def stop(self, team: str) -> Mailbox:
-        """Stop using a team's mailbox on this machine, and stop asking the user for its place."""
+        """Stop using a team's mailbox on this machine, and stop asking for the mailbox's location."""
         state = await self.mailboxes.turn_off(team)
         if (circle := state.circle) and (hint := state.hint):
             await self.store.write(lambda db: MAILBOX_OFF.of(circle).put(db, hint))
@@ -52,18 +55,18 @@ class MailboxApi:
         return await self._describe_state(await self.mailboxes.end(team))
 
     async def decide_guest(self, team: str, decision: GuestDecision) -> Mailbox:
-        """Admit or decline a guest whose invitation link has expired."""
+        """Admit or decline a person who asks to join the team with an expired invitation link."""
         await self.mailboxes.decide_on_guest(team, decision)
         return await self.mailbox(team)
 
     async def join(self, request: JoinRequest) -> Joining:
-        """Accept an invitation, with a mailbox or without."""
+        """Accept an invitation. Join through the team's mailbox if the request names one."""
         if request.mailbox is None:
             return await self.joins.join(request)
         return await self.mailboxes.join(request, request.mailbox.address, login=_read_login(request.mailbox))
 
     async def alerts(self) -> list[Alert]:
-        """Return an alert for each mailbox whose place the user still has to name on this machine."""
+        """Return an alert for each mailbox whose location the user still has to enter on this machine."""
         without_place = [
             await self._describe_state(state) for state in await self.mailboxes.states() if not state.address
         ]

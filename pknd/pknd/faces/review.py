@@ -1,4 +1,7 @@
-"""The review that ends the pause of sharing after a restore, a repair or a recovery."""
+"""The user's review of what will be shared after a restore, a repair or a recovery.
+
+Sharing is paused until the user confirms this review.
+"""
 
 from __future__ import annotations
 
@@ -31,13 +34,13 @@ _PRIVACY_SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "
 """The settings that decide what other people learn about the user."""
 _MAX_NAMED_PEOPLE = 12
 _MAX_WARNING_CHARS = 600
-"""The warning must be short, since it is sent in an HTTP header."""
+"""The length limit of `stale_readers_warning`, whose text is sent in an HTTP header."""
 
 
 class SharingReview:
-    """Review of everything that the daemon would share after it has gone back to an earlier state.
+    """The user's review of all that the daemon would share after its data was reset to an earlier state.
 
-    Sharing stays paused until the user confirms the list. `on_resumed` is awaited after that.
+    Sharing stays paused until the user confirms the list. `on_resumed` is awaited after the confirmation.
     """
 
     def __init__(
@@ -72,7 +75,7 @@ class SharingReview:
         return Review(True, _describe_cause(self._pause), entries, digest)
 
     async def resume(self, digest: str | None = None) -> Review:
-        """End the pause of sharing. Refuse if the list no longer has the given digest."""
+        """Resume sharing. Refuse if `digest` no longer matches the list that `review` returns."""
         if self._pause.is_active:
             if digest is not None and digest != (await self.review()).digest:
                 raise DomainError(
@@ -127,9 +130,10 @@ class SharingReview:
 
 
 def stale_readers_warning(pause: SharingPause, view: PeopleView, default_audience: str) -> str | None:
-    """Build the warning that the user's readers may be out of date, or return None unless paused.
+    """Build the warning that restored data may have an outdated list of who can read the user's items.
 
-    It names the readers of the restored state, for a user who shares something.
+    The warning names these readers, and is shown when the user shares something. Return None if sharing is
+    not paused.
     """
     if not pause.is_active:
         return None

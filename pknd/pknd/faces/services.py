@@ -2,9 +2,9 @@
 
 Each Protocol stands for a class that this file may not import, because that class uses `Services`.
 
-All references come as the user typed them; services resolve them. A service refuses with `DomainError`; any
-other exception is a fault, logged and answered with 500. Iterators are closed (`aclose`) when the client goes
-away, and must end their work then.
+A reference to an item or a person is passed as the user typed it, and the service resolves it. A service
+refuses a request by raising `DomainError`. Any other exception is a bug, which is logged and answered with
+status 500. When the client disconnects, a service's iterator is closed (`aclose`), and must end its work.
 """
 
 from __future__ import annotations
@@ -27,12 +27,15 @@ from pknd.transfer.wiring import TransferWing
 
 
 class ReviewService(Protocol):
-    """The review that ends the pause of sharing after a restore, a repair or a recovery."""
+    """The user's review of what will be shared after a restore, a repair or a recovery.
+
+    Sharing is paused until the user confirms this review.
+    """
 
     async def review(self) -> Review: ...
 
     async def resume(self, digest: str | None = None) -> Review:
-        """End the pause of sharing. Refuse if the list no longer has the given digest."""
+        """Resume sharing. Refuse if `digest` no longer matches the list that `review` returns."""
 
 
 class StatusService(Protocol):
@@ -51,7 +54,10 @@ class StatusService(Protocol):
     async def dismiss_leads(self) -> None: ...
 
     def stale_readers_warning(self) -> str | None:
-        """Return a warning that names the user's readers, while they may be out of date."""
+        """Return a warning that names who can read the user's items, or None if sharing is not paused.
+
+        Sharing is paused after a restore, when the list of these readers may be out of date.
+        """
 
 
 class BrowserService(Protocol):
@@ -85,7 +91,9 @@ class Services:
     network: NetworkWing
     library: LibraryWing
     finding: FindingWing
+    """The subsystem for search, news and questions."""
     transfer: TransferWing
+    """The subsystem for imports, exports, followed folders and feeds."""
     status: StatusService
     review: ReviewService
     notifications: Notifications

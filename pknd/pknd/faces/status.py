@@ -61,7 +61,7 @@ class StatusReport(AlertList):
         self.add_check(network.deliveries.alerts)
 
     async def exposing_defaults(self) -> tuple[OpenDefault, ...]:
-        """List the settings that show this computer to strangers, though the user has not chosen them."""
+        """List the settings that are still at their default, and that expose this computer to strangers."""
         config = self._config.config
         if config.listen.host is not None and is_loopback(config.listen.host):
             return ()
@@ -74,7 +74,7 @@ class StatusReport(AlertList):
         return tuple(default for default in candidates if sources[default] is SettingSource.DEFAULT)
 
     async def undismissed_defaults(self) -> tuple[OpenDefault, ...]:
-        """Return the exposing defaults, or none once the user has dismissed their notice in the browser."""
+        """Return `exposing_defaults`, or nothing if the user has dismissed the notice about them."""
         defaults = () if self._env.store.is_damaged else await self.exposing_defaults()
         return () if not defaults or await self._env.store.read(DEFAULTS_NOTICE_READ.exists) else defaults
 
@@ -82,7 +82,11 @@ class StatusReport(AlertList):
         await self._env.store.write(lambda db: DEFAULTS_NOTICE_READ.put(db, b""))
 
     async def leads(self) -> LeadsState:
-        """Count the stored items and authors of leads, and say whether the user gives leads."""
+        """Report on leads (friends of the user's contacts, whose public summaries are kept for searches).
+
+        The report counts the stored items and their authors. It also says whether the user names their own
+        friends to others as leads.
+        """
         setting = self._config.config.give_leads
         lead_totals = await self._env.store.read(lead_counts)
         return LeadsState(
@@ -90,10 +94,10 @@ class StatusReport(AlertList):
         )
 
     async def undismissed_leads(self) -> LeadsState | None:
-        """Return the state of leads if the browser should show its notice about them, else None.
+        """Return the report on leads (friends of friends) if the browser should show a notice, else None.
 
-        The notice is for a user who has a friend to name, has not chosen the setting, and has not dismissed
-        it.
+        The notice is shown if the user has a friend, has not chosen the setting `give_leads`, and has not
+        dismissed the notice.
         """
         needs_notice = self._config.config.give_leads is None and bool(self._people.view.trusted)
         if (

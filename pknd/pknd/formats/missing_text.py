@@ -8,7 +8,7 @@ from pkn_protocol.control.work import NO_TEXT, PART_OF_TEXT
 
 
 class ExtractionProblem(StrEnum):
-    """Reason why the text of a document is missing, wholly or in part. The store keeps its name."""
+    """Reason why all or part of a document's text is missing. The database stores the member's name."""
 
     SCAN = "it has only pictures, as a scan does"
     SCANNED_PAGES = "some pages are only pictures, as in a scan"

@@ -133,7 +133,7 @@ _MEMO_CHARS = 8_000_000
 """Size of the cache of rendered texts and resolved links. It fits a few hundred typical pages."""
 _LOCATION_WARNING = "it may still say where it was taken: pkn cannot clean this format"
 _STRANGERS_CURSOR_PREFIX = "p"
-"""Prefix of a list cursor that continues among strangers' items, which follow all other items."""
+"""Prefix of a pagination cursor that points among strangers' items. Lists show those items last."""
 _SEALED_FILTER = "sealed"
 """Audience filter that matches all items that are not public."""
 _FETCH_SECONDS = 30.0
@@ -187,7 +187,11 @@ class Items:
         related: RelatedItemsFinder,
         passing: Callable[[sqlite3.Connection, StoredRecord], Passing | None],
     ) -> None:
-        """Set the `finding` subsystem's functions that fill in an item's `related` and `passing` details."""
+        """Inject two callbacks from the `finding` subsystem, which fill in parts of an item's details.
+
+        `related` finds similar items. `passing` reports whether a question may be forwarded to other people,
+        and to whom.
+        """
         self._find_related = related
         self._read_passing = passing
 
@@ -245,7 +249,10 @@ class Items:
         return await self.build_publish_reply(signed_draft.record, collect_warnings)
 
     async def _mark_standalone(self, request: PublishRequest, record: Record) -> None:
-        """Mark a published file, unless it is a markup text, as an item in its own right."""
+        """Record that the user published a file by itself, so that it never counts as a mere attachment.
+
+        Markup files, such as Markdown, need no such record, because they are never attachments.
+        """
         if request.path is not None and not request.path.lower().endswith(MARKUP_SUFFIXES):
             await self._env.store.write(lambda db: mark_standalone(db, record.item_id))
 
@@ -257,10 +264,10 @@ class Items:
         is_suggested: bool = False,
         shared_edit: SharedEdit | None = None,
     ) -> Published:
-        """Publish an edit as the item's next version, or send it to the item's owner as a suggestion.
+        """Publish an edit as the item's next version, or send the edit to the owner as a suggestion.
 
-        It becomes a suggestion if the request says so, or if only the owner's machine may publish edits to
-        this page.
+        The edit becomes a suggestion if the request asks for that, or if only the owner's machine may publish
+        edits to this page.
         """
         if request.append is not None:
             # Two lines that are added at once would conflict.
@@ -385,7 +392,11 @@ class Items:
         return await self.build_publish_reply(signed_draft.record, collect_warnings)
 
     async def show_comment(self, ref: str) -> CommentShape:
-        """Return the comment that `ref` names. Raise DomainError if `ref` is no comment, or has moved."""
+        """Return the comment that `ref` names.
+
+        Raises DomainError if `ref` names no comment, or is the id that an item had before its audience
+        changed.
+        """
         view = self._people.view
 
         def read_comment(db: sqlite3.Connection) -> CommentShape:
@@ -473,10 +484,12 @@ class Items:
         related: bool = False,
         page: int = 1,
     ) -> ItemDetail:
-        """Return an item's details for display. With `fetch`, ask peers for a missing text.
+        """Return an item's details for display.
 
-        `hidden` includes the user's `<!-- -->` comments. `related` adds similar items, by an extra search.
-        Comments and backlinks are paginated: `page` 1 has the newest 50, and 0 has all comments.
+        With `fetch`, ask peers for a missing text. With `hidden`, include the user's private `<!-- -->`
+        comments in the text. With `related`, add similar items, which costs an extra search.
+
+        Comments and backlinks are paginated. `page` 1 has the newest 50. `page` 0 has all comments.
         """
         start_time = self._env.monotonic()
         version, merged_text = await fetch_for_display(
@@ -590,7 +603,7 @@ class Items:
         )
 
     async def find_comment_page(self, ref: str, comment: str) -> int:
-        """Return the number of the page of an item's comments that has a comment, or 1 if not found."""
+        """Return the number of the comment page on which `comment` is listed, or 1 if it is not found."""
 
         def find_page(db: sqlite3.Connection) -> int:
             try:
@@ -615,6 +628,7 @@ class Items:
         )
 
     async def playables(self, items: Sequence[str]) -> dict[str, Playable]:
+        """Look up the duration of each given recording, and whether its content is stored here."""
         return await self._env.store.read(lambda db: find_playables(db, items))
 
     async def duration_ms(self, item: str) -> int | None:
@@ -643,8 +657,8 @@ class Items:
     ) -> PayloadContent:
         """Open a byte range of an item's content. Concurrent versions of a text are merged.
 
-        `hidden` includes the user's `<!-- -->` comments. `saves` means that the caller may save the bytes as
-        a file.
+        With `hidden`, include the user's private `<!-- -->` comments in the text. Set `saves` if the caller
+        may save the bytes as a file.
         """
         version, merged_text = await fetch_for_display(self._env.store, self.contents, ref, timeout_s)
         if merged_text is None and not version.head:

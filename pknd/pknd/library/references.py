@@ -29,14 +29,20 @@ from pknd.storage.store.records.version_list import numbered_versions
 
 _CID_PREFIX = "bafyrei"
 _MIN_PREFIX_CHARS = 4
-"""Shortest id prefix that is accepted. If it is ambiguous, the error lists the matches."""
+"""Minimum length of an id prefix that the user types.
+
+For an ambiguous prefix, the error lists the matches.
+"""
 _CID_CHARS = 59
 _MAX_VERSION_DIGITS = 6
 _BASE32_ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
 _MAX_CANDIDATES = 10
 _CANDIDATE_ID_CHARS = 10
 SHORT_ID_CHARS = 8
-"""Number of id characters that tables show after the common prefix `bafyrei`, unless two ids would match."""
+"""Number of characters of an id that tables show, not counting the common prefix `bafyrei`.
+
+Tables show more characters if two ids would otherwise look the same.
+"""
 
 
 def find_item(db: sqlite3.Connection, ref: str) -> StoredRecord:
@@ -83,7 +89,8 @@ def resolve_trashed_title(db: sqlite3.Connection, ref: str) -> str:
 def exact_ref(version: Record) -> str:
     """Return an id that names exactly this version, for use in commands and links.
 
-    A first version gets a suffix, since its id is also the item's id, which means the newest version.
+    The id of an item's first version is also the id of the item, and by itself stands for the newest version.
+    So a first version's id gets a suffix.
     """
     return cid_text(version.id) + (FIRST_VERSION if version.item is None else "")
 
@@ -267,7 +274,10 @@ def _find_replacement(db: sqlite3.Connection, ids: list[Cid], low: bytes, high: 
 
 
 def _find_by_item_id(db: sqlite3.Connection, low: bytes, high: bytes) -> StoredRecord | None:
-    """Return the current version of the item with an id from `low` to `high`; None unless just one fits."""
+    """Return the current version of the item whose id lies between `low` and `high`.
+
+    Return None if no item, or more than one item, has an id in that range.
+    """
     # This works even if the item's first version is gone.
     items = db.execute(
         "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
@@ -287,7 +297,10 @@ def _find_first_version(db: sqlite3.Connection, any_version: StoredRecord) -> St
 
 
 def _resolve_item_id(db: sqlite3.Connection, version: StoredRecord) -> StoredRecord:
-    """Return an item's current version if `version` is its first, whose id also names the item."""
+    """If `version` is an item's first version, return the item's current version instead.
+
+    The first version's id is also the item's id, so a user who types that id means the item as it is now.
+    """
     if not version.record.is_item or version.record.item is not None:
         return version
     state = state_of(db, version.record.id)
@@ -302,7 +315,10 @@ def _id_candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:
 
 
 def id_range(ref: str) -> tuple[bytes, bytes]:
-    """Return the lowest and highest id that begin with a typed prefix. Raise DomainError if it is invalid."""
+    """Return the lowest and the highest id that begin with the prefix `ref`.
+
+    Raises DomainError if the prefix is invalid.
+    """
     text = ref.strip().removeprefix("pkn:").lower()
     if not all(char in _BASE32_ALPHABET for char in text):
         raise DomainError(

@@ -38,7 +38,10 @@ class Templates:
         return template
 
     async def draft_page(self, template: ItemDetail, request: FromTemplateRequest) -> PublishRequest | None:
-        """Draft a new page from `template`. Return None if some of its readers cannot read the template."""
+        """Draft a new page from `template`.
+
+        Return None if some readers of the new page would not be allowed to read the template.
+        """
         circle = request.circle or template.audience
         if not template.in_circle or template.audience not in self._shelf.template_sources(circle):
             return None
@@ -65,15 +68,19 @@ class Templates:
 
 
 def _title_with_date(title: str, now: int) -> str:
-    """Suggest a title for a page from a template. Two pages with one title would confuse links."""
+    """Suggest a title for a page that is made from a template: the template's title and the date.
+
+    The date keeps titles apart, because a link by title is ambiguous if two pages share that title.
+    """
     name = re.sub(r"(?i)\(?\btemplate\b\)?:?", "", title).strip(" -:")
     return f"{' '.join(name.split())} {datetime.fromtimestamp(now / 1000, UTC).astimezone():%Y-%m-%d}".strip()
 
 
 def _portable_text(template: ItemDetail) -> str:
-    """Return a template's text without its title heading, and with item ids in place of link paths.
+    """Return a template's text in a form that works in another page.
 
-    Only the template's own record says where those paths lead.
+    The title heading is removed. Links that name a file path are rewritten to name an item id, because only
+    the template's own record says which item each path means.
     """
     text = re.sub(
         rf"\A\s*#[ \t]+{re.escape(template.title)}[ \t\r]*(?:\n\s*\n|\n|\Z)", "", template.text or ""

@@ -25,7 +25,7 @@ from pknd.storage.store.social.people import device_block
 
 
 class LiveHandlers(Protocol):
-    """Handlers of the live editing service, which belongs to the library wing."""
+    """Interface of the live editing service, which is implemented in the `library` package."""
 
     def on_connected(self, connection: Connection) -> None: ...
 
@@ -36,14 +36,15 @@ class LiveHandlers(Protocol):
 
 @value_class
 class PeerHandlers:
-    """Dispatcher that passes the channel's events to the services.
+    """Dispatcher that passes connections, messages and requests of peers to the responsible services.
 
-    `answer_query` and `serve_records` are supplied by the search.
+    The search service supplies the callbacks `answer_query` and `serve_records`.
     """
 
     env: Environment
     people: People
     wing: NetworkWing
+    """The services of the `network` package."""
     answer_query: Callable[[Connection, m.Ask], AsyncIterator[m.Answers]]
     serve_records: Callable[[Connection, m.Fetch], AsyncIterator[m.Records]]
     live: LiveHandlers

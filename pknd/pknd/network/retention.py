@@ -49,12 +49,15 @@ STRANGER_UNSEEN_MS = 30 * 24 * 3_600_000
 SPARE_BYTES = 4 * 1024 * 1024
 """Disk space to leave free on the volume, for SQLite's log and other programs."""
 _BATCH_SIZE = 500
-"""Records or items that one transaction deletes, so that publishing never waits long."""
+"""Number of records or items deleted in one transaction. It is small, so that publishing never waits long."""
 _MAX_BATCHES = 1000
 _MAX_HALVINGS = 4
-"""Limit for one maintenance run. The index frees its pages later, so more could delete too much."""
+"""Limit on how often one maintenance run deletes the older half of a colleague's records.
+
+The index frees its disk pages only later, so the measured usage lags. More rounds could delete too much.
+"""
 _PREFETCH_SHARE = 0.9
-"""Share of `max_disk` from which on nothing is fetched unless the user asks for it."""
+"""Fraction of `max_disk` at which prefetching stops. Above it, only what the user asks for is fetched."""
 
 
 class Retention:
@@ -80,7 +83,7 @@ class Retention:
         self._clock_offset = clock_offset
 
     async def maintain(self) -> None:
-        """Delete expired records, strangers not seen for a month, and all that exceeds the disk limits.
+        """Delete expired records, the data of strangers unseen for a month, and what exceeds the disk limits.
 
         A failure is logged; the next call tries again.
         """
@@ -113,7 +116,10 @@ class Retention:
             log.event("store.made_room", expired=expired, strangers=forgotten_count, bytes=freed)
 
     async def has_room(self, size: int = 0, share: float = _PREFETCH_SHARE) -> bool:
-        """Tell whether `size` bytes that the user has not asked for fit into a share of `max_disk`."""
+        """Tell whether there is room to prefetch `size` bytes, which the user has not asked for.
+
+        Other people's items must then still use less than the fraction `share` of `max_disk`.
+        """
         threshold = self._max_disk() * share - size
         fits = (await self._read_usage()).others < threshold
         return fits and await self._read_free_bytes() > SPARE_BYTES + size
@@ -122,7 +128,7 @@ class Retention:
         """Free disk space for `size` bytes that the user has asked for.
 
         Raises:
-            DomainError: they would not fit, however much were deleted.
+            DomainError: `size` exceeds `max_disk`, or the free space on the volume.
         """
         ceiling = self._max_disk()
         if size > ceiling:
@@ -155,7 +161,10 @@ class Retention:
             )
 
     async def _trim_blocked_and_marks(self, mark_bytes: Mapping[AuthorId, int]) -> None:
-        """Delete what earlier releases kept of blocked people, and floods of retraction marks."""
+        """Delete the data of blocked people that earlier releases kept, and trim excessive tombstones.
+
+        A tombstone marks a retracted item. `mark_bytes` has the size of each author's tombstones.
+        """
         view = self._people.view
         max_disk = self._max_disk()
         for author in view.blocked:
@@ -189,7 +198,7 @@ class Retention:
         return forgotten_count
 
     def _eviction_distances(self) -> dict[AuthorId, int]:
-        """Return the distances by which people's items are evicted.
+        """Map people to their distance in the trust network. The most distant lose their items first.
 
         Present and former colleagues count like trusted people.
         """
@@ -220,9 +229,11 @@ class Retention:
         return before - after
 
     async def _halve_farthest_authors(self, size: int) -> None:
-        """Delete the older half of the farthest authors' records, when deleting contents was not enough.
+        """Delete the older half of authors' records until `size` more bytes fit.
 
-        In circles, the author with the most bytes loses records first.
+        This is the last resort, after deleting the items' contents was not enough. The authors who are most
+        distant in the trust network go first. Colleagues go last, beginning with the one who uses the most
+        bytes.
         """
         view = self._people.view
         distances = self._eviction_distances()

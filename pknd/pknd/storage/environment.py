@@ -12,18 +12,17 @@ from pknd.storage.store.store import Store
 
 @value_class
 class Environment:
-    """The home folder, store, keys, clocks and random source that every service works with.
-
-    `now` returns milliseconds since 1970, and `monotonic` seconds. `random_bytes` is the system's random
-    source.
-    """
+    """The home folder, store, keys, clocks and random source that every service works with."""
 
     home: Path
     store: Store
     keys: Keys
     now: Callable[[], int]
+    """The wall clock, which returns milliseconds since 1970."""
     monotonic: Callable[[], float]
+    """The monotonic clock, which returns seconds."""
     random_bytes: Callable[[int], bytes]
+    """The system's random source, which returns the given number of bytes."""
 
     def random(self) -> float:
         """Draw a number from 0 up to 1."""

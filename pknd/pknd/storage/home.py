@@ -63,13 +63,14 @@ class Home:
 
 
 def open_home(folder: Path) -> Home:
-    """Open the home at `folder`, and create it if it is missing.
+    """Open the home at `folder`, and create the folder if it is missing.
 
-    An empty folder or an existing home is made private. Any other folder is refused rather than changed, so
-    that a mistyped PKN_HOME cannot lock its owner's files away.
+    An empty folder or an existing home is made private, so that only its owner can read it. The permissions
+    of a folder with other files are never changed, so that a mistyped PKN_HOME cannot lock those files away.
 
     Raises:
-        HomeUnusable: it is not a folder, not ours, holds other things, or cannot be made.
+        HomeUnusable: the path is not a folder, belongs to another user, or cannot be created. Or the folder
+            has other files and is not private.
     """
     try:
         folder.mkdir(mode=_FOLDER_MODE, parents=True, exist_ok=True)

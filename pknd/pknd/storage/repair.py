@@ -1,8 +1,8 @@
 """`python -m pknd.storage.repair HOME check|run`: the program that checks or repairs a home's database.
 
-Only `pkn repair` runs it. It prints one JSON document. While it repairs, it holds the home's lock, so that
-neither a daemon nor a second repair can start. The home changes only when the new database is complete and on
-disk.
+Only `pkn repair` runs this program. The program prints one JSON document. It holds the home's lock during a
+repair, so that no daemon and no second repair can start. The home changes only when the new database is
+complete and on disk.
 """
 
 from __future__ import annotations
@@ -68,34 +68,39 @@ _INTERRUPTED = "a repair was interrupted"
 
 @dataclass(slots=True)
 class RepairReport:
-    """The result of a check or repair: the damage, the recovered data and the lost data.
-
-    `saved` is the folder with the damaged files. `backup` is the time of the backup that was used (ms since
-    1970), and `from_backup` counts its items. `salvaged` counts the records that only the damaged database
-    had, and `items` all items after the repair.
-
-    `missing_own` and `missing_others` count the records that the damaged database counted and that cannot be
-    read, or are None if unknown. `texts` has the titles of own items whose text is lost, and `sources` the
-    imported files whose items are lost.
-
-    `set_up_as_of_backup` means that the user's trust and the keys of circles may be as old as the backup. If
-    they were taken from the user's recovery records instead, `trust_as_of` is the time of that state (ms
-    since 1970).
-    """
+    """The result of a check or repair: the damage, the recovered data and the lost data."""
 
     problem: str | None = None
+    """A description of the damage, or None if the database is intact."""
     repaired: bool = False
     saved: str | None = None
+    """The folder in which the damaged files were saved."""
     backup: int | None = None
+    """The time of the backup that the repair started from, in ms since 1970."""
     from_backup: int = 0
+    """Number of items in that backup."""
     salvaged: int = 0
+    """Number of records that the backup lacked and that were rescued from the damaged database."""
     items: int = 0
+    """Number of all items after the repair."""
     missing_own: int | None = None
+    """Number of the user's records that cannot be read, judged by the damaged database's own totals.
+
+    None means that the number is unknown.
+    """
     missing_others: int | None = None
+    """The same as `missing_own`, for other people's records."""
     texts: list[str] = field(default_factory=list)
+    """Titles of the user's items whose text is lost."""
     sources: list[str] = field(default_factory=list)
+    """Paths of the imported files whose items are lost."""
     set_up_as_of_backup: bool = False
+    """Whether the user's trust and the keys of circles may be as old as the backup."""
     trust_as_of: int | None = None
+    """If trust and keys were restored from the user's recovery records, the time of that saved state.
+
+    The time is in ms since 1970.
+    """
 
 
 @value_class
@@ -111,7 +116,7 @@ def check(home: Path) -> RepairReport:
     """Check the database for damage without changing anything. The daemon may be running.
 
     Raises:
-        DomainError: the database cannot be read for another reason.
+        DomainError: the database cannot be read, for a reason other than damage.
     """
     database = home / DATABASE_NAME
     if (home / REPAIRED_DATABASE_NAME).exists():
@@ -120,10 +125,10 @@ def check(home: Path) -> RepairReport:
 
 
 def repair(home: Path, *, now: int) -> RepairReport:
-    """Repair the database if it is damaged; `now` in ms since 1970. The caller holds the home's lock.
+    """Repair the database if it is damaged. `now` is in ms since 1970. The caller holds the home's lock.
 
     Raises:
-        DomainError, OSError, sqlite3.Error: the database is as it was.
+        DomainError, OSError, sqlite3.Error: the repair failed, and the database was left unchanged.
     """
     database = home / DATABASE_NAME
     if finish_replacing(database):
@@ -212,9 +217,10 @@ def _fill_new_database(
 
 
 def _restore_own_state(target: sqlite3.Connection, me: AuthorId, key: Ed25519Key, now: int) -> int | None:
-    """Restore trust and keys from the newest stored recovery records. Return the time of that state.
+    """Restore trust and keys from the newest stored recovery records. Return when that state was saved.
 
-    A backup, or half of a damaged table, does not show whom the user has stopped trusting since.
+    A backup or a partly readable table is not enough. It may still list people whom the user has since
+    stopped trusting.
     """
     begin_recovery(target, now)
     restore_state(target, me, [key], now=now, repairing=True)
@@ -225,7 +231,10 @@ def _restore_own_state(target: sqlite3.Connection, me: AuthorId, key: Ed25519Key
 def _count_missing_records(
     source: sqlite3.Connection, target: sqlite3.Connection, me: AuthorId | None, salvaged: SalvageResult
 ) -> tuple[int | None, int | None]:
-    """Count the damaged database's records that the new one lacks, as (the user's, other people's)."""
+    """Count the records that the damaged database had and the new database lacks.
+
+    Return two counts: the user's records, and other people's records. Both are None if they are unknown.
+    """
     query = "SELECT scope, author, period, count FROM period_sum"
     try:
         target_counts = {
@@ -257,7 +266,10 @@ def _titles_of_lost_texts(target: sqlite3.Connection, me: AuthorId | None) -> li
 
 
 def _save_unused_blocks(target: sqlite3.Connection, files: BlockFiles, saved_folder: Path) -> None:
-    """Keep the files of blocks whose records are lost: the daemon deletes what no record needs."""
+    """Save the block files whose records are lost into `saved_folder`.
+
+    The daemon would delete these files, since no record uses them.
+    """
     for cid in files.stored_cids():
         if target.execute("SELECT 1 FROM block WHERE cid = ?", (cid,)).fetchone() is None:
             (saved_folder / BLOCKS_NAME).mkdir(exist_ok=True)

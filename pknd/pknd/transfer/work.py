@@ -49,7 +49,10 @@ class LongOperations:
         self._verifier = verifier
 
     async def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Import bundles, then files and folders. Lists of feeds (OPML) are followed, not kept as files."""
+        """Import the named paths: first bundles (files of signed records), then other files and folders.
+
+        An OPML file is not stored as a file. Instead, the feeds that it lists are followed.
+        """
         unread: dict[Path, OSError] = {}
         bundle_paths = await asyncio.to_thread(_select_files, request.paths, is_bundle, unread)
         imported_bundles: list[ImportedBundle] = []

@@ -30,34 +30,36 @@ class Rules:
     """The limits and timeouts of a `Schedule`. Times are in seconds."""
 
     per_source: int = 4
-    """The most blocks in flight from one source, which allows no more (SPEC, Transport, Limits)."""
+    """The most blocks in flight from one source. A source accepts no more (SPEC, Transport, Limits)."""
     in_flight: int = 16
     """The most blocks in flight from all sources together."""
     first_window: int = 2
     """The most blocks in flight from a source whose speed is not known yet."""
     in_flight_seconds: float = 0.5
-    """The seconds of work that are requested from a source in advance.
+    """The amount of data to request from a source in advance, in seconds of transfer time.
 
-    Less leaves a fast source idle between requests. More leaves a slow one with blocks that others could
-    send.
+    A smaller value leaves a fast source idle between requests. A larger value gives a slow source blocks that
+    other sources could send.
     """
     look_ahead: int = 32
-    """The number of next blocks among which the rarest is chosen.
+    """The number of upcoming blocks among which the rarest is fetched first.
 
-    It is large enough that two peers who download the same payload have blocks for each other. It is small
-    enough that the payload can be read while it arrives.
+    The number is large enough that two peers who download the same payload have blocks for each other. It is
+    small enough that the payload can be read while it arrives.
     """
     low_water: int = 64
-    """A source that is known to have fewer of the wanted blocks than this is asked which it has.
+    """The number of wanted blocks that a source should be known to have.
 
-    It is also asked if it is not known to have the first block.
+    Below this number, the source is asked which further blocks it has. A source is also asked if it is not
+    known to have the first wanted block.
     """
     ask_again: float = 3.0
-    most_ask_again: float = 60.0
-    """The bounds of the wait before a source is asked again about a block that it did not have.
+    """The initial wait before a source is asked again about a block that it did not have.
 
-    It may be fetching that block itself. The wait doubles while the source has nothing.
+    The source may be fetching that block itself.
     """
+    most_ask_again: float = 60.0
+    """The upper limit for the wait of `ask_again`, which doubles while the source has none of the blocks."""
     stall: float = 3.0
     """The time without a byte after which another source gets the block.
 
@@ -70,25 +72,34 @@ class Rules:
     allows would take the block from each other for ever.
     """
     end_game: float = 2.0
-    """A block is handed to another source if its own source is this many times slower.
+    """The speed ratio at which an idle source takes a block over from a slower source.
 
-    This applies only when the other source has no further block to begin.
+    A source is idle if it has no further block to begin.
     """
     overdue: float = 4.0
-    """Like `end_game`, for the block that a reader waits for. It applies even while there is other work."""
+    """The speed ratio at which a faster source takes over the block that a reader is waiting for.
+
+    Unlike `end_game`, this applies even if the faster source has other work.
+    """
     margin: float = 0.25
     """The least time that a handover must save to be worth a new request."""
     busy: float = 1.0
+    """The initial backoff after a source has refused a request as busy."""
     most_busy: float = 16.0
-    """The bounds of the backoff for a busy source. The backoff doubles with each refusal in a row."""
+    """The longest backoff for a busy source. The backoff doubles with each refusal in a row."""
     most_refusals: int = 10
-    """A source is dropped after this many refusals without a byte in between, which take about 90 s."""
+    """A source is dropped after this many refusals with no data in between. That takes about 90 s."""
     first_backoff: float = 0.25
+    """The initial backoff after a failed fetch. It doubles with each failure in a row."""
     most_backoff: float = 8.0
+    """The longest backoff after a failed fetch."""
     most_failures: int = 5
     """A source is dropped after this many failures in a row, until it joins again."""
     most_lead: int = 128
-    """The most upcoming blocks that a source leaves to others after it had to give some up."""
+    """The most upcoming blocks that a slow source skips and leaves to other sources.
+
+    A source skips blocks after some of its fetches were cancelled in favour of other sources.
+    """
 
 
 @value_class
@@ -147,6 +158,7 @@ class _SourceState:
     preference: float
     assumed_to_have_all: bool
     window: int
+    """The most blocks that may be in flight from this source at present."""
     available: set[Cid] = field(default_factory=set)
     missing: dict[Cid, float] = field(default_factory=dict)
     """The blocks that the source did not have, each with the time at which it said so."""
@@ -156,36 +168,38 @@ class _SourceState:
     ask_interval: float = 0.0
     fetches: dict[Cid, _BlockFetch] = field(default_factory=dict)
     read_ahead: int = 0
-    """The number of blocks by which this source works ahead of the reader.
+    """The number of upcoming blocks that this source skips, and leaves to other sources.
 
-    It doubles with each block that is given up, and shrinks by one with each that arrives. Otherwise a source
-    that answers late would lose every block before its first byte.
+    The number doubles with each fetch that is given up, and shrinks by one with each block that arrives.
+    Without this head start, a source with a long latency would lose every block before sending its first
+    byte.
     """
     recent_bytes: float = 0.0
+    """A decaying sum of the received bytes, in which older blocks weigh less."""
     recent_seconds: float = 0.0
-    """Sums of received bytes and of their seconds, in which older blocks weigh less.
+    """A decaying sum of the seconds that `recent_bytes` took to arrive.
 
-    They are summed apart, because blocks that are noticed together seem to take no time. A mean of their
-    speeds would be a hundred times too high.
+    Bytes and seconds are summed separately, because blocks whose arrival is noticed together seem to take no
+    time. A mean of the blocks' speeds would be a hundred times too high.
     """
     measured_at: float = 0.0
     failures: int = 0
     refusals: int = 0
     refusals_since_data: int = 0
-    """Refusals since the last byte arrived, even a byte that was requested before the last refusal."""
+    """Refusals since the source last sent data. Even data for a request from before a refusal resets it."""
     not_before: float = 0.0
 
     @property
     def rate(self) -> float | None:
-        """The bytes per second of all its fetches together, or None before the first measurement."""
+        """The source's total speed in bytes per second, or None before the first measurement."""
         return self.recent_bytes / self.recent_seconds if self.recent_seconds else None
 
 
 class Schedule(Generic[Source]):
-    """The scheduler of one payload's download, which assigns its missing blocks to sources.
+    """The scheduler of one payload's download, which assigns the missing blocks to sources.
 
-    `want` sets the missing blocks in reading order. They may be only a window of the payload, which the
-    caller moves forward.
+    The method `want` sets the missing blocks, in reading order. The caller may pass only a window of the
+    payload's blocks, and move that window forward.
     """
 
     def __init__(self, rules: Rules | None = None) -> None:
@@ -204,7 +218,7 @@ class Schedule(Generic[Source]):
         return sum(len(state.fetches) for state in self._sources.values())
 
     def is_hopeless(self, now: float) -> bool:
-        """Tell whether no current source has a wanted block, or may still turn out to have one."""
+        """Tell whether the current sources are of no use: each is known to lack every wanted block."""
         for state in self._sources.values():
             if state.fetches or state.awaiting_answer:
                 return False
@@ -226,7 +240,7 @@ class Schedule(Generic[Source]):
     def join(self, source: Source, *, preference: float = 0.0, assumed: bool = False) -> None:
         """Add a source. Sources with a lower `preference` get work first.
 
-        With `assumed`, blocks are fetched from it without asking which it has.
+        With `assumed`, the source is assumed to have all blocks, and is not asked which it has.
         """
         if source not in self._sources:
             rules = self._rules
@@ -241,7 +255,8 @@ class Schedule(Generic[Source]):
     def told(self, source: Source, cids: Sequence[Cid], held: Sequence[bool], now: float) -> None:
         """Record a source's answer to `AskHolder`: `held` says for each block whether the source has it.
 
-        Pass an empty `held` if the source could not answer. It then counts as having none.
+        Pass an empty `held` if the source could not answer. The source then counts as having none of these
+        blocks.
         """
         state = self._sources.get(source)
         if state is None:
@@ -409,9 +424,10 @@ class Schedule(Generic[Source]):
             ready = still_ready
 
     def _choose_block(self, state: _SourceState, unassigned: Sequence[Cid], now: float) -> Cid | None:
-        """Choose the rarest of the next blocks that a source has beyond its `read_ahead`.
+        """Choose the next block to fetch from a source: the rarest of the upcoming blocks that it has.
 
-        Of equally rare blocks the first wins.
+        The source first skips its `read_ahead` blocks, which it leaves to other sources. Among equally rare
+        blocks the earliest wins.
         """
         best: Cid | None = None
         furthest: Cid | None = None

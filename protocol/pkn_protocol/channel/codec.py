@@ -40,7 +40,8 @@ def encode_message(envelope: m.Envelope) -> bytes:
 def decode_message(frame: bytes, stage: Stage) -> m.Envelope:
     """Decode the message in a frame.
 
-    An unknown type gives `Unsupported`. The caller answers it if it is a request, and ignores it otherwise.
+    A message of an unknown type is decoded as `Unsupported`. The caller answers such a message if it is a
+    request, and ignores all others.
 
     Raises:
         ChannelError: too long, not canonical, a field is wrong, or the type is not allowed at this stage.

@@ -16,13 +16,17 @@ class CloseCode(IntEnum):
     BAD_MESSAGE = 4001
     TOO_LARGE = 4002
     NOT_NOW = 4003
+    """The peer should try again later."""
     NO_COMMON_VERSION = 4004
     WRONG_DEVICE = 4005
     BAD_PROOF = 4006
     SELF = 4007
+    """The same device is at both ends of the connection."""
     DUPLICATE = 4008
+    """The two devices have another connection, which stays open."""
     TOO_SLOW = 4009
     TOO_MANY = 4010
+    """There is no room for more connections of this kind."""
     BLOCKED = 4011
     OVER_BUDGET = 4012
     BAD_RECORD = 4013

@@ -36,21 +36,22 @@ SERVER = b"server"
 
 @value_class
 class Local:
-    """This side's identity and settings for a handshake.
-
-    `device_record` is its encoded `device` record, and `certificate` the SHA-256 of its certificate. It
-    serves blocks on `port`, or on none if that is 0. It speaks the protocol versions from `least_version` to
-    `greatest_version`.
-    """
+    """This side's identity and settings for a handshake."""
 
     author: AuthorId
     device_key: Ed25519Key
     device_record: bytes
+    """This device's encoded `device` record."""
     agent: str
+    """The name and version of this program."""
     certificate: bytes
+    """The SHA-256 of this device's TLS certificate."""
     port: int
+    """The port on which this device serves blocks, or 0 if it serves none."""
     least_version: int = MIN_VERSION
+    """The oldest protocol version that this side speaks."""
     greatest_version: int = GREATEST_VERSION
+    """The newest protocol version that this side speaks."""
 
     def hello(self, nonce: bytes) -> Hello:
         return Hello(
@@ -67,12 +68,7 @@ class Local:
 
 @value_class
 class PeerAuthenticated:
-    """The result of a successful handshake: the proven identity of the peer.
-
-    The 32 bytes of `transcript` are the same on both sides, and unique to this connection. `token` gives
-    access to the peer's blocks over HTTP at `port`. `certificate` is the SHA-256 of the certificate that the
-    peer shows there.
-    """
+    """The result of a successful handshake: the proven identity of the peer."""
 
     device: DeviceId
     author: AuthorId
@@ -80,18 +76,17 @@ class PeerAuthenticated:
     version: int
     agent: str
     transcript: bytes
+    """A 32-byte hash of the handshake. It is the same on both sides, and unique to this connection."""
     token: bytes
+    """The token that gives access to the peer's blocks over HTTP."""
     certificate: bytes
+    """The SHA-256 of the TLS certificate that the peer shows at `port`."""
     port: int
+    """The port on which the peer serves blocks, or 0 if it serves none."""
 
 
 class ClientHandshake:
-    """The handshake's state machine for the side that dials.
-
-    `certificate` (a SHA-256) and `certificate_key` are those that TLS showed. `expected` is the device that
-    must answer, and `person` its author. `token` gives the peer access to this side's blocks. `known` returns
-    the server's `device` record if it is stored here. It is called once, when the proof is made.
-    """
+    """The handshake's state machine for the side that dials."""
 
     def __init__(
         self,
@@ -105,6 +100,18 @@ class ClientHandshake:
         person: AuthorId | None = None,
         known: Callable[[], bytes | None] = lambda: None,
     ) -> None:
+        """Prepare the handshake on a new TLS connection.
+
+        `certificate` is the SHA-256 of the certificate that the server showed in TLS, and `certificate_key`
+        is the key in it.
+
+        `expected` is the device that must answer, and `person` the author that the device must belong to.
+
+        `token` gives the server access to this side's blocks.
+
+        `known` is a callback that returns the server's `device` record, if that record is stored here. The
+        callback is called once, when the proof is made.
+        """
         if expected is not None and certificate_key != expected:
             raise WrongDevice(certificate_key)
         self._local = local
@@ -124,10 +131,12 @@ class ClientHandshake:
         return self._hello
 
     def receive(self, message: Message) -> Message | PeerAuthenticated:
-        """Handle a message of the server. Return the next message to send, or at the end the proven peer.
+        """Handle a message from the server, and return the next message to send.
+
+        After the server's last message, return the authenticated peer instead.
 
         Raises:
-            ChannelError: with what to send as close code and reason.
+            ChannelError: the handshake has failed. The error has the close code and reason to send.
         """
         match message:
             case Close(code, reason):
@@ -180,10 +189,12 @@ class ServerHandshake:
         self._version = 0
 
     def receive(self, message: Message) -> tuple[Message, PeerAuthenticated | None]:
-        """Handle a message of the client. Return the reply, and with the last reply the proven peer.
+        """Handle a message from the client. Return the reply, and the authenticated peer or None.
+
+        The peer is returned only with the handshake's last reply.
 
         Raises:
-            ChannelError: with what to send as close code and reason.
+            ChannelError: the handshake has failed. The error has the close code and reason to send.
         """
         match message:
             case Close(code, reason):
@@ -210,13 +221,17 @@ class ServerHandshake:
 
 
 def transcript_of(client: Hello, server: Hello) -> bytes:
-    """Hash both hellos as they were encoded."""
+    """Compute the handshake's transcript: a hash of the two encoded `Hello` messages."""
     frames = (encode_message(Envelope(hello)) for hello in (client, server))
     return sha256(_DOMAIN + b"".join(sha256(frame).digest() for frame in frames)).digest()
 
 
 def signed_message(role: bytes, transcript: bytes, client: Hello, server: Hello) -> bytes:
-    """Build the bytes that a side signs: domain, role, both devices, authors and nonces, and transcript."""
+    """Build the bytes that one side signs in the handshake.
+
+    They join a domain separator, the signer's role, the device keys, author keys and nonces of both sides,
+    and the transcript.
+    """
     return b"".join(
         (
             _DOMAIN,
@@ -272,9 +287,10 @@ def _check_signature(hello: Hello, message: bytes, signature: bytes) -> None:
 
 
 def _reusable_device_record(hello: Hello, block: bytes | None) -> Record | None:
-    """Return the stored `device` record in `block`, or None unless it is valid for the hello.
+    """Decode the stored `device` record in `block`, if it matches the peer's `Hello`. Else return None.
 
-    A device may keep its key and get a new author key. The record of its old author is then not used.
+    A device may keep its device key and get a new author key. The stored record then names the old author,
+    and is not used.
     """
     try:
         return None if block is None else _verify_device_record(hello, block)

@@ -1,7 +1,8 @@
 """The typed messages that peers exchange. All are bounded and strictly decoded (SPEC, Channel).
 
-A message is a DAG-CBOR map with its type in `t`, a request's number in `q` or the number it replies to in
-`r`, and the fields of its type. Unknown fields are ignored, for later versions.
+A message is a DAG-CBOR map. The key `t` has its type. A request has its number in `q`, and a reply repeats
+that number in `r`. The other keys are the fields of the type. Unknown fields are ignored, so that later
+versions can add fields.
 """
 
 from __future__ import annotations
@@ -16,22 +17,22 @@ from pkn_protocol.values import value_class
 
 MAX_FETCHED_RECORDS = 256
 MAX_PARTS = 4096
-"""The most groups, asks or parts in one message of a comparison."""
+"""The most `Group`, `IdsAsk` or `Part` entries in one message of a comparison."""
 MAX_PERIODS = 256
-"""The most periods in one group. Rows of more periods make several groups."""
+"""The most periods (months) in one `Group`. An author's records of more periods need several groups."""
 MAX_DATA_BYTES = 256 * 1024
 """The most data in one message of a comparison. It leaves room for the message's other fields."""
 MAX_RECORD_BYTES = 224 * 1024
 """The most bytes of blocks in one `records`, `push` or `blocks`. It leaves room for the envelope."""
 MAX_ANNOUNCED_IDS = 2048
-"""The most short ids in one `announce`, which make 16 KiB."""
+"""The most short ids in one `Announce`. Together they take 16 KiB."""
 MAX_ANNOUNCED_AUTHORS = 256
 MAX_HOPS = 255
 ROOT_BYTES = 16
 MAX_IDS_PER_REQUEST = 256
 """The most ids in one `Have`, `Arrived` or `Get`, and so the most entries in its reply."""
 SMALL_BLOCK_BYTES = 64 * 1024
-"""A larger block travels over HTTP only."""
+"""The size limit for a block that is sent in a message. A larger block travels over HTTP only."""
 MAX_HITS = 200
 MAX_TERMS = 64
 MAX_PROOFS = 4096
@@ -51,9 +52,7 @@ REASON_BYTES = 256
 class Hello:
     """The first message of the handshake, which both sides send.
 
-    It has the sender's range of protocol versions, its keys, and a nonce of 32 bytes. `agent` names its
-    program, and `certificate` is the SHA-256 of its certificate. It serves blocks on `port`, or on none if
-    that is 0.
+    It has the sender's range of protocol versions, its keys, and a nonce of 32 bytes.
     """
 
     least_version: int
@@ -62,22 +61,23 @@ class Hello:
     author: AuthorId
     nonce: bytes
     agent: str
+    """The name and version of the sender's program."""
     certificate: bytes
+    """The SHA-256 of the sender's TLS certificate."""
     port: int
+    """The port on which the sender serves blocks, or 0 if it serves none."""
 
 
 @value_class
 class Proof:
-    """The client's proof of identity: its signature over the transcript, and its `device` record.
-
-    `token` gives access to the client's blocks. `knows` says that the client has the server's `device`
-    record, which then need not be sent.
-    """
+    """The client's proof of identity: its signature over the handshake, and its `device` record."""
 
     signature: bytes
     device_record: bytes
     token: bytes
+    """The token that gives access to the client's blocks."""
     knows: bool = False
+    """The client has the server's `device` record already, so the server need not send that record."""
 
 
 @value_class
@@ -112,30 +112,29 @@ class Pong:
 
 @value_class
 class WantEntry:
-    """One author in a `Want`, named by a keyed 8-byte hash.
-
-    `floor` is the lowest (time, id) of the author's records that the sender wants.
-    """
+    """One author in a `Want`, the list of authors whose records a peer subscribes to."""
 
     author: bytes
+    """A keyed 8-byte hash of the author's key."""
     floor: tuple[int, Cid] | None = None
+    """The (time, id) of the oldest record that the sender wants of this author. None for all records."""
 
 
 @value_class
 class Want:
-    """The sender's subscription: the list of authors whose records it wants.
-
-    `number` is the list's version. It is complete if `base` is 0, and otherwise has the changes to version
-    `base`. With `more` the next message continues it.
-    """
+    """The sender's subscription: the list of authors whose records it wants, or a change to that list."""
 
     number: int
+    """The version of the list."""
     base: int
+    """The earlier version that this message changes, or 0 if the message has the complete list."""
     add: tuple[WantEntry, ...]
     drop: tuple[bytes, ...] = ()
+    """The hashes of the authors to remove from the list."""
     more: bool = False
+    """The next message continues this version of the list."""
     knows_others: bool = False
-    """The sender has friends or colleagues whom this want does not name."""
+    """The sender has friends or colleagues who are not in the list."""
 
 
 MAX_LEADS = 1024
@@ -144,14 +143,20 @@ MAX_LEADS = 1024
 
 @value_class
 class Leads:
-    """A list of the sender's friends who have public items. The receiver may sync these from the sender."""
+    """A list of the sender's friends who have public items.
+
+    The receiver may sync the public records of these people from the sender.
+    """
 
     authors: tuple[AuthorId, ...]
 
 
 @value_class
 class Circles:
-    """The sender's proofs of membership in circles: one for each epoch's key, in random order."""
+    """The sender's proofs of membership in circles (groups with a shared key).
+
+    A circle's key changes over time, so there is one proof for each key. The proofs are in random order.
+    """
 
     proofs: tuple[bytes, ...]
 
@@ -160,16 +165,21 @@ class Circles:
 class Compare:
     """The start of a comparison, in which two peers find out which records each is missing.
 
-    `number` identifies the comparison in all its messages, and `at` is its instant in ms. `mine` and `yours`
-    are the versions of the sender's and the receiver's `Want`. `root` is a hash of all rows. A row sums up
-    one author's records in one scope and period.
+    The peers first compare rows. A row is a summary of one author's records in one scope (public, or one
+    circle) and one period (usually a month). The sender of `Compare` is the initiator, and the other peer is
+    the responder.
     """
 
     number: int
+    """The comparison's number, which all its messages repeat."""
     at: int
+    """The cut-off time, in ms since 1970. Records with a later time are not compared."""
     mine: int
+    """The version of the sender's subscription list (`Want`)."""
     yours: int
+    """The version of the receiver's subscription list (`Want`)."""
     root: bytes
+    """A hash of all the sender's rows."""
 
 
 @value_class
@@ -181,7 +191,7 @@ class Same:
 
 @value_class
 class Stale:
-    """The answer to `Compare` if it named a version of a `Want` that is not current for the responder."""
+    """The answer to a `Compare` that named an outdated version of a subscription list (`Want`)."""
 
     number: int
 
@@ -190,7 +200,11 @@ class Form(IntEnum):
     """The encoding in which a comparison sends a set of rows or ids."""
 
     CODE = 0
-    """The next symbols of the set's rateless code, 17 bytes each."""
+    """The next symbols of the set's rateless code, 17 bytes each.
+
+    The code is an endless stream of symbols. With enough of them, the other side can work out how its own set
+    differs.
+    """
     SHORT = 1
     """The complete set, 8 bytes for each row or id."""
     WHOLE = 2
@@ -201,62 +215,65 @@ class Form(IntEnum):
 
 @value_class
 class Rows:
-    """The responder's rows in a comparison, sent if the two sides differ.
-
-    `total` counts all its rows. `data` has the next symbols of their code, or their list if `form` is SHORT.
-    """
+    """The answer to `Compare` if the two sides differ: the responder's rows (summaries of its records)."""
 
     number: int
     total: int
+    """The number of rows that the responder has in all."""
     form: Form
     data: bytes
+    """The next symbols of the rows' rateless code, or the complete list of rows if `form` is SHORT."""
     more: bool = False
 
 
 @value_class
 class MoreRows:
-    """The initiator's demand for `count` more symbols of the rows' code, or with 0 for their list."""
+    """The initiator's request for more data on the responder's rows, during a comparison."""
 
     number: int
     count: int
+    """The number of further code symbols to send, or 0 to ask for the complete list of rows."""
 
 
 @value_class
 class Group:
-    """The sender's record ids in the differing rows of one author and scope.
-
-    `total` counts the ids, and `data` encodes them in `form`.
-    """
+    """The sender's record ids for one author and scope, in the periods where the two peers differ."""
 
     scope: bytes
     author: bytes
     periods: tuple[int, ...]
     total: int
+    """The number of ids."""
     form: Form
     data: bytes
+    """The ids, encoded as `form` says."""
 
 
 @value_class
 class Groups:
-    """The initiator's record ids in the rows that differ, as groups.
+    """The initiator's record ids in the rows where the two peers differ, grouped by author and scope.
 
-    Groups are numbered from 0, across all messages. `rows` names the responder's rows that the initiator
-    lacks or has with other contents, each by the first 4 bytes of its hash.
+    The groups are numbered from 0, across all `Groups` messages of one comparison.
     """
 
     number: int
     rows: bytes
+    """The responder's rows that the initiator lacks, or has with other contents.
+
+    Each row is named by the first 4 bytes of its hash.
+    """
     groups: tuple[Group, ...]
     more: bool = False
 
 
 @value_class
 class IdsAsk:
-    """One demand in `MoreIds`: `count` more symbols of a group, or with 0 its ids in another `form`."""
+    """One entry of `MoreIds`: a request for more data on the ids of one `Group`."""
 
     group: int
     form: Form
     count: int = 0
+    """The number of further code symbols to send, or 0 to ask for the group's ids in another `form`."""
 
 
 @value_class
@@ -288,7 +305,7 @@ class Parts:
 
 @value_class
 class RowIds:
-    """All record ids in a row that the other side does not have at all."""
+    """All record ids of one row (one author, scope and period), if the other side lacks the whole row."""
 
     scope: bytes
     author: bytes
@@ -316,35 +333,38 @@ class ShortIds:
 
 
 MAX_THROUGH_STEPS = 3
-"""The most connections over which an item is fetched. A query's two hops find a third person's items."""
+"""The most connections over which an item is fetched.
+
+A query travels two hops, and the peer there may answer with the items of a third person.
+"""
 
 
 @value_class
 class Through:
-    """The part of a `Fetch` that asks for a public item's current state, even from further peers.
+    """The part of a `Fetch` that asks for a public item's current state.
 
-    The receiver may forward the request with `steps` reduced by one. With `content` it first fetches the
-    payload. `whole` asks for all heads and the comments too.
+    The receiver may forward the request to further peers.
     """
 
     item: Cid
     steps: int = MAX_THROUGH_STEPS
+    """The connections that the request may still cross. A peer that forwards the request subtracts one."""
     content: bool = False
+    """The receiver should fetch the item's payload before it replies."""
     whole: bool = False
+    """The reply should also have all current versions (heads) of the item, and its comments."""
 
 
 @value_class
 class Fetch:
-    """A request for records, by id or by author and short id. The reply is `Records`.
-
-    `devices` asks for the `device` records of their authors too. With `through`, the only id is a version of
-    that item.
-    """
+    """A request for records, by id or by author and short id. The reply is `Records`."""
 
     ids: tuple[Cid, ...] = ()
     devices: bool = False
+    """The reply should also have the `device` records of the records' authors."""
     shorts: tuple[ShortIds, ...] = ()
     through: Through | None = None
+    """If set, asks for a public item's current state. `ids` then has only one id: a version of that item."""
 
 
 @value_class
@@ -359,23 +379,24 @@ class Records:
     missing: tuple[Cid, ...] = ()
     more: bool = False
     age_ms: int = 0
-    """For `through`: the time since the sender's copy was confirmed."""
+    """In a reply to `Fetch.through`: the time since the sender's copy was last confirmed as current."""
     lacks: str = ""
-    """For `through`: the reason why the sender does not have the content."""
+    """In a reply to `Fetch.through`: the reason why the sender does not have the item's content."""
     whole: bool = False
-    """For `through`: the blocks are the item's complete state, so absent records no longer belong to it."""
+    """In a reply to `Fetch.through`: `blocks` has the item's complete state.
+
+    A record that is absent from `blocks` no longer belongs to the item.
+    """
 
 
 @value_class
 class Push:
-    """New records of one author, sent in full to a peer that wants that author.
-
-    `hops` counts the connections from their publisher to the receiver, and is 0 if unknown.
-    """
+    """New records of one author, sent in full to a peer that subscribes to that author."""
 
     author: bytes
     blocks: tuple[bytes, ...]
     hops: int = 0
+    """The number of connections between the records' publisher and the receiver, or 0 if unknown."""
 
 
 @value_class
@@ -474,19 +495,25 @@ class Arrived:
 class Receipt(IntEnum):
     """The answer to `Arrived` for one record.
 
-    WAITING and DELIVERED pass only between one person's devices. Both mean that the record is stored, and
-    DELIVERED that another person has it too.
+    WAITING and DELIVERED are sent only between the devices of one person.
     """
 
     MISSING = 0
+    """The record is not stored with its whole content, or the asker may not know."""
     HELD = 1
+    """The record is stored with its whole content."""
     WAITING = 2
+    """The record is stored, but no other person is known to have it."""
     DELIVERED = 3
+    """The record is stored, and another person has it too."""
 
 
 @value_class
 class Holds:
-    """The reply to `Have` and `Arrived`: a byte for each id, 1 or 0 for a block, a `Receipt` for a record."""
+    """The reply to `Have` and `Arrived`, with one byte for each requested id.
+
+    For `Have`, the byte is 1 if the block is available, and 0 if not. For `Arrived`, the byte is a `Receipt`.
+    """
 
     held: bytes
 
@@ -507,19 +534,19 @@ class Blocks:
 
 @value_class
 class QueryTerm:
-    """A word of a query with its stems. `frequency` counts the documents that have it, as the asker knows."""
+    """A word of a query, with its stems."""
 
     word: str
     stems: tuple[int, ...]
     frequency: int
+    """The number of documents that contain the word, as far as the asker knows."""
 
 
 @value_class
 class Ask:
-    """A request to search: a query with its filters, the asker's statistics, and its remaining budget.
+    """A request to search: a query with its filters, the asker's statistics, and the remaining budget.
 
-    The statistics are `documents` and `mean_length`. The budget is `nodes`, `most_bytes` and `hops`. The
-    reply is `Answers`.
+    The budget limits how far the query spreads. The reply is `Answers`.
     """
 
     query_id: bytes
@@ -528,11 +555,16 @@ class Ask:
     phrases: tuple[tuple[str, ...], ...]
     excluded: tuple[QueryTerm, ...]
     documents: int
+    """The number of documents in the asker's statistics."""
     mean_length: int
+    """The mean number of stems in a document, in the asker's statistics."""
     limit: int
     nodes: int
+    """The budget of further peers that may be asked."""
     most_bytes: int
+    """The budget of bytes for the answers."""
     hops: int
+    """How many more times the query may be forwarded."""
     timeout_ms: int
     tags: tuple[str, ...] = ()
     author: AuthorId | None = None
@@ -542,10 +574,11 @@ class Ask:
     seen: tuple[bytes, ...] = ()
     """The devices that were asked already, as 8-byte hashes keyed by the query's id. Forwarders skip them."""
     as_typed: bool = False
+    """No word of the query may be corrected."""
     dated_from: str | None = None
     dated_until: str | None = None
     public: bool = False
-    """The answer may depend on public items alone."""
+    """The answer must be based on public items only."""
 
 
 @value_class
@@ -563,17 +596,17 @@ class HitDetail:
 
 @value_class
 class AnswerHit:
-    """One search result in `Answers`. `score` is in thousandths.
-
-    `passage` is the matching text as the item's holder shows it. `marks` has the start and end of each word
-    to highlight. `confirmed` says that the query's phrases were found in the text.
-    """
+    """One search result in `Answers`."""
 
     id: Cid
     score: int
+    """The hit's score, in thousandths."""
     passage: str
+    """The matching part of the text, as chosen by the peer that has the item."""
     marks: tuple[int, ...]
+    """The start and the end of each word to highlight in `passage`."""
     confirmed: bool
+    """The query's phrases were found in the text."""
     detail: HitDetail | None = None
 
 
@@ -581,12 +614,14 @@ class AnswerHit:
 class Answers:
     """The reply to `Ask`, with the best hits first.
 
-    `asked` counts the peers that this part comes from. With `more` a second part follows.
+    The reply may come in two parts: first the sender's own hits, and then those of the peers that it asked.
     """
 
     hits: tuple[AnswerHit, ...]
     asked: int
+    """The number of peers that this part of the reply comes from."""
     more: bool = False
+    """A second part of the reply follows."""
     partial: bool = False
     """A peer that the sender asked did not answer."""
     cut: bool = False
@@ -601,33 +636,34 @@ class JoinState(IntEnum):
     """No such invitation: the secret is wrong, or the inviter has removed it."""
     EXPIRED = 2
     USED = 3
-    """Another guest was admitted."""
+    """The invitation is used up: another guest was admitted with it."""
     NOT_NOW = 4
     """The inviter's machine cannot admit anybody at the moment."""
     SUSPENDED = 5
-    """The invitation link is older than a removal or a restore."""
+    """The invitation link is suspended, since it predates a member's removal or a restore from a backup."""
     FULL = 6
     """The circle has no room for another member."""
 
 
 @value_class
 class Join:
-    """A guest's request to be admitted. `proof` shows that they know an invitation's secret.
-
-    `name` is the name that the guest claims. `data` is for invitations of other kinds.
-    """
+    """A guest's request to be admitted with an invitation."""
 
     proof: bytes
+    """The proof that the guest knows the invitation's secret."""
     name: str = ""
+    """The name that the guest gives themselves."""
     data: bytes = b""
+    """Further data that some kinds of invitation need, such as those for a new device."""
 
 
 @value_class
 class Seat:
-    """A request to an admin of a named circle to let the sender leave it, or with `back` to return."""
+    """A request to a team's admin to let the sender leave the team, or return to it."""
 
     circle: str
     back: bool = False
+    """True to return to the team, and False to leave it."""
 
 
 @value_class
@@ -642,31 +678,30 @@ class Changed:
 
 @value_class
 class Pull:
-    """A request for the membership changes and keys of a circle that the sender is missing.
-
-    `ids` names changes that the sender has, and `tags` the epochs whose keys it has.
-    """
+    """A request for those membership changes and keys of a circle that the sender is missing."""
 
     circle: str
     ids: tuple[Cid, ...] = ()
+    """The ids of some changes that the sender has already."""
     tags: tuple[bytes, ...] = ()
+    """The tags that identify the circle's keys that the sender has already, one key for each epoch."""
 
 
 @value_class
 class Changes:
     """The reply to `Pull`, with a circle's membership changes and keys.
 
-    `keys` has pairs of a change's id and a sealed box with its key. `member` says that the sender counts the
-    receiver as a member.
-
-    It is also the reply to `Changed`. `refused` then says that the sender refused stale removals.
+    A `Changes` without any changes is also the reply to `Changed`.
     """
 
     blocks: tuple[bytes, ...] = ()
     keys: tuple[tuple[Cid, bytes], ...] = ()
+    """Pairs of a change's id and the circle key of that change, encrypted in a sealed box."""
     member: bool = False
+    """The sender counts the receiver as a member."""
     more: bool = False
     refused: bool = False
+    """In a reply to `Changed`: the sender refused outdated removals that would have removed an admin."""
 
 
 @value_class
@@ -692,47 +727,45 @@ class Contact:
 
 @value_class
 class Offer:
-    """The addresses at which a device offers a direct connection.
-
-    It punches a hole through its router from `port` of its public `hosts`, or not at all if `port` is 0. It
-    can be dialled at `listeners`.
-    """
+    """The addresses at which a device offers a direct connection."""
 
     port: int = 0
+    """The port from which the device punches a hole through its router, or 0 if it does not punch."""
     hosts: tuple[str, ...] = ()
+    """The device's public IP addresses, for hole punching."""
     listeners: tuple[Endpoint, ...] = ()
+    """The addresses at which the device can be dialled."""
 
 
 @value_class
 class Seek:
-    """A notice of the people whom the sender wants to be introduced to. It replaces the previous one.
-
-    `people` has their hashes, and `guests` the hashes of those whom the sender has invited. `handles`
-    identify its open invitations.
-    """
+    """A list of the people whom the sender wants to be introduced to. It replaces the previous `Seek`."""
 
     people: tuple[bytes, ...] = ()
+    """The hashes of these people's keys."""
     guests: tuple[bytes, ...] = ()
+    """Those of `people` who joined by an invitation of the sender."""
     handles: tuple[bytes, ...] = ()
+    """Hashes that identify the sender's open invitations."""
     listed: bool = False
-    """The receiver may name the sender's private address to their common colleagues."""
+    """The receiver may tell the sender's private address to colleagues whom the two have in common."""
 
 
 @value_class
 class Present:
-    """A notice of the devices that the receiver can meet through the sender. It replaces the previous one.
-
-    `seen` is the receiver's public address, and `listeners` are the sender's public addresses. `trusts` says
-    that the sender trusts the receiver, and `helper` that the sender is always on. `colleagues` has devices
-    of common colleagues with their private addresses.
-    """
+    """A list of the devices that the receiver can meet through the sender. It replaces the previous one."""
 
     contacts: tuple[Contact, ...] = ()
     seen: str | None = None
+    """The receiver's public address, as the sender sees it."""
     listeners: tuple[Endpoint, ...] = ()
+    """The sender's public addresses."""
     trusts: bool = False
+    """The sender trusts the receiver."""
     helper: bool = False
+    """The sender is always on."""
     colleagues: tuple[tuple[Contact, Endpoint], ...] = ()
+    """The devices of colleagues whom the two have in common, each with its private address."""
     public: Endpoint | None = None
     """The permanent address that the sender's user has set. Its host may be a DNS name."""
 
@@ -747,35 +780,37 @@ class Introduce:
 
 @value_class
 class Meet:
-    """A request to connect directly, with the offer of `caller`, or without a caller that of the sender.
-
-    `wait_ms` is the time that the reply takes from the sender to the caller.
-    """
+    """A request to open a direct connection to the device that made `offer`."""
 
     offer: Offer
     caller: Contact | None = None
+    """The device that made the offer, if the sender only forwards it. None for the sender's own offer."""
     wait_ms: int = 0
+    """The time that the sender needs to pass the reply on to the caller."""
 
 
 @value_class
 class Relay:
-    """A request for a relayed connection to `device`, or to the inviter whose invitation `proof` proves."""
+    """A request that the receiver relay a connection to another device. Exactly one field is set."""
 
     device: DeviceId | None = None
+    """The device to connect to."""
     proof: bytes | None = None
+    """A guest's proof that they hold an invitation. The connection then goes to the inviter."""
 
 
 @value_class
 class Come:
     """A request that the receiver open another connection to the sender, and show `ticket` on it.
 
-    On that connection the receiver is the server for `caller`, or without a caller for the sender. `handle`
-    names the invitation that the caller has proved.
+    On the new connection, the receiver acts as the server.
     """
 
     ticket: bytes
     caller: Contact | None = None
+    """The device that the sender relays the new connection to. None if the sender itself is the client."""
     handle: bytes | None = None
+    """If the caller is a guest: the hash that identifies the invitation that the caller holds."""
 
 
 class ReachState(IntEnum):
@@ -783,7 +818,7 @@ class ReachState(IntEnum):
 
     AGREED = 0
     UNAVAILABLE = 1
-    """Not connected or not allowed; the asker does not learn which."""
+    """The other device is not connected, or the request is not allowed. The asker is not told which."""
     BUSY = 2
     EXHAUSTED = 3
     """Today's allowance of relayed bytes is used up."""
@@ -793,7 +828,7 @@ class ReachState(IntEnum):
 class Arranged:
     """The reply to `Introduce`, `Meet`, `Relay` and `Come`.
 
-    It has an `offer` for the first two, and a `ticket` for `Relay`.
+    A reply to `Introduce` or `Meet` has an `offer`. A reply to `Relay` has a `ticket`.
     """
 
     state: ReachState = ReachState.AGREED
@@ -817,31 +852,32 @@ class Writing:
 
 @value_class
 class Attend:
-    """A notice that the sender takes part in a page's shared draft, and which device is its host.
-
-    `path` lists the devices from the host to the sender, and `since` is when the host opened the page. An
-    empty `path` means that the sender leaves. `first` says that the sender knows nothing of the receiver's
-    state yet.
-    """
+    """A notice that the sender takes part in editing a page live, and which device hosts the session."""
 
     item: Cid
     since: int = 0
+    """The time at which the host opened the page."""
     path: tuple[DeviceId, ...] = ()
+    """The devices from the host to the sender. An empty path means that the sender leaves."""
     first: bool = False
+    """The sender knows nothing of the receiver's state yet."""
 
 
 @value_class
 class Held:
     """A summary of the sender's copy of a shared draft, so that the receiver can send what is missing.
 
-    `time` and `key` identify the draft's start, if the sender has one. `names` are some nodes of its tree of
-    batches.
+    A shared draft is the unpublished text of a page that several people edit at once. It consists of a start
+    text, and a tree whose nodes are batches of edits.
     """
 
     item: Cid
     time: int = 0
+    """The time of the draft's start, if the sender has a start."""
     key: bytes = b""
+    """The id of the draft's start, or empty if the sender has no start."""
     names: tuple[bytes, ...] = ()
+    """The ids of some nodes that the sender has in its tree of batches."""
 
 
 @value_class
@@ -854,7 +890,7 @@ class Begin:
 
 @value_class
 class Steps:
-    """Batches of edits to a shared draft, which follow the node `parent` one after another."""
+    """Consecutive batches of edits to a shared draft. The first batch follows the batch named `parent`."""
 
     item: Cid
     parent: bytes
@@ -874,16 +910,15 @@ class Submit:
 
 @value_class
 class Cursor:
-    """The position of a browser tab's cursor in a shared draft.
-
-    Only editors understand `place`. The message with the greatest `count` is the latest.
-    """
+    """The position of a browser tab's cursor in a shared draft."""
 
     item: Cid
     tab: bytes
     writer: Contact
     count: int
+    """A sequence number. The message with the greatest number is the latest."""
     place: str
+    """The cursor's position, in a format that only the editor in the browser understands."""
 
 
 @value_class
@@ -970,11 +1005,13 @@ Message: TypeAlias = (
 
 @value_class
 class Envelope:
-    """A message with its own number if it is a `request`, or with the request's number if it is a `reply`."""
+    """A message, together with the number that pairs a request with its reply."""
 
     message: Message
     request: int | None = None
+    """The message's own number, if the message is a request."""
     reply: int | None = None
+    """The number of the request that the message answers, if the message is a reply."""
 
 
 add_aliases(globals())

@@ -29,7 +29,7 @@ class BookmarkFilter:
 class Keeper:
     """One person's bookmark of a web address.
 
-    `note` is the beginning of their note on it, if that is on this computer.
+    `note` is the beginning of the person's note on the address, if this computer has the note.
     """
 
     item: str

@@ -9,7 +9,7 @@ from pkn_protocol.values import dataclass
 class Contribution:
     """One piece of work in a circle: a record of some `kind` that belongs to an `item`.
 
-    `name` is the name of its `author`, and `claimed` says that they chose it themselves.
+    `name` is the name of the record's `author`. `claimed` says that the author chose that name.
     """
 
     item: str
@@ -24,10 +24,14 @@ class Contribution:
 class CircleWork:
     """A report on the work of a circle that is at risk, lost or withheld.
 
-    Each list has at most 20 entries, and a total. `single` has the files, and the user's own work, that only
-    one computer is known to have. `lost` has the files that no member is known to have. `withheld` has
-    records of former members that arrived after their removal. `missing_texts` counts the texts that are not
-    on this computer. `cut` says that older records were left out for lack of room.
+    `single` lists the files and the user's own records that are known to be on only one computer. `lost`
+    lists the files that no member is known to have. `withheld` lists the records of former members that
+    arrived after their removal.
+
+    Each list has at most 20 entries. The matching `_total` field counts all entries.
+
+    `missing_texts` counts the texts that are not on this computer. `cut` says that older records were left
+    out for lack of room.
     """
 
     single: tuple[Contribution, ...]

@@ -11,8 +11,8 @@ from pkn_protocol.values import dataclass
 class CircleMember:
     """A person in a circle.
 
-    `id` is their did:key, and `name` is what the user calls them. `claimed` says that they chose that name
-    themselves. `past` says that they may read what was published before they joined.
+    `id` is the person's did:key. `name` is what the user calls the person. `claimed` says that the person
+    chose that name. `past` says that the person may read what was published before they joined.
     """
 
     id: str
@@ -21,17 +21,17 @@ class CircleMember:
     past: bool = True
     admin: bool = False
     reader: bool = False
-    """They only read, comment and suggest. A member who is neither admin nor reader is a writer."""
+    """The member only reads, comments and suggests. A member who is neither admin nor reader is a writer."""
     last_heard: int | None = None
-    """The time of their last connection or their last file in the mailbox, in ms since 1970."""
+    """The time of the member's last connection, or last file on the team's shared drive, in ms since 1970."""
     online: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Continuation:
-    """An offer by `founder` to continue a circle with themselves as its admin.
+    """An offer by `founder` to take a circle over, and continue it as its admin.
 
-    Join the circle `name` to accept the offer, or leave that circle to decline.
+    `name` is the name of the continued circle. Join that circle to accept the offer, or leave it to decline.
     """
 
     name: str
@@ -40,11 +40,12 @@ class Continuation:
 
 @dataclass(frozen=True, slots=True)
 class Circle:
-    """A circle (a team) that the user is in. `name` can be typed wherever an audience can.
+    """A circle (a team) that the user is in.
 
-    `owner` created it, and is not among the `members`. `joined` is false if the user has left it, or was
-    added by a person whom they do not trust. `items` counts its items on this computer. `warnings` are set in
-    the reply to a change.
+    `name` can be typed wherever an audience is expected. `owner` created the circle, and is not listed in
+    `members`. `joined` is false if the user has left the circle, or was added by a person whom the user does
+    not trust. `items` counts the circle's items on this computer. `warnings` is set only in the reply to a
+    change.
     """
 
     name: str
@@ -64,31 +65,34 @@ class Circle:
     voided: tuple[CircleMember, ...] = ()
     """People whose membership is void, because the admin or computer that added them was being removed."""
     outdated: tuple[CircleMember, ...] = ()
-    """Members whose release of pkn does not support several admins, as far as this computer has met them."""
+    """Members who, when this computer last met them, ran a release without support for several admins."""
     links: int = 0
     """The number of open invitation links, including those of other admins."""
     continuations: tuple[Continuation, ...] = ()
     older: tuple[CircleMember, ...] = ()
-    """Members with a device that this machine last met on a release before 0.4."""
+    """Members with a device that ran a release before 0.4 when this machine last met it."""
     reader: bool = False
-    """The user is a reader in it."""
+    """The user has the reader role in this circle, and so cannot edit."""
     returning: tuple[CircleMember, ...] = ()
     """For an admin: former members who ask to come back. Add them to accept, or remove them to decline."""
     team: str | None = None
-    """For a section: the name of its team."""
+    """For a section (a restricted part of a team): the name of its team."""
     sections: tuple[str, ...] = ()
     """The names of this team's sections that the user is in."""
     due: tuple[CircleMember, ...] = ()
     """People who are no longer in the team, but whom this section still lists."""
     waiting: str | None = None
-    """With `due`: a sentence that says who must act before members can write again."""
+    """If `due` is not empty: a sentence that says who must act before members can write again."""
     mailbox: str | None = None
-    """The hint that says where its mailbox is, if it has one. Null for a section."""
+    """A hint at where to find the team's mailbox (its encrypted files on a shared drive).
+
+    Null if the team has no mailbox, and for a section.
+    """
     pages: int = 0
     files: int = 0
     """The number of files, including those that are attached to pages."""
     searches: bool = False
-    """The user's queries go to its members. A section follows its team."""
+    """The user's queries are sent to the circle's members. A section has the setting of its team."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,9 +104,9 @@ class Circles:
 class CircleRequest:
     """A request to create, join or leave a circle, or to change its members.
 
-    `people` are the people to add or remove. With `past` they may read what was published before. `name` sets
-    the name in the circle of a single new or present member. If it is null, they get the name that they
-    claim.
+    `people` are the people to add or remove. With `past`, added people may read what was published before.
+    `name` is the name that one new or present member gets in the circle. If `name` is null, a member gets the
+    name that they chose themselves.
     """
 
     people: tuple[str, ...] = ()
@@ -111,9 +115,15 @@ class CircleRequest:
     yes: bool = False
     """The user's confirmation, after the error `unconfirmed`."""
     strict: bool = False
-    """For a removal: only their records that this computer has stay valid. Otherwise all earlier ones do."""
+    """For a removal: only those records of the removed people stay valid that this computer has now.
+
+    Without `strict`, all their records that are dated before the removal stay valid.
+    """
     ask: bool = False
-    """The client can ask its user, so each change of admins by `join` or `continue` needs `yes`."""
+    """The client can ask its user for confirmation.
+
+    If set, a `join` or `continue` that changes the circle's admins needs `yes`.
+    """
     team: str | None = None
     """For a new circle: the team that it is a section of."""
 
@@ -130,7 +140,7 @@ COLLEAGUES_SEE = (
     " Their computers forward the words to friends, without your name."
     " Colleagues find the public notes of each other's friends, and so learn their names."
 )
-"""The privacy notice that front ends show when the user joins a team, or lets their searches go to one."""
+"""The privacy notice to show when the user joins a team, or allows searches to be sent to a team."""
 OLDER_MEMBERS_MISS = (
     "They still see what is in the trash or was erased by an admin. They see a move only after the page's"
     " next edit, and no order, folder titles or admins' edits of other people's notes."

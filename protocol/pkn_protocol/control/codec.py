@@ -1,8 +1,10 @@
-"""Strict conversion between the control API's shapes and JSON values.
+"""Strict conversion between the control API's shapes (its request and reply types) and JSON values.
 
-A shape is a frozen dataclass of `str`, `int`, `float`, `bool`, enums, other shapes, `X | None`,
-`tuple[X, ...]` and `Mapping[str, X]`. Absent optional fields take their default; every field is written,
-`None` as null, so that a reader never has to ask whether a key is there.
+A shape is a frozen dataclass of `str`, `int`, `float`, `bool`, enums, other shapes, `X | None`, `tuple[X,
+...]` and `Mapping[str, X]`.
+
+In decoding, an absent optional field takes its default. In encoding, every field is written, and `None`
+becomes null. So a reader never has to check whether a key is there.
 """
 
 from __future__ import annotations
@@ -43,8 +45,8 @@ def to_json(shape: object, *, defaults: bool = True) -> dict[str, Json]:
 def from_json(shape: type[_Shape], value: object, *, strict: bool = False) -> _Shape:
     """Build a shape from a parsed JSON value.
 
-    `strict` refuses unknown keys. The daemon reads requests so, because a mistyped key must not go unnoticed.
-    Readers of replies leave it off, because later releases may add keys.
+    With `strict`, unknown keys are refused. The daemon reads requests strictly, because a mistyped key must
+    not go unnoticed. Replies are not read strictly, because later releases may add keys.
 
     Raises:
         BadShape: a field is missing, unknown (when strict) or of the wrong type.

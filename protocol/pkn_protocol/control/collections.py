@@ -13,8 +13,9 @@ from pkn_protocol.values import dataclass
 class TreeRequest:
     """A request for the folder tree of a `circle`, of an `author`, or by default of the user.
 
-    If `circle` is another kind of audience, it narrows the author's or the user's tree. `depth` is the number
-    of levels to open, starting at `folder`. `limit` is the most items to list.
+    `circle` may also name an audience that is not a team, such as `public`. The reply then has the author's
+    or the user's tree, with only the items for that audience. `depth` is the number of levels to open,
+    starting at `folder`. `limit` is the most items to list.
     """
 
     circle: str | None = None
@@ -26,17 +27,18 @@ class TreeRequest:
     kind: Kind | None = None
     since: int | None = between(0, 2**48, None)
     private: bool = True
-    """Private items count too."""
+    """Whether private items are included."""
     dated_from: str | None = None
     dated_until: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class TreeEntry:
-    """An item in a folder tree. `name` is its file's name. `front` marks its folder's front page.
+    """An item in a folder tree.
 
-    `order` numbers the listed items and subfolders of one folder together, from 0. `rank` is the stored
-    position, if one was set.
+    `name` is the name of the item's file. `front` says that the item is its folder's front page. `order` is
+    the item's position among the listed items and subfolders of its folder, counted from 0. `rank` is the
+    stored sort key, if one was set.
     """
 
     id: str
@@ -53,10 +55,11 @@ class TreeEntry:
 
 @dataclass(frozen=True, slots=True)
 class TreeFolder:
-    """A folder in a tree. `items` counts the items in it and in its subfolders.
+    """A folder in a tree.
 
-    `order` and `rank` are as in `TreeEntry`. `title` is the title that was set, else that of its front page,
-    else empty.
+    `items` counts the items in the folder and in its subfolders. `order` and `rank` are as in `TreeEntry`.
+    `title` is the title that was set for the folder. Without one, it is the title of the folder's front page,
+    or empty.
     """
 
     path: str
@@ -78,10 +81,11 @@ class Tree:
 
 @dataclass(frozen=True, slots=True)
 class MoveRequest:
-    """A request to put an `item` into the folder `to`, or to give a whole `folder` the path `to`.
+    """A request to move an item or a whole folder.
 
-    That folder belongs to `circle`, or else to the user's own collection. Without `to`, the item or folder
-    stays where it is, or goes into the folder of `before` or `after`.
+    With `item`, the item goes into the folder `to`. With `folder`, that folder gets the path `to`. The folder
+    belongs to `circle`, or to the user's own collection if `circle` is null. Without `to`, the item or folder
+    goes into the same folder as `before` or `after`. If these are null too, it stays in its folder.
     """
 
     to: str | None = None
@@ -89,10 +93,10 @@ class MoveRequest:
     folder: str | None = None
     circle: str | None = None
     before: str | None = None
-    """The item or folder that it is put before. A folder is written with a slash at the end."""
+    """The item or folder in front of which the moved one is put. A folder is written with a final slash."""
     after: str | None = None
     first: bool = False
-    """It comes first in its folder, after the front page."""
+    """The moved item or folder comes first in its folder, after the front page."""
     title: str | None = None
     """The title of `folder`; empty for none."""
     mine: bool = False
@@ -110,10 +114,10 @@ class UnmovedItem:
 
 @dataclass(frozen=True, slots=True)
 class MoveSummary:
-    """The result of a move. `moved` counts the items that are in another folder now.
+    """The result of a move.
 
-    `left` has the items that stay where they were. `notes` are sentences on anything that turned out
-    otherwise than requested.
+    `moved` counts the items that are in another folder now. `left` has the items that stayed where they were.
+    `notes` has a sentence on each thing that did not go as requested.
     """
 
     to: str

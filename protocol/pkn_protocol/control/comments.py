@@ -10,24 +10,31 @@ from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
 PRESENT = "present"
+"""The `Quote.state` of a passage that is still in the text."""
 CHANGED = "changed"
+"""The `Quote.state` of a passage whose wording has changed."""
 GONE = "gone"
+"""The state of a quoted passage, or of an answer's note, that no longer exists."""
 HERE = "here"
+"""The `AnswerNote.state` of a note that the user can read."""
 WAITING = "waiting"
 PRIVATE = "private"
+"""The `AnswerNote.state` of a note that is only for other people."""
 RESOLVED, REOPENED = "resolved", "reopened"
-"""The marks of a reply that sets the state of its thread."""
+"""The values of `Comment.mark` on a reply that resolves or reopens its thread."""
 
 
 @dataclass(frozen=True, slots=True)
 class Quote:
-    """The passage that a comment is about, with the text `before` and `after` it at that time.
+    """The passage that a comment is about.
 
-    `twins` is empty unless the passage occurred several times. It then has the numbers `index`, `count` and
-    `likeness`, which tell the occurrences apart (SPEC).
+    `before` and `after` are the text around the passage when the comment was written.
 
-    In an item's details, `state` is `present`, `gone`, `changed`, or null if unknown. A changed passage has
-    its new wording in `now`.
+    `twins` is empty unless the passage occurred several times. In that case `twins` has the three numbers
+    `index`, `count` and `likeness`, which tell the occurrences apart (SPEC).
+
+    In an item's details, `state` is `present`, `gone`, `changed`, or null if unknown. `now` is the new
+    wording of a changed passage.
     """
 
     exact: str
@@ -42,9 +49,11 @@ class Quote:
 class SuggestedChange:
     """A change that a comment suggests for a text.
 
-    `state` is `open`, `accepted` or `declined`, and `decision` is the reply that says so. `diff` is a unified
-    diff, and `title` a new title. With `is_edit`, a page that is open to its readers' edits accepts the
-    change by itself if it fits.
+    `state` is `open`, `accepted` or `declined`. `decision` is the reply that accepted or declined the change.
+    `diff` is a unified diff. `title` is the suggested new title.
+
+    `is_edit` marks a change that needs no approval. A page that is open to its readers' edits accepts such a
+    change automatically, if the change fits the text.
     """
 
     state: str
@@ -67,9 +76,12 @@ class Mention:
 
 @dataclass(frozen=True, slots=True)
 class AnswerNote:
-    """The note enclosed with an answer. `state` is `here`, `waiting`, `private` (for others) or `gone`.
+    """The note that is sent along with an answer to a question.
 
-    `id` and `title` are those of the copy that the user can read. Without one, `notice` says why.
+    `state` is `here`, `waiting`, `private` (only for other people) or `gone`.
+
+    `id` and `title` describe the copy of the note that the user can read. If there is no such copy, `notice`
+    says why.
     """
 
     state: str
@@ -77,20 +89,23 @@ class AnswerNote:
     title: str = ""
     notice: str = ""
     for_readers: bool = False
-    """Its writer allows the asker to keep it for the readers of the question."""
+    """Whether the note's writer lets the asker keep a copy for all readers of the question."""
     can_keep: bool = False
-    """The user can keep it for the question's readers now."""
+    """Whether the user can now keep a copy of the note for the question's readers."""
     kept: str | None = None
-    """The copy that the asker has kept."""
+    """The copy of the note that the asker has kept for the question's readers."""
 
 
 @dataclass(frozen=True, slots=True)
 class Comment:
     """A comment, as its author last wrote it.
 
-    `id` and `time` are those of its first version, and `edited` is the time of the last change. `reply_to` is
-    the `id` of the comment that it answers, which may be missing. `distance` is the author's distance in
-    trust, or null for a stranger. `voucher` is the trusted person through whom the author is known.
+    `id` and `time` belong to the comment's first version. `edited` is the time of the last change.
+
+    `reply_to` is the `id` of the parent comment, which may be missing.
+
+    `distance` is the number of steps of trust from the user to the author, or null for a stranger. `voucher`
+    is the trusted person through whom the author is known.
     """
 
     id: str
@@ -107,34 +122,43 @@ class Comment:
     in_circle: bool = False
     mentions: tuple[Mention, ...] = field(default=(), kw_only=True)
     mark: str | None = field(default=None, kw_only=True)
-    """A mark as in `Verdict`, or the asker's `closed`. The item's `verdicts` say whether a verdict counts."""
+    """The verdict that the comment carries (see `Verdict`), or `closed` if an asker closes a question.
+
+    The item's `verdicts` say whether a verdict counts.
+    """
     suggestion: SuggestedChange | None = field(default=None, kw_only=True)
     quote: Quote | None = field(default=None, kw_only=True)
     resolved: bool = field(default=False, kw_only=True)
-    """The thread that this comment begins is resolved. A reply says who did that."""
+    """Whether the thread that starts with this comment is resolved. A reply says who resolved it."""
     onward: bool = field(default=False, kw_only=True)
-    """It is an answer to a passed-on question, or a reply to one, and is relayed to the other side."""
+    """Whether the comment is relayed between the asker of a forwarded question and those who answer.
+
+    Such a comment is an answer to the forwarded question, or a reply to an answer.
+    """
     speaker: str | None = field(default=None, kw_only=True)
-    """The person who wrote the words, if the comment's author has only passed them on."""
+    """The original writer of the text, if the comment's author has only forwarded that text."""
     reply_readers: str | None = field(default=None, kw_only=True)
-    """A phrase for the people who would get the user's reply with `onward`. Null if none is passed on."""
+    """A phrase for the people who would get the user's reply, if the reply is relayed with `onward`.
+
+    Null if no reply is relayed.
+    """
     reply_name: str | None = field(default=None, kw_only=True)
-    """The person among `reply_readers` whom that reply is for."""
+    """The name of the person among `reply_readers` whom the user's relayed reply is meant for."""
     enclosure: str | None = field(default=None, kw_only=True)
-    """The note that is enclosed with the comment, if the user has it."""
+    """The note that was sent along with the comment, if the user has that note."""
     introduces: bool = field(default=False, kw_only=True)
-    """It offers the user an introduction."""
+    """Whether the comment offers to connect the user directly with another person."""
     through: str | None = field(default=None, kw_only=True)
-    """The friend or colleague who supplied this comment, with an item from beyond the horizon."""
+    """The friend or colleague who supplied this comment together with a stranger's item."""
     words: str | None = field(default=None, kw_only=True)
-    """On a question, `text` without the name of its `speaker` and the link to its `note`."""
+    """The `text` of a comment on a question, without the `speaker`'s name and the link to the `note`."""
     note: AnswerNote | None = field(default=None, kw_only=True)
     aside: str = field(default="", kw_only=True)
-    """A label such as "Only to Carla", if the comment goes no further than the go-between."""
+    """A label such as "Only to Carla", if only the person who forwards the question gets the comment."""
     reply_problem: str = field(default="", kw_only=True)
-    """The reason why the user's reply would not reach the other side."""
+    """The reason why the user's reply would not be relayed to the other party of a forwarded question."""
     connected: bool = field(default=False, kw_only=True)
-    """The user is connected with a person who has the name `speaker`."""
+    """Whether the user already has a team of two with a person who has the name `speaker`."""
 
     @property
     def own_words(self) -> str:

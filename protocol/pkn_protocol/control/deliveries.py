@@ -19,10 +19,10 @@ STAGE_WORDS = {
 
 @dataclass(frozen=True, slots=True)
 class Undelivered:
-    """Counts of the user's work for one `audience` that no other person is known to have.
+    """Counts of the user's changes for one `audience` that no other person is known to have received.
 
-    `stage` says how far the work has got: local, own-devices or mailbox. Later releases may add others.
-    `online` says that a reader is connected.
+    `stage` says how far the changes have got: local, own-devices or mailbox. Later releases may add other
+    stages. `online` says that a reader is connected.
     """
 
     audience: str
@@ -32,23 +32,23 @@ class Undelivered:
     comments: int = 0
     online: bool = False
     deletions: int = 0
-    """Items that were erased, retracted or taken from this audience."""
+    """The number of items that were erased, retracted or taken away from this audience."""
     member_changes: int = 0
-    """Removals of members, and other decisions on whose work is valid."""
+    """The number of removals of members, and of other decisions on whose work is valid."""
     reason: str | None = None
-    """The reason why no mailbox carries the work, or why a connected reader does not have it."""
+    """The reason why the changes are in no mailbox, or why a connected reader has not received them."""
 
 
 @dataclass(frozen=True, slots=True)
 class UndeliveredList:
-    """The user's work that no other person is known to have, in groups."""
+    """The user's changes that no other person is known to have received, in groups."""
 
     undelivered: tuple[Undelivered, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class LastHeard:
-    """The colleague who was heard from last, in a circle with no other member online.
+    """The colleague who was heard from most recently, in a circle where no other member is online.
 
     `time` is in ms since 1970.
     """
@@ -59,7 +59,7 @@ class LastHeard:
 
 
 def undelivered_words(group: Undelivered) -> str:
-    """Describe a group for front ends, as in "2 pages and 1 comment for aero: on this computer only"."""
+    """Describe undelivered changes, as in "2 pages and 1 comment for aero: on this computer only"."""
     text_noun, readers = (
         ("note", "trusted people") if group.audience == "trusted" else ("page", group.audience)
     )

@@ -10,13 +10,16 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class RemoveDeviceRequest:
-    """A request to remove one of the user's devices. `since` is the time at which it was lost.
+    """A request to remove one of the user's devices.
 
-    Its records that are dated later become invalid. So do those that arrived later, unless `by_date` is set.
+    `since` is the time at which the device was lost. The device's records that are dated after `since` become
+    invalid. Records that arrived after `since` become invalid too, unless `by_date` is set.
 
-    `as_of` comes from a dry run. Records that arrived after it were not shown, and become invalid. `force`
-    removes the device even if some of its records may be missing on this computer. `words` are the recovery
-    words, which are needed if the identity's secret key is not on the disk.
+    `as_of` is the time that a dry run returned. Records that arrived after `as_of` were not shown to the
+    user, and become invalid.
+
+    `force` removes the device even if this computer may lack some of the device's records. `words` are the
+    recovery words, which are needed if the identity's secret key is not on the disk.
     """
 
     since: int | None = None
@@ -29,7 +32,10 @@ class RemoveDeviceRequest:
 
 @dataclass(frozen=True, slots=True)
 class SignedRecord:
-    """A record that the device signed. `time` is the time that it claims, `received` when it arrived."""
+    """A record that the removed device signed.
+
+    `time` is the time that the record claims. `received` is the time at which the record arrived.
+    """
 
     id: str
     kind: str
@@ -42,9 +48,11 @@ class SignedRecord:
 class RemovedDevice:
     """The result of removing a device, or of a dry run.
 
-    `kept` and `deleted` count the device's versions, remarks, retractions, vouches and profiles. `last_kept`
-    and `last_deleted` list the ones that arrived last. `trusted` has the people who get the new keys, and is
-    empty in a dry run.
+    `kept` counts the device's records that stay, and `deleted` counts those that go. Only versions, remarks,
+    retractions, vouches and profiles are counted. `last_kept` and `last_deleted` list the records of each
+    group that arrived last.
+
+    `trusted` lists the people who get the new keys, and is empty in a dry run.
     """
 
     id: str

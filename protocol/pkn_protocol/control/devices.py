@@ -41,8 +41,9 @@ class RenameDeviceRequest:
 class InviteDeviceRequest:
     """A request for an invitation that adds another computer of the user.
 
-    It expires after `minutes`, by default an hour. `addresses` are added to this computer's own, each as
-    HOST[:PORT]. `words` are the 24 recovery words, to be sent after the error `words-needed`.
+    The invitation expires after `minutes`, by default an hour. `addresses` go into the invitation beside this
+    computer's own addresses, each as HOST[:PORT]. `words` are the 24 recovery words, to be sent after the
+    error `words-needed`.
     """
 
     minutes: int | None = None

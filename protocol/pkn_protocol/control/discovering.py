@@ -19,8 +19,8 @@ MAX_RELATED = 100
 class WhoRequest:
     """A request for the people who have written on a subject.
 
-    `query` is written as in a search: words, "a phrase", -without. `private` says whether the user's private
-    items count. With `audience`, only its readers are listed.
+    `query` has the syntax of a search: words, "a phrase", -without. `private` says whether the user's private
+    items count. With `audience`, only the people in that audience are listed.
     """
 
     query: str
@@ -28,15 +28,19 @@ class WhoRequest:
     private: bool = True
     audience: str | None = None
     question: bool = False
-    """`query` is a question's title, and only other people's notes that may answer it count."""
+    """Whether `query` is the title of a question.
+
+    Only other people's notes that may answer the question count then.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Expert:
     """A person who has published on a subject.
 
-    `matching` counts their items that match, and `items` has the best of them. `score` is comparable only
-    within one reply. Names are as in `ItemSummary`, and circles as in `Person`.
+    `matching` counts the person's matching items, and `items` lists the best matches. `score` is comparable
+    only within one reply. The fields for names are as in `ItemSummary`. The fields for circles are as in
+    `Person`.
     """
 
     author: str
@@ -89,6 +93,7 @@ class SolvedRequest:
 
 
 SOLVED_LIKE = Route("POST /v1/solved", SolvedRequest, Related, "Find solved questions like a new one")
+"""The route that finds solved questions which are similar to a new question."""
 WHO = Route("POST /v1/who", WhoRequest, Experts, "Find people who wrote on a subject")
 RELATED = Route("GET /v1/items/{item}/related", RelatedFilter, Related, "List similar items")
 

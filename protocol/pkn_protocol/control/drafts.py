@@ -8,15 +8,20 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Draft:
-    """A text that its writer has not published. `item` is the item that it changes, if any.
+    """A text that its writer has not published.
 
-    `text` is null if only the editor can put it together. `diff` compares it with the text that it began
-    with. `writers` are the other people who typed in it.
+    `item` is the item that the draft changes, if any. `text` is null if only the editor can put the text
+    together. `diff` compares the draft with the text that the draft began with. `writers` are the other
+    people who typed in the draft.
 
-    `cause` is the last thing that happened to it. It is typed, late (a version that missed an erasure),
-    dropped (the text that it began with was deleted), erased, moved, cleaned (the user erased words in it),
-    origin (the page that it copies was erased or moved), or files or mixed (the rest of a draft whose page is
-    gone).
+    `cause` is the last thing that happened to the draft. `typed` means that somebody typed in it. `late`
+    means that the draft was a version which missed an erasure. `dropped` means that the draft's starting text
+    was deleted. `erased` means that words of the page were erased, and `moved` that the page was moved.
+    `cleaned` means that the user erased words in the draft itself. `origin` means that the draft copies a
+    page which was erased or moved.
+
+    Two causes mark what remains of a draft whose page is gone. With `files`, the attached files remain. With
+    `mixed`, a text remains in which the user's words cannot be told from the page's.
     """
 
     id: str
@@ -31,7 +36,7 @@ class Draft:
     files: tuple[str, ...] = ()
     writers: tuple[str, ...] = ()
     shared: bool = False
-    """Colleagues had it open too."""
+    """Whether colleagues had the draft open too."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Shapes of answers that enclose a note, or offer an introduction, for one person."""
+"""Shapes of answers that send one person a copy of a note (an enclosure), or an offer to connect."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class PreviewRequest:
-    """A request to preview a note before it is enclosed with an answer.
+    """A request to preview a note before the note is sent along with an answer.
 
-    It has either one of the user's notes, or the edited `text` of an earlier preview.
+    The request has either `note`, one of the user's notes, or the edited `text` of an earlier preview.
     """
 
     note: str | None = None
@@ -23,9 +23,9 @@ class PreviewRequest:
 
 @dataclass(frozen=True, slots=True)
 class EnclosedPicture:
-    """A picture that would be sent with an enclosed note.
+    """A picture that would be sent with the note of an answer.
 
-    `id` is the version that the text links to. Its copy gets a new id and name.
+    `id` is the version of the picture that the note links to. The copy that is sent gets a new id and name.
     """
 
     id: str
@@ -33,7 +33,10 @@ class EnclosedPicture:
     title: str
     size: int
     is_cleaned: bool = False
-    """Its copy has no camera data. Formats such as SVG and GIF are copied unchanged."""
+    """Whether the sent copy is stripped of camera data.
+
+    Formats such as SVG and GIF are copied unchanged.
+    """
 
     @property
     def fate_in_words(self) -> str:
@@ -48,11 +51,11 @@ class EnclosedPicture:
 
 @dataclass(frozen=True, slots=True)
 class EnclosurePreview:
-    """A preview of the note that an answer would enclose, and of its readers.
+    """A preview of the note that would be sent along with an answer, and of the note's readers.
 
-    `text` and `pictures` would go to the people named in `readers`. Send the answer to the reference `about`.
-    `comment_readers` says who gets the user's name and the answer's own words. `left_out` says which things
-    are not sent.
+    `text` and `pictures` would go to the people named in `readers`. `about` is the reference that the client
+    must send the answer to. `comment_readers` says who gets the user's name and the answer's own text.
+    `left_out` says which things are not sent.
     """
 
     about: str
@@ -63,11 +66,14 @@ class EnclosurePreview:
     pictures: tuple[EnclosedPicture, ...] = ()
     left_out: tuple[str, ...] = ()
     delay: str = ""
-    """A warning that the copy cannot be sent at once."""
+    """A warning that the copy of the note cannot be sent at once."""
     choices: tuple[str, ...] = ()
-    """Empty, or the labels for sending it with `for_readers` and without. Neither is the default."""
+    """The labels of two ways to send the note: with and without `EncloseRequest.for_readers`.
+
+    The user must choose, since there is no default. The tuple is empty if there is no choice.
+    """
     for_readers_notice: str = ""
-    """The consequences of sending it with `for_readers`."""
+    """A notice on the consequences of sending the note with `EncloseRequest.for_readers`."""
 
     @property
     def readers_in_words(self) -> str:
@@ -83,20 +89,24 @@ class EnclosurePreview:
 
 @dataclass(frozen=True, slots=True)
 class EncloseRequest:
-    """A request to answer a question with an enclosed note.
+    """A request to answer a question, and to send a note along with the answer.
 
-    `enclosure` is the text of a preview that the user has agreed to. `text` has the answer's own words.
+    `enclosure` is the note's text, from a preview that the user has agreed to. `text` is the answer's own
+    text.
     """
 
     enclosure: str
     text: str = ""
     for_readers: bool = False
-    """The asker may keep the note for the readers of the question. The preview must have `choices`."""
+    """Whether the asker may keep a copy of the note for all readers of the question.
+
+    This is allowed only if the preview had `choices`.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class IntroduceRequest:
-    """A request to offer an introduction to one person, or to accept their offer."""
+    """A request to offer one person a direct connection (a team of two), or to accept that person's offer."""
 
     text: str = ""
     yes: bool = False

@@ -57,9 +57,15 @@ class ErrorCode(StrEnum):
 
 
 PROGRAM_HEADER = "Pkn-Program"
-"""A request header with the user's way to call `pkn`, percent-encoded. Commands in hints begin with it."""
+"""The request header that says how the user calls `pkn` in a shell, percent-encoded.
+
+The commands in the daemon's hints begin with this value.
+"""
 VERBS_HEADER = "Pkn-Verbs"
-"""A request header that lets hints name `pkn move`, `trash`, `erase` and `restart`, which 0.6.0 lacks."""
+"""The request header by which a client says that it knows the newer commands.
+
+The daemon's hints may then name `pkn move`, `trash`, `erase` and `restart`, which release 0.6.0 lacks.
+"""
 PROBLEMS_HEADER = "Pkn-Problems"
 """A reply header with warnings that do not depend on the request, percent-encoded and joined by spaces."""
 
@@ -106,16 +112,19 @@ HTTP_STATUS: Mapping[str, int] = {
 
 
 def http_status(code: str) -> int:
-    """Return the HTTP status of an error code. The more precise codes of captured sources give 400."""
+    """Return the HTTP status of an error code.
+
+    A file, text or web page that cannot become an item may have a code outside the table, which gives 400.
+    """
     return int(HTTP_STATUS.get(code, HTTPStatus.BAD_REQUEST))
 
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """One possible meaning of an ambiguous reference or a claimed name.
+    """One item or person that an ambiguous reference, or a name that people claim, may mean.
 
-    `ref` can be typed in place of the reference. `label` is a title or a claimed name, which other people may
-    have written.
+    `ref` can be typed in place of the ambiguous reference. `label` is a title or a claimed name, which other
+    people may have written.
     """
 
     ref: str
@@ -126,9 +135,10 @@ class Candidate:
 class ErrorBody:
     """An error of the control API. `message` says in one line what was wrong.
 
-    `hint` says what to do on the command line, or is empty. `step` names the same next step for programs that
-    have their own wording, and `facts` has its details. The names are in `pkn_protocol.control.steps.Step`,
-    and later releases may add others.
+    `hint` says what to do on the command line, or is empty.
+
+    `step` names the same advice for programs that have their own wording. `facts` has the details of the
+    step. The names of the steps are in `pkn_protocol.control.steps.Step`, and later releases may add others.
     """
 
     code: str

@@ -13,8 +13,9 @@ from pkn_protocol.values import dataclass
 class ExportRequest:
     """A request to export items into the folder `path`, which must be absolute.
 
-    The items are the user's own, or those of `author`, or with `everybody` those of all people. `since` is in
-    ms since 1970. `timeout_ms` limits the wait for each content that is still on another computer.
+    By default the user's own items are exported. `author` selects the items of one person, and `everybody`
+    selects the items of all people. `since` is in ms since 1970. `timeout_ms` limits the wait for each item's
+    content that is still on another computer.
     """
 
     path: str
@@ -27,15 +28,15 @@ class ExportRequest:
     circle: str | None = field(default=None, kw_only=True)
     """For Markdown: the team whose whole wiki is written, as one tree."""
     sections: tuple[str, ...] = field(default=(), kw_only=True)
-    """The sections of that team that are exported too, each in a folder of its own."""
+    """The sections of the team `circle` that are exported too, each in a folder of its own."""
 
 
 @dataclass(frozen=True, slots=True)
 class SiteRequest(ExportRequest):
     """A request to export items as a web site. Of the chosen items only the public ones are written.
 
-    `title` names the site, by default after the user. `base` is the address at which the site will be served.
-    Without it the links of the site's feed are relative.
+    `title` is the site's name. By default the site is named after the user. `base` is the address at which
+    the site will be served. Without `base`, the links in the site's feed are relative.
     """
 
     title: str = ""
@@ -46,14 +47,16 @@ class SiteRequest(ExportRequest):
 class ExportSummary:
     """The result of an export into a folder.
 
-    `items` counts the chosen items, and `written` and `unchanged` count their files. `removed` counts files
-    of retracted or renamed items. `kept` are files that were not overwritten, because no export wrote them or
-    they were changed since.
+    `items` counts the chosen items. `written` and `unchanged` count the files of these items. `removed`
+    counts the files of retracted or renamed items.
 
-    `missing` are items whose content no connected computer has. Their path is the item's title. `last_copies`
-    are files of earlier exports that stay, because this computer does not have their contents. `notes` name,
-    by title, items with conflicts or unmerged versions, and pages that are left out because the user only
-    co-wrote them.
+    `kept` lists the files that were not overwritten, because they did not come from an export or were changed
+    afterwards. `last_copies` lists the files of earlier exports that stay, because this computer does not
+    have their contents.
+
+    `missing` lists the items whose content no connected computer has. `notes` lists the items with conflicts
+    or unmerged versions. `notes` also lists the pages that are left out because the user only co-wrote them.
+    Both lists name each item by its title, in the field `path`.
     """
 
     path: str
@@ -71,8 +74,9 @@ class ExportSummary:
 class BundleRequest:
     """A request to export signed records into one file, at the absolute `path`.
 
-    `to` is public or trusted. With trusted, the file also has the records that are sealed for trusted people.
-    The other fields are as in `ExportRequest`, but `since` selects records.
+    `to` is `public` or `trusted`. With `trusted`, the file also has the records that are encrypted for
+    trusted people. The other fields are as in `ExportRequest`, except that `since` selects records instead of
+    items.
     """
 
     path: str
@@ -89,8 +93,10 @@ class BundleRequest:
 class BundleWritten:
     """The result of exporting a bundle: its numbers of `records` and `items`, and its `size` in bytes.
 
-    `missing` are items whose content is not in the file. Their path is the item's title. `earlier` is the new
-    path of the file that was there before, if that has something that this computer lacks.
+    `missing` lists the items whose content is not in the bundle, each with its title in the field `path`.
+
+    A file that was at the bundle's path before is kept if it has something that this computer lacks.
+    `earlier` is the new path of that older file.
     """
 
     path: str

@@ -17,9 +17,9 @@ from pkn_protocol.values import dataclass
 class AddFeedRequest:
     """A request to follow one feed, or all feeds of an OPML file.
 
-    `address` is that of a feed, or of a web page that names one. `path` is the absolute path of an OPML file.
-    `every` is the time between two checks in ms, or null for the setting `feed_hours`. All entries get the
-    `tags`.
+    `address` is the URL of a feed, or of a web page that names a feed. `path` is the absolute path of an OPML
+    file. `every` is the time between two checks in ms. If `every` is null, the setting `feed_hours` applies.
+    All entries get the `tags`.
     """
 
     address: str | None = None
@@ -32,10 +32,13 @@ class AddFeedRequest:
 class Feed:
     """A feed that the user follows. `number` is its permanent id.
 
-    `every` is the time between two checks in ms. `entries` counts its entries on this computer. `looked` is
-    the time of the last check, and `next` that of the next one, or null if the feed has ended. `failures`
-    counts the failed checks since the last good one, and `problem` describes the latest failure. Times are in
-    ms since 1970.
+    `entries` counts the feed's entries on this computer.
+
+    `every` is the time between two checks in ms. `looked` is the time of the last check. `next` is the time
+    of the next check, or null if the feed has ended. Times are in ms since 1970.
+
+    `failures` counts the checks that have failed since the last successful check. `problem` describes the
+    latest failure.
     """
 
     number: int
@@ -71,7 +74,7 @@ class Entry:
     unread: bool
     enclosures: int
     downloaded: bool = False
-    """One of its recordings is on this computer."""
+    """Whether one of the entry's recordings is on this computer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +90,8 @@ class Entries:
 class SeenEntries:
     """A request to mark feed entries as read.
 
-    `items` are their ids. Null means all entries of `feed`, or of all feeds.
+    `items` are the ids of the entries. If `items` is null, all entries of `feed` are marked. If `feed` is
+    null too, the entries of all feeds are marked.
     """
 
     feed: str | None = None
@@ -105,9 +109,10 @@ class Feeds:
 class AddedFeeds:
     """The result of following feeds.
 
-    `known` are the feeds that were followed already, and `refused` the addresses that are not valid.
-    `entries` counts the entries that were fetched at once. Those of an OPML file's feeds are fetched later.
-    `older` counts the older entries that were left out.
+    `known` are the feeds that were followed already. `refused` are the addresses that are not valid.
+
+    `entries` counts the entries that were fetched at once. For the feeds of an OPML file, the entries are
+    fetched later. `older` counts the older entries that were left out.
     """
 
     added: tuple[Feed, ...]
@@ -179,7 +184,7 @@ class DownloadRequest:
 
 @dataclass(frozen=True, slots=True)
 class Download:
-    """The private item that a downloaded enclosure has become."""
+    """The private item that holds a recording or file which was downloaded from a feed entry."""
 
     item: str
     title: str
@@ -195,8 +200,8 @@ MAX_ITEMS = 1_000
 class Podcast:
     """The description of a podcast, for its feed.
 
-    `cover` is the web address of its picture. `category` is one of Apple's, with a slash before a
-    subcategory. Without `lang`, it has the language of most episodes.
+    `cover` is the web address of the podcast's picture. `category` is one of Apple's podcast categories, with
+    a slash before a subcategory. `lang` defaults to the language of most episodes.
     """
 
     title: str = ""
@@ -209,11 +214,13 @@ class Podcast:
 
 @dataclass(frozen=True, slots=True)
 class FeedChoice:
-    """The selection of items for an Atom feed, the newest first. By default, the user's own public items.
+    """The selection of items for an Atom feed, the newest first.
 
-    `author` selects the items of another person, and `everybody` those of all people. `query` has search
-    words, or the name of a saved question. An `audience` of `trusted` or `private` adds the items that this
-    audience may read. With `podcast` the feed is RSS 2.0, and has only recordings and films.
+    By default the feed has the user's own public items. `author` selects the items of another person.
+    `everybody` selects the items of all people. `query` has search words, or the name of a saved search. An
+    `audience` of `trusted` or `private` adds the items that this audience may read.
+
+    With `podcast` the feed is RSS 2.0, and has only recordings and films.
     """
 
     tags: tuple[str, ...] = ()
@@ -231,8 +238,8 @@ class FeedChoice:
 class ExportFeedRequest:
     """A request to write a feed to the file at the absolute `path`.
 
-    Pictures and recordings go into a folder beside it. That folder's address begins with `base`. If `base` is
-    empty, feed readers look for it beside the feed.
+    Pictures and recordings go into a folder beside the file. In the feed, the address of that folder begins
+    with `base`. If `base` is empty, feed readers look for the folder beside the feed.
     """
 
     path: str
@@ -244,8 +251,9 @@ class ExportFeedRequest:
 class ExportedFeed:
     """The result of writing a feed to a file.
 
-    `entries` counts its entries, and `media` the files beside it in `folder`. `missing` are the titles of
-    items whose content was not available. `earlier` is as in `BundleWritten`.
+    `entries` counts the feed's entries. `media` counts the pictures and recordings in `folder`, beside the
+    feed. `missing` are the titles of items whose content was not available. `earlier` is as in
+    `BundleWritten`.
     """
 
     path: str
@@ -278,8 +286,8 @@ class ServedFeeds:
 class FeedRemoval:
     """The options for unfollowing a feed.
 
-    With `entries` its entries are deleted too, except those that the user tagged, rated, commented on or
-    edited.
+    With `entries`, the feed's entries are deleted too. Entries that the user tagged, rated, commented on or
+    edited stay.
     """
 
     entries: bool = False

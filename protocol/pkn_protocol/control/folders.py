@@ -18,14 +18,19 @@ from pkn_protocol.values import dataclass
 DEFAULT_REST_S = 60.0
 """The seconds for which a file must be unchanged before it is published.
 
-Editors save while people think. Within a minute most people have finished the line.
+Editors save a file automatically while the writer pauses to think. Within a minute most people have finished
+the line.
 """
 MAX_REST_S = 86_400.0
+"""The longest wait, in seconds, that can be set between a file's last change and its publication."""
 MAX_FOLDERS = 100
 
 WATCHED = "watched"
+"""The state of a folder whose changes the operating system reports."""
 SCANNED = "scanned"
+"""The state of a folder that the daemon polls, because the operating system reports no changes there."""
 AWAY = "away"
+"""The state of a folder whose volume is missing, or that has no files."""
 STARTING = "starting"
 PAUSED = "paused"
 
@@ -34,9 +39,11 @@ PAUSED = "paused"
 class FollowRequest:
     """A request to import the folder at the absolute `path`, and then to follow its changes.
 
-    A folder that is followed already is imported again. Without `audience` and `rest_s` it keeps its
-    settings, or gets the defaults. `widen` is the user's consent to more readers than the files had. It
-    counts for this import alone.
+    A folder that is followed already is imported again. If `audience` or `rest_s` is absent, such a folder
+    keeps its setting, and a new folder gets the default.
+
+    `widen` is the user's consent to giving the files more readers than they had. The consent counts for this
+    import alone.
     """
 
     path: str
@@ -44,13 +51,19 @@ class FollowRequest:
     rest_s: float | None = None
     widen: bool | None = None
     folder: str | None = None
-    """The folder of the audience's tree that the files are put under."""
+    """The folder in pkn, within the audience's folder tree, below which the files are placed."""
     folder_names: bool | None = None
-    """Whether readers see the names of subfolders. Null means yes, unless it was imported without before."""
+    """Whether readers see the names of subfolders. Null means yes, unless an earlier import hid them."""
     pages: bool | None = None
-    """Its notes become pages. With false, new files become notes again."""
+    """Whether the folder's notes become pages, which others can edit.
+
+    With false, new files become notes again.
+    """
     continues: bool = False
-    """The user's consent to continue the items that other present members made of the same files."""
+    """The user's consent to publish files as new versions of colleagues' items.
+
+    These are the items that other current members of the team made from the same files.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +75,10 @@ class UnfollowRequest:
 
 @dataclass(frozen=True, slots=True)
 class ShareKeptRequest:
-    """A request to share `files` that are listed in `kept_back` of the followed folder `path`."""
+    """A request to share `files` of the followed folder `path` that wait for the user's consent.
+
+    Such files are listed in `FollowedFolder.kept_back`.
+    """
 
     path: str
     files: tuple[str, ...]
@@ -72,13 +88,16 @@ class ShareKeptRequest:
 class FollowedFolder:
     """A folder whose changes are published after `rest_s` seconds without a further change.
 
-    `audience` is that of new files. `state` is `watched`, `scanned` (the system reports no changes there, so
-    the daemon checks now and then), `away` (no volume, or no files), `starting` or `paused` (until
-    `/v1/review`). Later releases may add others. `note` explains the state.
+    `audience` is the audience that new files get.
 
-    `files` counts the files that were published from the folder, and `waiting` those whose changes are not
-    published yet. `gone` are the items of deleted files. `left`, `failed`, `notes` and `ignored` are as in
-    `ImportSummary`.
+    `state` is `watched`, `scanned`, `away`, `starting` or `paused`. Later releases may add other states. With
+    `scanned`, the system reports no changes in the folder, so the daemon checks now and then. With `away`,
+    the volume is missing or the folder has no files. With `paused`, the folder waits for `/v1/review`. `note`
+    explains the state.
+
+    `files` counts the files that were published from the folder. `waiting` counts the files whose changes are
+    not published yet. `gone` are the items of deleted files. `left`, `failed`, `notes` and `ignored` are as
+    in `ImportSummary`.
     """
 
     path: str
@@ -94,7 +113,10 @@ class FollowedFolder:
     notes: tuple[FileNote, ...] = ()
     ignored: tuple[IgnoredFile, ...] = ()
     unasked: bool = False
-    """The user has not yet decided, by `folder_names`, whether readers see the names of its subfolders."""
+    """Whether the user has yet to decide if readers see the names of the subfolders.
+
+    `FollowRequest.folder_names` carries the decision.
+    """
     pages: bool = False
     kept_back: tuple[FileNote, ...] = ()
     """Files and folders that are not shared until the user agrees. The `note` of each is the reason."""
@@ -110,6 +132,7 @@ FOLLOW = Work("POST /v1/folders", FollowRequest, ImportSummary, "Import a folder
 SHARE_KEPT = Work(
     "POST /v1/folders/share", ShareKeptRequest, ImportSummary, "Share files that wait for a yes"
 )
+"""The route that shares files which pkn has kept back until the user agrees."""
 UNFOLLOW = Route("DELETE /v1/folders", UnfollowRequest, FollowedFolder, "Stop following a folder")
 
 add_aliases(globals())

@@ -20,10 +20,13 @@ class InvitationState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class InviteRequest:
-    """A request to create an invitation. With `circle` it is a link for joining that circle.
+    """A request to create an invitation.
 
-    It expires after `minutes`, by default a week. `petname` is the user's name for the guest, by default the
-    name that they claim. `addresses` are added to this computer's own, each as HOST[:PORT].
+    With `circle`, the invitation is a link for joining that circle. The invitation expires after `minutes`,
+    by default a week.
+
+    `petname` is the user's name for the guest, by default the name that the guest claims. `addresses` go into
+    the invitation beside this computer's own addresses, each as HOST[:PORT].
     """
 
     minutes: int | None = None
@@ -36,15 +39,19 @@ class InviteRequest:
 
 @dataclass(frozen=True, slots=True)
 class Invitation:
-    """An invitation that this computer created. `invitation` is the guest's text, of up to 150 characters.
+    """An invitation that this computer created.
 
-    Times are in ms since the epoch. `kind` is `person`, or `device` for another computer of the user. `local`
-    says that only programs on this computer can reach the addresses. `person` is the did:key of the guest who
-    used it, and `name` their claimed name. `introducers` are the addresses of friends who relay the guest's
-    connection. `open_port` is a sentence about the port that the router has opened.
+    `invitation` is the text to give to the guest, of up to 150 characters. Times are in ms since the epoch.
+    `kind` is `person`, or `device` for another computer of the user.
 
-    A link for joining a circle has the kind `circle`, and names that circle. After a removal or a restore it
-    is `suspended`, with the state `expired`.
+    `local` says that only programs on this computer can reach the `addresses`. `introducers` are the
+    addresses of friends who relay the guest's connection. `open_port` is a sentence about the port that the
+    router has opened.
+
+    `person` is the did:key of the guest who used the invitation. `name` is the name that this guest claims.
+
+    A link for joining a circle has the kind `circle`, and names that circle. A link stops working after a
+    member's removal or a restore. The link is then `suspended`, and has the state `expired`.
     """
 
     number: int
@@ -66,7 +73,7 @@ class Invitation:
     reader: bool = False
     """People who join by the link get the reader role."""
     mailbox: bool = False
-    """Guests are asked for the place of the circle's mailbox."""
+    """Whether guests are asked for the location of the circle's mailbox (its files on a shared drive)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,15 +85,19 @@ class Invitations:
 
 @dataclass(frozen=True, slots=True)
 class JoinRequest:
-    """A request to accept an invitation. `invitation` may be part of a longer text.
+    """A request to accept an invitation.
 
-    `petname` is the user's name for the inviter, by default the name that they claim.
+    `invitation` is any text that contains the invitation. `petname` is the user's name for the inviter, by
+    default the name that the inviter claims.
     """
 
     invitation: str
     petname: str | None = None
     yes: bool = False
-    """The user's confirmation after the error `unconfirmed`, if a link gives a known circle other admins."""
+    """The user's confirmation after the error `unconfirmed`.
+
+    The confirmation is needed if the link leads to a circle that the user knows, but under other admins.
+    """
     mailbox: MailboxPlace | None = None
 
 
@@ -120,9 +131,11 @@ class JoinState(StrEnum):
 class Joining:
     """An attempt to join by another person's invitation.
 
-    The daemon goes on `trying` until it reaches the inviter or the invitation expires. `problems` are those
-    of the last try, and `ended` says why there will be no other. After joining, `person` is the inviter, or
-    for a link `circle` is the circle. Times are in ms since the epoch.
+    The state is `trying` until the daemon reaches the inviter, or the invitation expires. `problems` are the
+    failures of the last try. `ended` says why there will be no further try.
+
+    After success, `person` is the inviter. If the invitation was a link into a circle, `circle` is set
+    instead. Times are in ms since the epoch.
     """
 
     number: int
@@ -137,11 +150,11 @@ class Joining:
     person: Person | None = None
     circle: Circle | None = None
     mailbox: bool = False
-    """The link says that its circle has a mailbox."""
+    """Whether the invitation link says that its circle has a mailbox (files on a shared drive)."""
     knocking: bool = False
-    """The daemon waits for an admin's answer in the mailbox."""
+    """Whether the daemon has left a join request in the mailbox, and waits for an admin's answer."""
     late: bool = False
-    """The link has expired during that wait, so an admin decides."""
+    """Whether the link expired while the join request waited in the mailbox, so an admin must decide."""
 
 
 @dataclass(frozen=True, slots=True)

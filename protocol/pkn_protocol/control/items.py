@@ -1,6 +1,6 @@
-"""Shapes for publishing, editing, retracting and showing an item, and of `/v1/tags`.
+"""Shapes for publishing, editing, retracting and showing an item, and for listing tags.
 
-Ids and units are as in `summaries`.
+Ids and units are as described in the module `summaries`.
 """
 
 from __future__ import annotations
@@ -25,28 +25,37 @@ from pkn_protocol.control.work import RETRACTED, AttachmentOutcome, FormerReader
 from pkn_protocol.values import dataclass
 
 MAX_COPIED_BYTES = 64 * 1024 * 1024
+"""The size limit of a file whose content is stored with `PublishRequest.copy`."""
 MAX_RATINGS_BY = 100
-"""The most individual ratings in a reply. `mean` and `count` cover all ratings."""
+"""The maximum number of individual ratings in a reply. `Ratings.mean` and `count` cover all ratings."""
 MAX_WAIT_MS = 600_000
 PAGE_LENGTH = 50
 """The number of versions, comments or backlinks on one page of a reply."""
 MAX_PAGES = 1_000_000
+"""The highest page number that a request for versions, comments or backlinks may have."""
 DIRECTLY = "direct"
+"""The `ItemDetail.editing` of an item whose next version the user may write."""
 THROUGH_AUTHOR = "through-author"
+"""The `ItemDetail.editing` of an item to whose author the user's edits are sent as comments."""
 BY_SUGGESTION = "suggest"
+"""The `ItemDetail.editing` of an item for which the user can only suggest changes."""
 NOT_AT_ALL = "none"
+"""The `ItemDetail.editing` of an item that the user cannot change."""
 
 
 @dataclass(frozen=True, slots=True)
 class PublishRequest:
     """A request to publish a file (an absolute `path`), a `text` or a bookmark (`url`).
 
-    It has exactly one of these, except that a bookmark may have `text` as its note. `secret` allows content
-    with keys or passwords, which is otherwise refused unless it is private. `copy` stores the content of
-    `path`, up to `MAX_COPIED_BYTES`, so that the file need not stay. With `keep_metadata` a picture or film
-    keeps its camera data for all readers, including the location. `fetch` reads a bookmark's web page, for
-    its title, an excerpt and its text. `widen` is the user's consent to more readers than the item had. If it
-    is null, `secret` counts as that consent.
+    The request has exactly one of these three fields, except that a bookmark may have `text` as its note.
+    `fetch` reads a bookmark's web page, for the page's title, an excerpt and its text.
+
+    `copy` stores the content of `path`, up to `MAX_COPIED_BYTES`, so that the file need not stay. With
+    `keep_metadata` a picture or film keeps its camera data for all readers, including the location.
+
+    Content with keys or passwords is refused, unless the item is private or `secret` is set. `widen` is the
+    user's consent to giving the item more readers than it had. If `widen` is null, `secret` counts as that
+    consent.
     """
 
     path: str | None = None
@@ -64,28 +73,38 @@ class PublishRequest:
     fetch: bool = False
     widen: bool | None = None
     folder: str | None = None
-    """Its folder in the tree of its circle or author, such as "policies/travel"."""
+    """The item's folder in the folder tree of its circle or author, such as "policies/travel"."""
     onward: bool = False
-    """The readers of this question may pass it on to a friend, with the user's name."""
+    """Whether the readers of this question may forward it to a friend, with the user's name."""
     replace_page: bool = False
-    """Save the fetched page even if it is much shorter than the saved one."""
+    """Save the fetched web page even if it is much shorter than the copy that was saved before."""
     can_ask: bool = False
-    """The client can ask its user. A page that reveals text that a drawn shape had covered needs `secret`."""
+    """Whether the client can ask its user for a confirmation.
+
+    If so, the daemon demands `secret` for a converted document that reveals what a drawn shape had covered.
+    """
     relays: bool = False
-    """As `onward`, and readers may pass it on to a team too. The user's consent has mentioned teams."""
+    """Whether the readers of this question may forward it to a friend (as with `onward`) or to a team.
+
+    A client sets this only if the user's consent has mentioned teams.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class EditRequest:
-    """A request to write an item's next version. It has at least one field, and absent fields stay.
+    """A request to write an item's next version.
 
-    `tags` replaces all tags. Without `kind`, an item that is a text refuses content that is not a text.
-    Without `title`, the new text's front matter may set one, and a title that pkn derived from the old text
-    is derived again.
+    The request has at least one field. For an absent field, the item keeps its value. `tags` replaces all
+    tags. A text item refuses content that is not a text, unless `kind` is given.
 
-    `base` is the id of the version that the change was made from. Versions that others wrote since stay
-    beside the new one. `restore` makes the named version the current one again, whatever is current now.
-    Naming a head of an item in the trash only takes the item out of the trash.
+    Without `title`, the front matter of the new text may set the title. A title that pkn derived from the old
+    text is derived again from the new text.
+
+    `base` is the id of the version that the change was made from. Versions that other people wrote after
+    `base` stay current beside the new version.
+
+    `restore` makes the named version current again, whatever is current now. If the item is in the trash and
+    the named version is already current, the item is only taken out of the trash.
     """
 
     path: str | None = None
@@ -97,11 +116,17 @@ class EditRequest:
     base: str | None = None
     restore: bool = False
     shown: tuple[str, ...] = ()
-    """Like `base`, with the item's `shown`. Changes since then are merged in, unless they conflict."""
+    """The versions that the change was made from, copied from `ItemDetail.shown`; compare `base`.
+
+    Changes that came after these versions are merged in, unless they conflict.
+    """
     folder: str | None = None
-    """Its folder in the tree of its circle or author, such as "policies/travel"."""
+    """The item's folder in the folder tree of its circle or author, such as "policies/travel"."""
     suggest: bool = False
-    """Send the change to the author as a comment, with `message`. A `through-author` edit is sent so too."""
+    """Send the change to the author as a suggestion: a comment with the text `message`.
+
+    An edit of an item whose `editing` is `through-author` is sent as a comment too.
+    """
     message: str = ""
     files_in: str | None = None
     """The absolute folder that the text's paths are relative to. Newly embedded files are attached.
@@ -109,17 +134,18 @@ class EditRequest:
     A text embeds a file as in `![](a.png)`.
     """
     append: str | None = None
-    """Text to add at the end of the current one, in place of `path` and `text`."""
+    """Text to add at the end of the item's current text. It is given in place of `path` and `text`."""
     onward: bool = False
-    """The readers of the user's question may now pass it on to a friend, a colleague or a team."""
+    """Whether the readers of the user's question may now forward it to a friend, a colleague or a team."""
 
 
 @dataclass(frozen=True, slots=True)
 class Published:
-    """The version that was published. `id` is this version's id, and `item` that of the first version.
+    """The version that was published.
 
-    `readers` is the number of people who can read it, or null for public. `unchanged` says that nothing was
-    written, since this version of the file or bookmark already has the same content.
+    `id` is the id of this version. `item` is the id of the item's first version. `readers` is the number of
+    people who can read the version, or null for public. `unchanged` says that nothing was written, since this
+    version of the file or bookmark already has the same content.
     """
 
     id: str
@@ -150,27 +176,29 @@ class Retracted:
     attachments: tuple[AttachmentOutcome, ...] = ()
     former_readers: tuple[FormerReader, ...] = ()
     archived: bool = False
-    """It is in its circle's trash, and `retraction` is the record that says so."""
+    """Whether the item went into its circle's trash. `retraction` is then the record that trashed it."""
     moved_to: str | None = None
-    """The item that has taken its place, and stays."""
+    """The item that has replaced the retracted item. The replacement stays."""
     act: str = RETRACTED
-    """As in `RetractedItem`."""
+    """What was done to the item. The values are those of `RetractedItem.act`."""
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
-    """The `notes` that say more than what the action did."""
+    """The sentences among `notes` that go beyond reporting what was done."""
     losses: Losses | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class RetractOptions:
-    """The options for retracting an item of a circle that other people have written on.
+    """The options for retracting a circle's item that other people have written on.
 
-    An item that only the user wrote is simply retracted. With `archive`, the user's page that others wrote on
-    goes into the trash. Without it, the page also loses the user's old versions. Of another person's item,
+    An item that only the user wrote is simply retracted. The user's page that others wrote on goes into the
+    trash. That page also loses the user's old versions, unless `archive` is set. From another person's item,
     only the user's own versions are taken back.
 
-    With `trash`, any item that the user may edit goes into the trash. With `others` and neither of these two,
-    an admin erases other people's work, or one version or comment of it.
+    With `trash`, any item that the user may edit goes into the trash.
+
+    With `others`, an admin erases other people's work: an item, one version or one comment. For that,
+    `archive` and `trash` must be false.
     """
 
     archive: bool = False
@@ -181,8 +209,8 @@ class RetractOptions:
 class TextState(StrEnum):
     """Whether an item's `text` is complete, or why it is missing.
 
-    `cut` means that it is too long for a reply, and `/payload` has all of it. `none` means that the content
-    is not a text, and `unreachable` that no online peer has it.
+    `cut` means that the text is too long for a reply, and that `/payload` has the whole text. `none` means
+    that the content is not a text. `unreachable` means that no online peer has the content.
     """
 
     WHOLE = "whole"
@@ -216,7 +244,7 @@ class Ratings:
 
 @dataclass(frozen=True, slots=True)
 class TagBy:
-    """A tag that one person gave to the item, beside those that the item's author wrote into it."""
+    """A tag that one person gave to an item, in addition to the tags that the item's author wrote."""
 
     tag: str
     author: str
@@ -227,7 +255,10 @@ class TagBy:
 
 @dataclass(frozen=True, slots=True)
 class Cutting:
-    """A cutting: an item made from a part of another. In `cut_from` it describes the original instead."""
+    """A cutting: an item made from a part of another item.
+
+    In `ItemDetail.cut_from`, this shape describes the original item instead.
+    """
 
     id: str
     title: str
@@ -239,7 +270,7 @@ class Cutting:
 
 @dataclass(frozen=True, slots=True)
 class ShareBy:
-    """One person's share of the item with their own readers, with an optional note."""
+    """A record that one person shared the item with that person's own readers, with an optional note."""
 
     id: str
     author: str
@@ -254,7 +285,7 @@ class ShareBy:
 class Reference:
     """The id and title of another item.
 
-    `stranger` says that it links to this item, and that its author is beyond the horizon.
+    `stranger` says that the other item links to the shown item, and that a stranger wrote the other item.
     """
 
     id: str
@@ -275,7 +306,7 @@ class Linked:
 
 @dataclass(frozen=True, slots=True)
 class WaitingEdits:
-    """A friend's page as it reads with the user's edits, which its author has not accepted yet."""
+    """A friend's page with the user's pending edits applied, which the friend has not accepted yet."""
 
     text: str
     title: str
@@ -306,24 +337,31 @@ class Recording:
 class ItemDetail:
     """An item in full: its record's fields, other people's remarks on it, and its text.
 
-    `id` is the version shown, `item` the id of the first version, and `by` the device that signed. `heads`
-    are all current versions. There are two when two people wrote at once. `related` are similar items on this
-    computer. `comments` is a flat list, oldest first. `tags_by` has the tags of the user and of people within
-    the horizon. `targets` maps each link, as the text has it, to the id of its item. `cut_from` is the
-    original of a cutting, if that is on this computer.
+    `id` is the version that is shown. `item` is the id of the first version. `by` is the device that signed
+    the version. `heads` are all current versions. There are two heads after two people wrote at once.
 
-    `lost_original` says what has become of the user's file that the content is read from, if that is no
-    longer as it was published. `width` and `height` (in pixels), `duration_ms` and `pages` are set if the
-    content is on this computer and has them. The record may state the length too. `cover` says that a
-    recording has a picture.
+    `related` are similar items on this computer. `comments` is a flat list, oldest first. `tags_by` has the
+    tags that the user and people within the trust horizon gave. `targets` maps each link, as the text spells
+    it, to the id of the linked item. `cut_from` is the item that this item was cut from, if this computer has
+    that original.
+
+    `source_file` is the file that the item was published from. `lost_original` is set if the content is read
+    from a file of the user that is no longer as it was published. `lost_original` says what has become of
+    that file.
+
+    `width` and `height` (in pixels), `duration_ms` and `pages` are read from the content, if this computer
+    has the content. The duration may also come from the record. `cover` says that a recording has a cover
+    picture.
 
     `has_page` says that `excerpt` is from the web page at `url`. `page_text` is that page's readable text,
-    which only the author's own computers have. `from_feed` marks an entry of a feed, and `enclosures` counts
-    its files to download. `document_text` is the text that was extracted from a document, or its beginning if
-    `document_cut` is set. `missing_text` says why some or all of it is missing.
+    which only the author's own computers have. `from_feed` marks an entry of a feed. `enclosures` counts the
+    entry's downloadable files.
 
-    `hidden_comments` also stand in `text`, unless the request has `hidden=0`. `size` is that of the shared
-    content. `source_file` is the file that the item was published from.
+    `document_text` is the text that was extracted from a document. `document_cut` says that `document_text`
+    is only the beginning. `missing_text` says why some or all of the document's text is missing.
+
+    `hidden_comments` are the author's comments in the text that readers do not get. `text` contains them too,
+    unless the request has `hidden=0`. `size` is the size of the content that readers get.
     """
 
     id: str
@@ -385,30 +423,42 @@ class ItemDetail:
     source_file: str | None = None
     targets: dict[str, str] = field(default_factory=dict)
     joint: bool = False
-    """The user began this page of a circle, and others wrote on it."""
+    """Whether this is a circle's page that the user began, and that other people have written on."""
     shown: tuple[str, ...] = ()
-    """The versions that `text` is the merge of. The other `heads` cannot be merged, and are shown apart."""
+    """The versions that were merged to make `text`.
+
+    Any other `heads` cannot be merged with these versions, and are shown separately.
+    """
     folder: str = "/"
     attached_to: ParentNote | None = None
     missing_links: tuple[str, ...] = ()
-    """Wiki links of the text whose pages do not exist."""
+    """The wiki links in the text whose target pages do not exist."""
     link: str = ""
     """The address that opens the item on each reader's machine."""
     editing: str | None = None
-    """How the user can change it: `direct`, `through-author`, `suggest`, or `none` outside its circle."""
+    """How the user can change the item: `direct`, `through-author`, `suggest` or `none`.
+
+    The value is `none` if the user is not in the item's circle.
+    """
     decides: bool = False
-    """The user owns it, and decides on suggestions."""
+    """Whether the user owns the item, and so accepts or declines suggestions."""
     friends_edit: bool = False
-    """It is a page for `trusted` that accepts its readers' edits."""
+    """Whether the item is a page for trusted people that accepts its readers' edits."""
     moved_to: str | None = None
-    """The item that has taken its place."""
+    """The item that has replaced this item."""
     earlier: tuple[str, ...] = ()
-    """The last versions of the items whose place it took. Old versions and comments are there."""
+    """The last version of each item that this item has replaced.
+
+    The old versions and comments remain with the replaced items.
+    """
     mentions: tuple[Mention, ...] = ()
     verdicts: tuple[Verdict, ...] = ()
-    """The review marks on exactly this text, newest first."""
+    """The review marks, such as "Still true", on exactly this text, newest first."""
     waiting: WaitingEdits | None = None
-    """The page with the user's edits that are not accepted yet. The user's next edit starts from it."""
+    """The page as it reads with the user's edits that the author has not accepted yet.
+
+    The user's next edit starts from this text.
+    """
     begun_by: Contributor | None = None
     """The item's first writer, if `author` is a later editor."""
     author_left: bool = False
@@ -418,58 +468,74 @@ class ItemDetail:
     conflicts: int = 0
     """The number of places where `text` has two wordings, between `<<<<<<<`, `=======` and `>>>>>>>`."""
     awaited: tuple[Contributor, ...] = ()
-    """The writers of newer versions whose texts have not arrived. An edit is merged with these later."""
+    """The writers of newer versions whose texts have not arrived yet.
+
+    An edit that the user makes now is merged with those versions later.
+    """
     trashed: int | None = None
-    """The time at which it was put into its circle's trash."""
+    """The time at which the item was put into its circle's trash."""
     trashed_by: Contributor | None = None
     ended: str | None = field(default=None, kw_only=True)
-    """`erased` or `moved`: an admin has ended it for good, and this is only its placeholder."""
+    """`erased` or `moved`, if an admin has ended the item for good. Only a placeholder remains then."""
     in_circle: bool = False
-    """It is for a named circle that the user is in."""
+    """Whether the item's audience is a named circle that the user is in."""
     admin: bool = False
-    """The user is an admin of its circle."""
+    """Whether the user is an admin of the item's circle."""
     reader: bool = False
-    """The user is a reader in its circle, and so can only comment and suggest."""
+    """Whether the user has the reader role in the item's circle, and so can only comment and suggest."""
     comment_count: int = 0
-    """The number of all its comments, not only of those in this reply."""
+    """The total number of the item's comments. This reply may have only some of them."""
     backlink_count: int = 0
-    """The number of all its backlinks, not only of those in this reply."""
+    """The total number of the item's backlinks. This reply may have only some of them."""
     sign_offs: Standing | None = None
-    """Requests to read it, the user's signature, and its approval."""
+    """The open requests to read the item, the user's signature, and an admin's approval."""
     annexes: tuple[Reference, ...] = ()
-    """The files that hold its signatures and comments from before it moved."""
+    """The files that preserve the signatures and comments which the item had before it was moved."""
     passing: Passing | None = None
-    """For a question: whether and to whom it can be passed on."""
+    """For a question: whether the question can be forwarded, and to whom."""
     conversation: Conversation | None = field(default=None, kw_only=True)
     """For a question: its state and solution."""
     speaker: str | None = field(default=None, kw_only=True)
-    """As in `ItemSummary`."""
+    """The original writer of a forwarded question or note, as in `ItemSummary.speaker`."""
     origin: NoteOrigin | None = field(default=None, kw_only=True)
-    """The source of a note that was enclosed with an answer, or was kept from one."""
+    """The source of a note that came with an answer, or of the copy that the asker kept of such a note."""
     through: str | None = field(default=None, kw_only=True)
-    """The name of the person through whom an item from beyond the horizon came."""
+    """The name of the person who supplied this item, if its author is outside the user's trust horizon."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
-    """Set if this copy has had no confirmation for 30 days. Its author may have changed or deleted it."""
+    """The time at which this cached copy was last confirmed as current, if that is over 30 days ago.
+
+    The author may have changed or deleted the item since.
+    """
     content_problem: str = field(default="", kw_only=True)
-    """The reason why a go-between did not bring the content."""
+    """The reason why the peer that relays this item did not deliver the item's content."""
     page_markdown: str | None = field(default=None, kw_only=True)
-    """`page_text` with its headings, links, lists, code and tables, if it was saved with them."""
+    """`page_text` as Markdown, with headings, links, lists, code and tables, if these were saved."""
     feed: str | None = field(default=None, kw_only=True)
-    """The title of the feed whose entry it is."""
+    """The title of the feed, if the item is a feed's entry."""
     spoken: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
     """The words of a recording or a transcript. Front ends show them in place of `document_text`."""
     recordings: tuple[Recording, ...] = field(default=(), kw_only=True)
-    """The recordings to play: the item itself, those that it transcribes, or a feed entry's downloads."""
+    """The recordings to play with this item.
+
+    For a recording, this is the item itself. For a transcript, these are the transcribed recordings. For a
+    feed entry, these are the entry's downloads.
+    """
     transcripts: tuple[Reference, ...] = field(default=(), kw_only=True)
-    """Their transcripts, with file names as titles. `spoken` is from the first that is on this computer."""
+    """The transcripts of `recordings`, with file names as titles.
+
+    `spoken` comes from the first transcript that is on this computer.
+    """
     episode: str | None = field(default=None, kw_only=True)
     """The entry of a feed for which this recording or transcript was downloaded."""
     offers_transcript: bool = field(default=False, kw_only=True)
-    """The feed has a transcript of this entry that is not downloaded."""
+    """Whether the feed offers a transcript of this entry that has not been downloaded yet."""
     recognised: bool = field(default=False, kw_only=True)
-    """A program has recognised words in the file. They are in `heard`, or in `document_text` and `spoken`."""
+    """Whether OCR or speech recognition has found words in the file.
+
+    The words are in `heard`, or in `document_text` and `spoken`.
+    """
     heard: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
-    """The recognised words of a recording whose `spoken` words are those of a transcript."""
+    """The words that speech recognition found in a recording, if `spoken` comes from a transcript."""
     recognition: RecognitionOutcome | None = field(default=None, kw_only=True)
     may_correct: bool = field(default=False, kw_only=True)
     """The user may correct the recognised words."""
@@ -485,13 +551,15 @@ class ItemDetail:
 class Version:
     """One version in an item's history.
 
-    `head` marks a current version, and `own` one that the user wrote. `ref` is the reference to type for it.
-    `number` counts from 1 for the oldest version, so ITEM@3 is the third until an older one arrives.
+    `head` marks a current version. `own` marks a version that the user wrote. `ref` is the reference to type
+    for the version. `number` counts from 1 for the oldest version, so ITEM@3 is the third. The numbers shift
+    if an older version arrives.
 
-    `hidden` says why readers on this computer do not see it. With `stranger` its author is beyond the
-    horizon. With `not-author` another person continued an item that is not a page. With `newer` it has a
-    field that this program does not know. With `late` it missed an erasure of words, and only its writers and
-    admins get it.
+    `hidden` says why readers on this computer do not see the version. `stranger` means that the author is
+    outside the user's trust horizon. `not-author` means that another person edited an item that is not a
+    page. `newer` means that the version has a field that this program does not know. `late` means that the
+    version was written without knowledge of an erasure of words. Only its writers and the admins get a late
+    version.
     """
 
     id: str
@@ -509,7 +577,7 @@ class Version:
     hidden: str | None = None
     suggested_by: Contributor | None = None
     writers: tuple[Contributor, ...] = ()
-    """The people who typed it together with its author, as the author says."""
+    """The people who typed the version together with its author, according to the author."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -519,12 +587,15 @@ class History:
     item: str
     versions: tuple[Version, ...]
     total: int = 0
-    """The number of all its versions, not only of those in this reply."""
+    """The total number of the item's versions. This reply may have only some of them."""
 
 
 @dataclass(frozen=True, slots=True)
 class HistoryOptions:
-    """The parameters for listing versions. `page` 1 has the newest 50, 2 the next older, and 0 all."""
+    """The parameters for listing versions.
+
+    `page` 1 has the newest 50 versions, and page 2 has the 50 before them. Page 0 has all versions.
+    """
 
     page: int = between(0, MAX_PAGES, 0)
 
@@ -548,8 +619,8 @@ class Tags:
 class FetchSummary:
     """The result of fetching an item's content from peers.
 
-    `complete` says that all its `size` bytes are on this computer now. `here` counts the bytes that are, and
-    counts sealed ones as they are stored.
+    `complete` says that all `size` bytes of the content are on this computer now. `here` counts the bytes on
+    this computer. Encrypted content is counted at its stored size.
     """
 
     complete: bool
@@ -561,12 +632,12 @@ class FetchSummary:
 class ShowOptions:
     """The parameters for showing an item.
 
-    `fetch` asks peers for a missing text. `hidden` includes the user's hidden comments. `trash` looks for a
-    title in the trash first.
+    `fetch` asks peers for a missing text. `hidden` includes the user's hidden comments. With `trash`, a title
+    is looked up in the trash first.
 
-    `page` 1 has the newest 50 comments and backlinks, and page 2 the next. Comments of other pages are added
-    to complete the threads, and page 1 has the waiting suggestions. Page 0 has all comments, and the
-    backlinks of page 1.
+    `page` 1 has the newest 50 comments and backlinks, and page 2 has the next 50. Comments from other pages
+    are added to complete the threads. Page 1 also has the suggestions that wait for a decision. Page 0 has
+    all comments, and the backlinks of page 1.
     """
 
     fetch: bool = True

@@ -28,4 +28,7 @@ class Kind(StrEnum):
 
 
 TEXT_KINDS = (Kind.PAGE, Kind.NOTE)
-"""The kinds that one filter for texts selects, since a team's pages and notes look alike to a reader."""
+"""The kinds that the filter for texts selects.
+
+One filter covers both kinds, since a team's pages and notes look alike to a reader.
+"""

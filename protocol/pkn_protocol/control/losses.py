@@ -8,8 +8,11 @@ from pkn_protocol.amounts import count
 from pkn_protocol.values import dataclass
 
 INSIDE_WORDS = "inside-words"
+"""The `WordsLeft.reason` of a page where the erased letters remain inside longer words."""
 ELSEWHERE = "elsewhere"
+"""The `WordsLeft.reason` of a page in a section or team that the erasure did not cover."""
 NOT_CLEANED = "not-cleaned"
+"""The `WordsLeft.reason` of a page that the erasure covered, but that still has the words."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,10 +53,11 @@ class Losses:
 
 @dataclass(frozen=True, slots=True)
 class WordHit:
-    """One occurrence of erased words, with the text `before` and `after` them in their line.
+    """One occurrence of erased words.
 
-    Only a dry run repeats the `words` themselves. `place` says where they are, such as `text`, `title`,
-    `tag`, `old version`, `comment` or `draft`.
+    `before` and `after` are the text around the words, in the same line. Only a dry run repeats the `words`
+    themselves. `place` says where the words are, such as `text`, `title`, `tag`, `old version`, `comment` or
+    `draft`.
     """
 
     place: str
@@ -66,7 +70,9 @@ class WordHit:
 class WordsLeft:
     """A page that still has the erased words.
 
-    `reason` is `inside-words`, `elsewhere` (in a section or team beside the named one), or `not-cleaned`.
+    `reason` says why. With `inside-words`, the letters remain inside longer words. With `elsewhere`, the page
+    is in another section or team than the erasure named. With `not-cleaned`, the erasure covered the page,
+    but the words are still there.
     """
 
     id: str

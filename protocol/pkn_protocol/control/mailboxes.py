@@ -8,9 +8,13 @@ from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
 GUEST_WAITS = "You get in when an admin's computer is next on."
+"""The message for a guest whose join request waits in the mailbox."""
 GUEST_IS_LATE = "The link has expired meanwhile, so an admin has 30 days to decide on your request."
+"""The message for a guest whose link expired while the join request waited in the mailbox."""
 TEAMS_ONLY = "a mailbox carries only its own team's work, so this needs a connection"
+"""The explanation of why a mailbox cannot deliver work for an audience other than its team."""
 ADMIN_COULD_HIDE = "An admin who can still delete files there can hide their removal."
+"""The warning that a removed admin could hide the removal by deleting files in the mailbox."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,7 +22,8 @@ class MailboxPlace:
     """The storage location of a mailbox, with its credentials.
 
     `address` is an absolute folder, `https://…` for WebDAV, `s3://BUCKET/…` or `s3+https://HOST/BUCKET/…`.
-    For S3, `user` and `password` are the access key's id and its secret. No reply contains them.
+    For S3, `user` is the access key's id, and `password` is the key's secret. No reply contains the
+    credentials.
     """
 
     address: str
@@ -28,10 +33,11 @@ class MailboxPlace:
 
 @dataclass(frozen=True, slots=True)
 class MailboxRequest:
-    """A request to set the place or the hint of a circle's mailbox. Without `place` the place stays.
+    """A request to set the storage location (`place`) of a circle's mailbox, or the `hint` to it.
 
-    An admin's `hint` tells members where the place is, in up to 200 bytes. A new place with a new hint moves
-    the mailbox for all members. `yes` accepts a place that has no files of this team.
+    Without `place`, the location stays as it is. An admin's `hint` tells members where the location is, in up
+    to 200 bytes. A new location together with a new hint moves the mailbox for all members. `yes` accepts a
+    location that has no files of this team.
     """
 
     place: MailboxPlace | None = None
@@ -41,9 +47,9 @@ class MailboxRequest:
 
 @dataclass(frozen=True, slots=True)
 class LateGuest:
-    """A guest who waits to join, and whose link has expired, so that an admin must decide.
+    """A guest who waits to join by an invitation link that has expired, so that an admin must decide.
 
-    The guest chose the `name`. `until` is in ms since 1970.
+    The guest chose the `name`. `until` is the deadline for the decision, in ms since 1970.
     """
 
     id: str
@@ -63,18 +69,22 @@ class GuestDecision:
 class Mailbox:
     """The state of a circle's mailbox on this computer.
 
-    `hint` is null if the circle has no mailbox, and `address` is null if this computer has no place for it.
-    Times are in ms since 1970. `last_round` is the time of the last sync with it, and `last_receipt` that of
-    another person's last receipt. Until `waits_until` the daemon waits for more files, because one of them
-    removes an admin. `pending_removals` are the removals of members that no other member has confirmed.
-    `removal_vanished` says that such a removal has disappeared from the mailbox.
+    `hint` is null if the circle has no mailbox. `address` is null if this computer knows no storage location
+    for the mailbox.
+
+    Times are in ms since 1970. `last_round` is the time of the last sync with the mailbox. `last_receipt` is
+    the time of another person's last receipt for files. `waits_until` is set if a file in the mailbox removes
+    an admin. The daemon waits for further files until that time.
+
+    `pending_removals` are the removals of members that no other member has confirmed. `removal_vanished` says
+    that such a removal has disappeared from the mailbox.
     """
 
     circle: str
     hint: str | None = None
     address: str | None = None
     off: bool = False
-    """The user has turned it off on this computer, and is not asked for the place."""
+    """Whether the user has turned the mailbox off on this computer, and is not asked for its location."""
     last_round: int | None = None
     last_receipt: int | None = None
     waits_until: int | None = None
@@ -84,25 +94,31 @@ class Mailbox:
     pending_removals: tuple[str, ...] = ()
     removal_vanished: bool = False
     moved: bool = False
-    """The team no longer uses this computer's place, and `hint` describes the new one."""
+    """Whether the team has left the location that this computer uses. `hint` describes the new location."""
     followed: tuple[str, ...] = ()
-    """The other members who have used the place since the mailbox last moved."""
+    """The other members who have used the mailbox's location since the mailbox last moved."""
     not_followed: tuple[str, ...] = ()
-    """The other members who have not used the place since the mailbox last moved."""
+    """The other members who have not used the mailbox's location since the mailbox last moved."""
     unreadable: int = 0
     """The number of listed files that are damaged, or cannot be fetched."""
     held_back: tuple[str, ...] = ()
-    """A sentence on each of the user's items that is too large for the mailbox, 20 at most."""
+    """One sentence for each item of the user that is too large for the mailbox, 20 sentences at most."""
     guests: tuple[LateGuest, ...] = ()
     undecided: tuple[str, ...] = ()
-    """The work and requests in the mailbox that wait for the user's decision.
+    """The changes and requests in the mailbox that wait for the user's decision.
 
-    The reply to stopping or ending the mailbox lists them too.
+    The replies of `STOP_MAILBOX` and `END_MAILBOX` have this list too.
     """
     unconfirmed: bool = False
-    """An admin has changed the place or hint, and `address` may be wrong. Naming a place ends this."""
+    """Whether `address` may be wrong, because an admin has changed the mailbox's location or hint.
+
+    The flag is cleared when the user names a location.
+    """
     left_behind: str | None = None
-    """The place that this admin has left without a new hint. The members may still use it."""
+    """The old location, if the user as an admin moved the mailbox without giving a new hint.
+
+    The members may still use the old location.
+    """
 
 
 MAILBOX = Route("GET /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Show a circle's mailbox")

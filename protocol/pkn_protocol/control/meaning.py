@@ -14,8 +14,9 @@ MODEL_BYTES = {"english": 91_335_478, "multilingual": 479_724_006}
 class MeaningState:
     """The state of search by meaning. `model` is the value of the setting `meaning`.
 
-    `done` of `total` items have all their vectors. `ready` says that queries use the model. `downloaded`
-    counts the bytes so far during a download. `problem` says why the work has stopped.
+    `total` counts the items, and `done` counts the items that have all their embedding vectors. `ready` says
+    that queries use the model. `downloaded` counts the model's bytes so far during a download. `problem` says
+    why the work has stopped.
     """
 
     model: str
@@ -28,14 +29,14 @@ class MeaningState:
 
 @dataclass(frozen=True, slots=True)
 class ModelOfferRequest:
-    """A request to tell whether to offer search by meaning to the user. The daemon remembers the offer.
+    """A request to decide whether the client should offer search by meaning to the user.
 
-    `item` is a question that the user has just asked or read.
+    The daemon remembers that the offer was made. `item` is a question that the user has just asked or read.
     """
 
     item: str
     stays: bool = False
-    """The offer is due again for this question, until the user answers it."""
+    """Whether the offer is repeated for this question, until the user responds to the offer."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,10 +12,12 @@ _HOURS_PER_UNIT = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
 
 
 def moment_of(text: str, now: datetime) -> int:
-    """Parse a date (2026-03-01, in the zone of `now`) or a time ago (7d) to ms since the epoch.
+    """Parse a date (2026-03-01) or a time ago (7d) to ms since the epoch.
+
+    A date is read in the time zone of `now`.
 
     Raises:
-        ValueError: it is neither, or lies beyond the calendar.
+        ValueError: the text is neither a date nor a time ago, or the time lies beyond the calendar.
     """
     typed = text.strip()
     try:
@@ -36,7 +38,7 @@ def period_of(text: str, now: datetime) -> str:
     """Parse a year (2019), a month (2019-03), a day or a time ago (7d) to an ISO date or its prefix.
 
     Raises:
-        ValueError: it is none.
+        ValueError: the text has none of these forms.
     """
     if re.fullmatch("[0-9]{4}(-0[1-9]|-1[0-2])?", typed := text.strip()):
         return typed
@@ -50,7 +52,7 @@ def minutes_of(text: str) -> int:
     """Parse a duration (30min, 12h, 7d, 2w) to minutes.
 
     Raises:
-        ValueError: it is none.
+        ValueError: the text is not a duration.
     """
     span = _DURATION.fullmatch(text.strip().lower())
     if span is None:

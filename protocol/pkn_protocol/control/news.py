@@ -18,10 +18,11 @@ from pkn_protocol.values import dataclass
 DEFAULT_LINES = 100
 MAX_LINES = 1_000
 MAX_WATCHES = 100
-"""The most saved questions. Each is checked against everything that arrives."""
+"""The maximum number of saved searches. Each search is checked against everything that arrives."""
 MAX_WATCHED = 500
-"""The most watched pages and folders. All of them are read whenever records arrive."""
+"""The maximum number of watched pages and folders. All of them are read whenever records arrive."""
 WATCH_NAME_CHARS = 64
+"""The maximum length of the name of a saved search."""
 REMARK_ACTS = {
     "answer": "answered",
     "reply": "answered you on",
@@ -39,23 +40,34 @@ REMARK_ACTS = {
     "resolved": "resolved a comment on",
     "reopened": "reopened a comment on",
 }
-"""The phrase between a person's name and a title in a line of news, by `NewsLine.remark`."""
+"""The verb phrase for each `NewsLine.remark`. A line of news shows it between a name and a title."""
 TRASHED = "trashed"
 RESTORED = "restored"
 REVIVED = "revived"
+"""The event that another person's edit brought back an item that the user had trashed."""
 OWN_REVIVED = "revived-by-you"
+"""The event that the user's edit brought back an item that another person had trashed."""
 ERASED = "erased"
 PARTLY_ERASED = "partly-erased"
 LATE = "late"
+"""The event that another person's version missed the user's erasure, and may have the erased words."""
 KEPT = "kept"
+"""The event that another person erased the user's words, which are kept in a private copy."""
 MOVED = "moved"
 MOVED_IN = "moved-in"
+"""The event that an item moved into a watched folder."""
 MOVED_OUT = "moved-out"
+"""The event that an item left a watched folder."""
 REFILED = "refiled"
+"""The event that a watched item moved to another folder."""
 OWN_LATE = "late-by-you"
+"""The event that the user's version missed another person's erasure, and is not shown."""
 ERASURE_LATE = "erasure-late"
+"""The event that an erasure was undone by another erasure at the same time."""
 MOVED_AWAY = "moved-away"
+"""The event that a page moved to an audience that the user is not in."""
 KEPT_AFTER_MOVE = "kept-after-move"
+"""The event that another person moved a page, and that the user's words are kept in a private copy."""
 EVENT_WORDS = {
     MOVED_IN: ("moved", "It is now in a folder that you watch."),
     MOVED_OUT: ("moved", "It has left a folder that you watch."),
@@ -80,16 +92,22 @@ EVENT_WORDS = {
     KEPT_AFTER_MOVE: ("moved a page that you wrote on. Your words are in", "This copy is private."),
     KEPT: ("erased words of yours, now in", "This copy is private."),
 }
-"""The phrase between a person's name and a title, and a sentence after the title, by `NewsLine.event`."""
+"""The two texts that describe each `NewsLine.event` in a line of news.
+
+The first is the verb phrase between the person's name and the title. The second is a sentence after the
+title.
+"""
 
 
 class NewsReason(StrEnum):
     """The reason why something is news.
 
     `version` is a new version of an item that the user wrote or took part in. `comment` is a remark on such
-    an item, and `cutting` a cutting of it, both by a person within the horizon. `question` is a question that
-    the user or a friend may answer. `match` is an item that matches a saved question. `published` is an item
-    by a person whom the user trusts.
+    an item. `cutting` is a new item that was cut from such an item. Remarks and cuttings count only if their
+    author is within the user's trust horizon.
+
+    `question` is a question that the user or a friend may answer. `match` is an item that matches a saved
+    search. `published` is an item by a person whom the user trusts.
     """
 
     VERSION = "version"
@@ -102,35 +120,40 @@ class NewsReason(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class NewsLine:
-    """One line of news. It stands for `count` items, of which `item` is the newest.
+    """One line of news. The line stands for `count` items, of which `item` is the newest.
 
-    `changed` says that the item is a later version of one that is no longer news. `watches` are the saved
-    questions that it matches, or for several items the one that they all match. `heads` is the number of the
-    item's current versions. It is two after two people wrote at once, unless their versions merge into one
-    text. An entry of a feed has the reason `published`, and `feed` is the title of the feed.
+    `changed` says that the item has a new version, and that its earlier version is no longer news. `watches`
+    are the saved searches that the item matches. A line for several items names the one search that all of
+    them match. `heads` is the number of the item's current versions. There are two heads after two people
+    wrote at once, unless the two versions merge into one text. An entry of a feed has the reason `published`,
+    and `feed` is the title of the feed.
 
-    With `comment` or `shared`, the item is the one that the comment or share is about, as it is now. `remark`
-    is the kind of remark: comment, answer, reply (to a comment of the user's), rating, share, suggestion,
-    edit (one that needs no approval), accepted, declined, still-true, out-of-date, solved, resolved or
-    reopened. Later releases may add others. A rating has its `value`, from 1 to 5. Programs that do not know
-    `remark` find the same facts in the text of `comment`. `plain_quote` has the remark's own words without
-    Markdown syntax.
+    If `comment` or `shared` is set, `item` is the item that was commented on or shared, in its present state.
+    `remark` is the kind of remark: comment, answer, reply, rating, share, suggestion, edit, accepted,
+    declined, still-true, out-of-date, solved, resolved or reopened. Later releases may add other kinds. A
+    reply answers a comment of the user. An edit is a change that needs no approval. A rating has its `value`,
+    from 1 to 5. Programs that do not know `remark` find the same facts in the text of `comment`.
+    `plain_quote` has the remark's own words without Markdown syntax.
 
-    `mention` says that the comment, or else this version, mentions the user. `mention_line` is the line with
-    that mention in a page or a long comment, as it reads now. `personal` says that the inbox counts the line.
-    In the history, `seen` is the time at which it was read. `new_folder` says that the item is the empty
-    front page of a new folder.
+    `mention` says that the comment mentions the user. Without a comment, `mention` refers to this version.
+    `mention_line` is the line with that mention in a page or a long comment, as the line reads now.
+    `personal` says that the inbox counts this news. In the list of past news, `seen` is the time at which
+    this news was read. `new_folder` says that the item is the empty front page of a new folder.
 
-    `event` is set if the person `by` did something other than write, at `event_time` in ms. It is trashed,
-    restored, revived (their edit brought back what the user had trashed), revived-by-you (the reverse),
-    erased, partly-erased, late (their version may have words that the user erased), late-by-you (the
-    reverse), erasure-late (a concurrent erasure undid theirs), moved (into another circle), moved-away (to
-    where the user cannot read), kept (they erased the user's words, and `item` is the private copy) or
-    kept-after-move. Later releases may add others.
+    `event` is set if the person `by` did something other than write. `event_time` says when, in ms. The plain
+    events are `trashed`, `restored`, `erased` and `partly-erased`. `moved` is a move into another circle.
+    `moved-away` is a move to an audience that the user is not in. Later releases may add other events.
 
-    `watched` says that the user watches the item or its folder. Then moved-in, moved-out and refiled are
-    events too. One line stands for all unread edits of a watched item. For a text, `since` is the number of
-    the version before these edits.
+    `revived` means that the person's edit brought back an item that the user had trashed. `revived-by-you`
+    means that the user's edit brought back an item that the person had trashed. `late` means that the
+    person's version may have words that the user erased. `late-by-you` means that the user's version may have
+    words that the person erased. `erasure-late` means that a concurrent erasure undid the person's erasure.
+    `kept` means that the person erased the user's words, and that `item` is the user's private copy.
+    `kept-after-move` is like `kept`, for a page that was moved.
+
+    `watched` says that the user watches the item or its folder. A watched item also has the events
+    `moved-in`, `moved-out` and `refiled`, for changes of folder. One line stands for all unread edits of a
+    watched item. For a text, `since` is the number of the version before these edits.
     """
 
     reason: NewsReason
@@ -159,7 +182,7 @@ class NewsLine:
 
     @property
     def event_words(self) -> tuple[str, str]:
-        """The event's phrase between the person's name and the title, and its sentence after the title."""
+        """The verb phrase that goes between the person's name and the title, and a sentence to follow."""
         if self.event == KEPT and self.by is not None and self.by.own:
             return "deleted text that lacked your last edit, now in", EVENT_WORDS[KEPT][1]
         if self.event == KEPT and self.item.media_type == SIGNATURES_TYPE:
@@ -168,7 +191,10 @@ class NewsLine:
 
     @property
     def quote(self) -> str:
-        """The remark's own words, without those that a mark or a suggestion adds for older programs."""
+        """The text that the remark's writer typed.
+
+        This leaves out the fixed words that a mark or a suggestion adds for older programs.
+        """
         if self.shared is not None:
             return self.shared.note
         if (comment := self.comment) is None or self.remark in ("accepted", "declined"):
@@ -184,8 +210,8 @@ class NewsLine:
 class Truster:
     """A person who trusts the user, but whom the user does not trust.
 
-    `name` is the name that they claim, or empty. `time` is when their trust became known, in ms since the
-    epoch.
+    `name` is the name that the person claims, or empty. `time` is when the person's trust became known, in ms
+    since the epoch.
     """
 
     id: str
@@ -197,8 +223,9 @@ class Truster:
 class Joined:
     """The news that a person has joined by an invitation.
 
-    `inviter` says that the invitation was theirs, and that the daemon reached them only later. `name` is
-    their petname, or the name that they claim. `time` is in ms since the epoch.
+    `inviter` says that this person had invited the user, and that the daemon reached the person only later.
+    `name` is the user's petname for the person, or the name that the person claims. `time` is in ms since the
+    epoch.
     """
 
     id: str
@@ -209,13 +236,17 @@ class Joined:
 
 @dataclass(frozen=True, slots=True)
 class MemberChange:
-    """The news that a person has joined a circle (`present`), or is no longer in it.
+    """The news that a person has joined a circle (`present`), or is no longer in the circle.
 
-    `own` says that this person is the user. `trusted` says that the user trusts them, so they go on reading
-    everything for trusted people. `asked` says that they left of their own accord, and `removed_by` names the
-    admins who removed them. A circle with one owner shows neither. `added_by` is set if they are out only
-    because this admin added them while being removed. `ends_links` says that the user is an admin, and that
-    the circle's invitation links stopped working because the person left.
+    `own` says that this person is the user. `trusted` says that the user trusts the person, who therefore
+    still reads everything for trusted people.
+
+    `asked` says that the person left voluntarily. `removed_by` names the admins who removed the person. A
+    circle with one owner sets neither `asked` nor `removed_by`. `added_by` names an admin who added the
+    person while that admin was being removed. It is set if this is the only reason why the person is out.
+
+    `ends_links` says that the circle's invitation links stopped working because the person left. It is set
+    only if the user is an admin.
     """
 
     circle: str
@@ -233,7 +264,7 @@ class MemberChange:
 
     @property
     def cause(self) -> str:
-        """The reason why the person is out, as a sentence without a full stop; it may be empty."""
+        """The reason why the person is out of the circle, as a sentence without a full stop, or empty."""
         removers = " and ".join(self.removed_by)
         person = "you" if self.own else self.name
         if self.added_by is not None:
@@ -243,7 +274,10 @@ class MemberChange:
 
 @dataclass(frozen=True, slots=True)
 class RefusedRemoval:
-    """A removal of `people` that this computer refused, because the removal of `remover` arrived first."""
+    """An attempt by the admin `remover` to remove `people` from a circle, which this computer refused.
+
+    The attempt was refused because that admin's own removal arrived first.
+    """
 
     circle: str
     id: str
@@ -264,11 +298,14 @@ class RoleChange:
 
 @dataclass(frozen=True, slots=True)
 class News:
-    """The news since they were last marked as seen, with those that concern the user most first.
+    """The news that the user has not marked as seen. The lines that concern the user most come first.
 
-    `looked` is the time of that mark, or null if there was none. `total` counts items. `left` counts the
-    lines that did not fit, and that follow once these are seen. After showing the lines, a client marks all
-    news up to `upto` as seen. News of people and circles is reported only once, too.
+    `looked` is the time at which news was last marked as seen, or null if that never happened. `total` counts
+    the items that are news. `left` counts the lines that did not fit into this reply. Those lines follow once
+    the present lines are seen.
+
+    After showing the lines, a client marks all news up to `upto` as seen. News of people and circles is also
+    reported only once.
     """
 
     lines: tuple[NewsLine, ...]
@@ -282,7 +319,10 @@ class News:
     refused: tuple[RefusedRemoval, ...] = ()
     roles: tuple[RoleChange, ...] = ()
     to_read: tuple[ReadRequest, ...] = ()
-    """As in `sign_offs.ToRead`. They stay until the user signs, also when the news are marked as seen."""
+    """The requests to read that need the user's attention, as in `sign_offs.ToRead`.
+
+    A request stays until the user signs, even if the news is marked as seen.
+    """
 
     @property
     def has_people(self) -> bool:
@@ -297,7 +337,10 @@ class SeenRequest:
     upto: int
     circle: str | None = None
     entries: tuple[str, ...] | None = None
-    """The ids of the feeds' entries that were shown. The others stay unread, but leave the bundled news."""
+    """The ids of the feed entries that were shown to the user.
+
+    Other feed entries stay unread, but no longer appear in the bundled news.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -331,10 +374,11 @@ class WatchRequest:
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """A saved question: a query whose new matches become news.
+    """A saved search, also called a saved question: a query whose new matches become news.
 
-    `query` is as it was typed. `tags`, `author`, `kind` and `since` are its filters, from its words and
-    options. `made` is the time at which it was saved. `new` counts its matches among the news.
+    `query` is as the user typed it. `tags`, `author`, `kind` and `since` are the filters, taken from the
+    query's words and from the options. `made` is the time at which the search was saved. `new` counts the
+    search's matches among the news.
     """
 
     name: str
@@ -357,8 +401,8 @@ class Watch:
 class WatchedRequest:
     """A request to start or stop watching an `item`, or a `folder` of a `circle` or an `author`.
 
-    A circle or author without a folder means the top folder. A folder alone means that of the one circle that
-    has it, or else the user's own.
+    A circle or author without a folder means the top folder. A folder without a circle or author means the
+    folder of the one circle that has such a folder. Failing that, it means the user's own folder.
     """
 
     item: str | None = None
@@ -369,9 +413,10 @@ class WatchedRequest:
 
 @dataclass(frozen=True, slots=True)
 class Watched:
-    """A watched `item` with its `folder`, or without an item a watched folder.
+    """An item or a folder that the user watches.
 
-    `made` is the time at which the user began to watch it, in ms.
+    If `item` is set, `folder` is the item's folder. If not, `folder` is the watched folder. `made` is the
+    time at which the user began to watch, in ms.
     """
 
     title: str
@@ -386,9 +431,9 @@ class Watched:
 
 @dataclass(frozen=True, slots=True)
 class Watches:
-    """The user's saved questions in the order of saving, and the `watched` pages and folders.
+    """The user's saved searches in the order of saving, and the `watched` pages and folders.
 
-    `most` is the maximum number of saved questions.
+    `most` is the maximum number of saved searches.
     """
 
     watches: tuple[Watch, ...]
@@ -400,7 +445,8 @@ class Watches:
 class WatchMatch(ItemSummary):
     """An item that has arrived and matches the watched query.
 
-    `confirmed` says that the query's phrases were found in its text, and not only their words in its summary.
+    `confirmed` says that the query's phrases were found in the item's text. Without `confirmed`, only the
+    single words of the phrases were found, in the item's summary.
     """
 
     confirmed: bool
@@ -410,8 +456,8 @@ class WatchMatch(ItemSummary):
 class NewsFilter:
     """The parameters for listing news.
 
-    If `bundle` is false, each item has a line of its own. `seen` lists the news that were already read
-    instead, the latest first.
+    If `bundle` is false, each item has a line of its own. With `seen`, the list has the news that was already
+    read, the latest first.
     """
 
     limit: int = between(1, MAX_LINES, DEFAULT_LINES)

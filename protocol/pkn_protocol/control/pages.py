@@ -1,4 +1,4 @@
-"""Shapes for texts by several people: merges, cuttings, and the changes between versions."""
+"""Shapes for texts by several people: merges, excerpts (cuttings), and the changes between versions."""
 
 from __future__ import annotations
 
@@ -11,9 +11,11 @@ from pkn_protocol.values import dataclass
 class MergeRequest:
     """A request to merge versions of an item.
 
-    `others` are references to versions of the item, to cuttings of it, or to the item that it is a cutting
-    of. Without them all current versions are merged. `text` is the result of a merge by hand. Naming a
-    suggestion, in place of the item or among `others`, accepts it.
+    `others` are references to the versions to merge. A reference may also name a cutting (an item that was
+    cut from this item), or the original that this item was cut from. Without `others`, all current versions
+    are merged. `text` is the result of a merge by hand.
+
+    To accept a suggestion, name the suggestion in place of the item or among `others`.
     """
 
     others: tuple[str, ...] = ()
@@ -26,9 +28,11 @@ class Merged:
     """The result of a merge. `published` is the new version.
 
     If there are `conflicts`, nothing was written and `published` is null. `text` then has both wordings
-    between conflict markers. `merged` has the ids of all merged versions. Send them as `others` with the
-    finished text. `is_based` is false if their common ancestor is not available. Each difference then has
-    markers.
+    between conflict markers. `merged` has the ids of all merged versions. To finish the merge, send these ids
+    as `others` with the finished text.
+
+    `is_based` is false if the common ancestor of the versions is not available. Each difference then has
+    conflict markers.
     """
 
     item: str
@@ -38,15 +42,19 @@ class Merged:
     is_based: bool = True
     published: Published | None = None
     accepted: bool = False
+    """Whether the merge accepted a suggestion."""
 
 
 @dataclass(frozen=True, slots=True)
 class CutRequest:
-    """A request to make a cutting: the user's own item, made from a part of another.
+    """A request to make a cutting: the user's own item, made from a part of another item.
 
-    It has one of `path` (absolute) and `text`. Without `audience`, a cutting of a sealed item keeps that
-    item's readers if the item is the user's, and is private otherwise. `widen` is the user's consent to more
-    readers than their own item has.
+    The request has either `path` (absolute) or `text`.
+
+    If the original is encrypted and `audience` is absent, the readers depend on whose item it is. A cutting
+    of the user's own item gets that item's readers. A cutting of another person's item is private.
+
+    `widen` is the user's consent to giving the cutting more readers than the user's original has.
     """
 
     path: str | None = None
@@ -67,14 +75,14 @@ class Changes:
     tags_added: tuple[str, ...] = ()
     tags_removed: tuple[str, ...] = ()
     moved_to: str | None = None
-    """The folder that the later version states, if it is another one."""
+    """The folder of the later version, if it differs from the folder of the earlier version."""
 
 
 @dataclass(frozen=True, slots=True)
 class Dropped:
     """The result of deleting an item's old versions.
 
-    `versions` counts them, and `warnings` say what stays.
+    `versions` counts the deleted versions. `warnings` say what stays.
     """
 
     item: str
@@ -86,7 +94,8 @@ class Dropped:
 class DropPlan:
     """A preview of deleting an item's old versions.
 
-    `warnings` name the received and kept notes that would be deleted with the old versions of a question.
+    For a question, `warnings` name the notes that would be deleted too. These are notes that came with
+    answers, and copies of them that the asker kept.
     """
 
     warnings: tuple[str, ...] = ()
@@ -114,3 +123,4 @@ DROP_HISTORY = Route("DELETE /v1/items/{item}/history", NOTHING, Dropped, "Delet
 PLAN_DROP = Route(
     "GET /v1/items/{item}/history/plan", NOTHING, DropPlan, "Name the notes that go with old versions"
 )
+"""The route that previews the deletion of an item's old versions."""

@@ -18,7 +18,7 @@ class PeerState(StrEnum):
 
 
 class Found(StrEnum):
-    """The way in which a device became known. `inbound` means only that it dialled this computer."""
+    """The way in which a device became known. `inbound` means only that the device dialled this computer."""
 
     INBOUND = "inbound"
     MDNS = "mdns"
@@ -42,9 +42,12 @@ class Announcement(StrEnum):
 class PeerAddress:
     """One address of a peer, with its last success and its last error.
 
-    `worked` and `failed` are their times, in ms since the epoch. `origin` is a value of `Found`,
-    `invitation`, `public` for the peer's own setting, or `earlier` if an earlier release recorded it.
-    `failing` says that the error is more recent than the success, and `hint` says what to do about it.
+    `worked` is the time of the last success, and `failed` is the time of the last error, in ms since the
+    epoch. `failing` says that the error is more recent than the success. `hint` says what to do about the
+    error.
+
+    `origin` says where the address came from: a value of `Found`, `invitation`, `public` or `earlier`.
+    `public` means the peer's own setting. `earlier` means that an earlier release recorded the address.
     """
 
     address: str
@@ -60,7 +63,7 @@ class PeerAddress:
 class UnreachedPeer:
     """A computer that was `seen` on this network, but cannot be reached.
 
-    `device` is set if this computer has ever met it.
+    `device` is set if the user's computer has ever met that computer.
     """
 
     device: str | None
@@ -71,14 +74,17 @@ class UnreachedPeer:
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """A known device. `device` is 64 hexadecimal digits and `author` a did:key. Both are proven.
+    """A known device. `device` is 64 hexadecimal digits and `author` a did:key. Both ids are proven.
 
-    `name` is the name that the peer claims, and `petname` the user's name for its author. `last_seen` is in
-    ms since the epoch. `items` counts the author's items on this computer. `bytes_in` and `bytes_out` count
-    since the daemon started. `problem` says why the last try to connect failed. `fetching` is the progress in
-    fetching what the peer has and this computer is missing. While it is connected, `way` is `direct` or
-    `relayed`, and `through` names the friend who relays. `items`, `circles`, `former_circles` and `met_in`
-    are as in `Person`.
+    `name` is the name that the peer claims. `petname` is the user's name for the device's owner. `last_seen`
+    is in ms since the epoch. `items` counts the owner's items on this computer.
+
+    `bytes_in` and `bytes_out` count the traffic since the daemon started. `problem` says why the last try to
+    connect failed. `fetching` is the progress in fetching the peer's records that this computer lacks. While
+    the peer is connected, `way` is `direct` or `relayed`. `through` names the friend who relays the
+    connection.
+
+    `items`, `circles`, `former_circles` and `met_in` are as in `Person`.
     """
 
     device: str
@@ -104,7 +110,7 @@ class Peer:
     former_circles: tuple[str, ...] = ()
     met_in: tuple[str, ...] = ()
     address_book: tuple[PeerAddress, ...] = ()
-    """All its addresses, the best first."""
+    """All addresses of the peer, the best first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,7 +126,7 @@ class Peers:
     hint: str = ""
     reach: Reachability | None = None
     hidden: bool = False
-    """The setting `hidden` is on, which turns the announcement off."""
+    """Whether the setting `hidden` is on, which turns the mDNS announcement off."""
     unreached: tuple[UnreachedPeer, ...] = ()
     alerts: tuple[Alert, ...] = ()
     """This computer's own network problems."""
@@ -139,20 +145,23 @@ class ConnectRequest:
 
 @dataclass(frozen=True, slots=True)
 class Person:
-    """A known person. `id` is their did:key, `name` the name that they claim, and `petname` the user's.
+    """A known person.
 
-    `distance` is 0 for the user, 1 for trusted people, 2 and 3 for people who are vouched for, and null
-    beyond the horizon. `vouched` says that the user vouches for them, and `vouched_by` lists the did:keys of
-    trusted people who do. `vouch_withdrawn` is set only in the reply to an action that also ended the user's
-    vouch.
+    `id` is the person's did:key. `name` is the name that the person claims. `petname` is the user's name for
+    the person. `items` counts the items that the person began, without attachments.
 
-    `doubted` says that one of their texts did not match its sketch, so searches find their items by titles
-    and tags alone. `granted` says that they have at some time let the user read what they publish to trusted
-    people. `items` counts the items that they began, without attachments.
+    `distance` is 0 for the user, and 1 for trusted people. It is 2 or 3 for people who are vouched for, and
+    null for strangers. `vouched` says that the user vouches for the person. `vouched_by` lists the did:keys
+    of the trusted people who vouch for the person. `vouch_withdrawn` is set only in the reply to an action
+    that also ended the user's vouch.
 
-    `circles` names the circles that they share with the user, and `member_name` is their name there.
-    `former_circles` names the user's circles that they are no longer in. `met_in` names the circles that the
-    user shared with them, and is no longer in.
+    `doubted` says that a text by the person did not match its sketch (the published list of its words).
+    Searches then find the person's items by titles and tags alone. `granted` says that the person has at some
+    time given the user access to the items for trusted people.
+
+    `circles` names the circles that the person and the user are both in. `member_name` is the person's name
+    in those circles. `former_circles` names the user's circles that the person is no longer in. `met_in`
+    names the circles that both were in, and that the user is no longer in.
     """
 
     id: str
@@ -185,8 +194,8 @@ class People:
 class Readable:
     """A summary of the user's own items that trusted people can read.
 
-    `kinds` counts them by kind. `since` is the time of the oldest, in ms since the epoch. `newest` has the
-    titles of the newest.
+    `kinds` counts these items by kind. `since` is the time of the oldest item, in ms since the epoch.
+    `newest` has the titles of the newest items.
     """
 
     items: int
@@ -194,7 +203,7 @@ class Readable:
     since: int | None
     newest: tuple[str, ...]
     friends: tuple[str, ...] | None = None
-    """The names of the people who can read them today."""
+    """The names of the people who can read these items today."""
 
     @property
     def losses(self) -> str:

@@ -10,8 +10,9 @@ from pkn_protocol.values import dataclass
 class Pairing:
     """A web address that pairs one browser with this computer, until `expires` (ms since the epoch).
 
-    `other_urls` have the same code, at the computer's other addresses. `fingerprint` is the SHA-256 of the
-    certificate. `proxy_to` is where a reverse proxy has to send requests, if an outer address is set.
+    `other_urls` have the same pairing code, at the computer's other addresses. `fingerprint` is the SHA-256
+    of the certificate. `proxy_to` is where a reverse proxy has to send requests. It is set only if an
+    external address is configured.
     """
 
     url: str
@@ -25,7 +26,8 @@ class Pairing:
 class Phone:
     """A paired browser. Times are in ms since the epoch, and `last_seen` is exact to an hour.
 
-    It was paired at `address`. `reachable` is false while the web interface is not served there.
+    `address` is the address at which the browser was paired. `reachable` is false while the web interface is
+    not served at that address.
     """
 
     number: int

@@ -17,15 +17,15 @@ DEFAULT_HITS = 10
 MAX_HITS = 200
 DEFAULT_TIMEOUT_MS = 5_000
 ENOUGH_MS = 2_000
-"""With the default timeout, a query that has results waits no longer."""
+"""The time after which a query that already has results stops waiting, if it has the default timeout."""
 MAX_TIMEOUT_MS = 60_000
 
 
 class Scope(StrEnum):
     """The peers that a query asks after searching this computer.
 
-    `local` asks none, `horizon` asks people within the horizon and colleagues, and `everyone` asks strangers
-    too.
+    `local` asks no peer. `horizon` asks colleagues, and people whom the user trusts or who are vouched for.
+    `everyone` asks strangers too.
     """
 
     LOCAL = "local"
@@ -37,9 +37,11 @@ class Scope(StrEnum):
 class QueryRequest:
     """A search. `query` is as the user typed it: words, "a phrase", -without.
 
-    `since` is in ms since the epoch. With `each`, copies and cuttings of one text are separate results.
-    `circle` selects the items for this audience. With `as_typed`, no word is corrected and no phrase is given
-    up. With `words_only`, meaning does not count, so the query waits for no model.
+    `since` is in ms since the epoch. `circle` selects the items that have this audience. With `each`, copies
+    and excerpts of one text are separate results.
+
+    With `as_typed`, no spelling is corrected, and no phrase is split into single words. With `words_only`,
+    search by meaning is off, so the query does not wait for the model.
     """
 
     query: str
@@ -58,14 +60,21 @@ class QueryRequest:
     folder: str | None = None
     """Only items in or below this folder."""
     sections: bool = False
-    """The sections of `circle` count as that circle."""
+    """Whether the filter `circle` also selects the items in that circle's sections."""
     patient: bool = False
-    """Wait the whole `timeout_ms` even if it is the default, which may end after 2 s with results."""
+    """Wait for the whole `timeout_ms`, even if it is the default.
+
+    Without this flag, a query with the default timeout may end after 2 s if it has results.
+    """
     dated_from: str | None = None
+    """The first year, month or day to include, such as 2019-03."""
     dated_until: str | None = None
-    """The first and last year, month or day, such as 2019-03. An item without a date counts by its time."""
+    """The last year, month or day to include, such as 2019-03.
+
+    For both limits, an item that states no date counts by its record's time.
+    """
     leads: bool = True
-    """Search the local summaries of friends' friends too."""
+    """Also search the summaries that this computer keeps of the public items of friends' friends."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,24 +86,27 @@ class Mark:
 
 
 MAX_VARIANTS = 50
-"""The most variants of one hit, so that a text with a thousand copies gives no reply of megabytes."""
+"""The maximum number of variants of one hit, so that a text with a thousand copies gives no huge reply."""
 
 
 @dataclass(frozen=True, slots=True)
 class Variant(ItemSummary):
-    """Another item with the same text as a hit: `likeness` is same, near-duplicate or cutting."""
+    """Another item with the same text as a hit.
+
+    `likeness` is `same`, `near-duplicate` or `cutting` (an excerpt).
+    """
 
     score: float
     likeness: str
 
 
 MAX_FOUND_COMMENTS = 3
-"""The most comments that are shown with a hit."""
+"""The maximum number of comments that are shown with a hit."""
 
 
 @dataclass(frozen=True, slots=True)
 class FoundComment(Comment):
-    """A comment or answer that matches a query; `passage` is the part of its text that does."""
+    """A comment or answer that matches a query. `passage` is the matching part of its text."""
 
     passage: str = ""
     marks: tuple[Mark, ...] = ()
@@ -104,17 +116,20 @@ class FoundComment(Comment):
 class Hit(ItemSummary):
     """One search result: an item with its score and its matching passage.
 
-    `explain` has the factors of the score by name, if the request asks for them. Their product is the score.
-    If meaning counts, `text_parts` then has `words` and `meaning`, whose sum is the factor `text`.
-    `by_meaning` says that the item has no word of the query.
+    `explain` has the factors of the score by name, if the request asks for them. The score is the product of
+    the factors. With search by meaning, `text_parts` then splits the factor `text` into the sum of `words`
+    and `meaning`. `by_meaning` says that the item has no word of the query.
 
-    `confirmed` says that the query's phrases are in its text, title or excerpt, as this computer saw or a
-    peer with the item says. Otherwise only their words are known to be in it. `variants` are other matches
-    with the same text, best first, at most `MAX_VARIANTS`. `remarks` are its matching comments by the user
-    and people within the horizon, best first, at most `MAX_FOUND_COMMENTS`.
+    `confirmed` says that the query's phrases are in the item's text, title or excerpt. This computer saw the
+    phrases there, or a peer with the item says so. Without `confirmed`, only the single words of the phrases
+    are known to be in the item.
 
-    `section` is the heading above the passage. `fragment`, after a `#`, opens the page at the passage in the
-    web interface.
+    `variants` are other matches with the same text, best first, at most `MAX_VARIANTS`. `remarks` are the
+    item's matching comments, best first, at most `MAX_FOUND_COMMENTS`. Only comments by the user and by
+    people within the trust horizon count.
+
+    `section` is the heading above the passage. `fragment` is the URL fragment that opens the page at the
+    passage in the web interface.
     """
 
     score: float
@@ -141,7 +156,7 @@ class Suggestion:
     """A spelling suggestion for a `word` of a query that no item on this computer has.
 
     `word` is normalised. `instead` is the word that may have been meant, as one item spells it. `documents`
-    counts the items that have it.
+    counts the items that have the suggested word.
     """
 
     word: str
@@ -153,16 +168,18 @@ class Suggestion:
 class QueryResult:
     """The hits of a query so far, with a report on the peers that were asked.
 
-    `complete` says that all asked peers answered, and that none reported a silent peer of its own. `arriving`
-    says that items are still being fetched or read, so a result without hits is not complete.
+    `complete` says that all asked peers answered, including the peers that the query was forwarded to.
+    `arriving` says that items are still being fetched or read, so a result without hits is not complete.
 
-    `hint` says why nothing or too little was found, if the query itself is the reason. `did_you_mean`, only
-    in the final result, has suggestions for words that no item has. `corrected` has the suggestions that were
-    searched for instead. `unquoted` is the query without its phrases, if no item has them and that query
-    finds something. Any `hits` are then those of that query.
+    `hint` says why nothing or too little was found, if the query itself is the reason. `did_you_mean` has
+    suggestions for words that no item has, and is only in the final result. `corrected` has the suggestions
+    that were searched for instead of the typed words.
 
-    `meaning_problem` says why the chosen model was not used. `meaning_may_help` says that no model is chosen,
-    and the result is poor.
+    `unquoted` is the query with its phrases split into single words. It is set if no item has the phrases,
+    but the single words find something. Any `hits` then belong to the `unquoted` query.
+
+    `meaning_problem` says why the chosen model for search by meaning was not used. `meaning_may_help` says
+    that no model is chosen, and that the result is poor.
     """
 
     query: str
@@ -186,9 +203,12 @@ class QueryResult:
     offline: tuple[str, ...] = ()
     """The names of trusted people who are not connected. They do not affect `complete`."""
     unasked: tuple[str, ...] = ()
-    """The names of connected people whom the query's budget left out. They do not affect `complete`."""
+    """The names of connected people who were not asked, because the query's budget was used up.
+
+    These people do not affect `complete`.
+    """
     unasked_behind: tuple[str, ...] = ()
-    """The names of people whose budget left out a peer of theirs."""
+    """The names of people who did not forward the query to all their peers, for lack of budget."""
     excluded: tuple[str, ...] = ()
     """The words and phrases that the query excludes. `hint` names them too."""
     asked: tuple[str, ...] = ()
@@ -198,19 +218,23 @@ class QueryResult:
     colleagues: int = 0
     """The number of people whom this query may ask only because they share a team with the user."""
     colleagues_asked: int = 0
+    """The number of the `colleagues` who were asked."""
     colleagues_missed: int = 0
-    """The number of these colleagues who were not asked, and may know further people."""
+    """The number of the `colleagues` who were not asked, and who may know further people."""
     offered_teams: tuple[str, ...] = ()
-    """The teams that get no queries, because the user has not decided on that yet."""
+    """The teams that get no queries, because the user has not yet decided whether to send them any."""
     teams_off: tuple[str, ...] = ()
     """The teams for which the user has switched queries off."""
     askable: tuple[str, ...] = ()
-    """In a final result, the audiences in which a question would have readers.
+    """The audiences in which a question by the user would have readers. Only a final result lists them.
 
-    These are `trusted`, teams, and people with whom the user is connected.
+    An audience is `trusted`, a team, or a person with whom the user has a team of two.
     """
     ordering: bool = False
-    """All hits have arrived, ranked by words. The next result ranks the remote ones by meaning."""
+    """Whether all hits have arrived, but are so far ranked only by their words.
+
+    The next result ranks the hits from peers by meaning.
+    """
 
     def reach(self) -> list[str]:
         """Return clauses that tell the user who got the query."""

@@ -8,8 +8,10 @@ from pkn_protocol.control.routes import NOTHING, Route, between
 from pkn_protocol.values import dataclass
 
 HELP, YOURS, OTHERS = "help", "yours", "others"
+"""The values of `Question.group`: the user can help, the user asked, or any other question."""
 GROUP_TITLES = {HELP: "You can help", YOURS: "Yours", OTHERS: "Others"}
 SEND_NOTE, PASS_ON, ANSWER, READ, WAIT = "send-note", "pass-on", "answer", "read", "wait"
+"""The values of `Question.act`, the user's next step on a question."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,20 +19,22 @@ class QuestionFilter:
     """The parameters for listing questions."""
 
     all: bool = False
-    """Include solved, closed and skipped questions, and other people's that were quiet for 30 days."""
+    """Include solved, closed and skipped questions, and other people's questions that are 30 days idle."""
     audience: str | None = None
     limit: int = between(1, 1_000, 100)
     hints: bool = True
-    """Search for the people and notes that may answer. Without it the list is quicker."""
+    """Search for the people and notes that may answer each question. The list is quicker without this."""
 
 
 @dataclass(frozen=True, slots=True)
 class Question:
     """A question in the list of questions, with the state of its conversation.
 
-    `item` is the question, or its referral if it was passed on to the user. `state` is open, answered, solved
-    or closed, and `group` is help, yours or others. `act` is the user's next step: send-note, pass-on,
-    answer, read or wait. It is empty if the question no longer waits.
+    `item` is the question, or the forwarded copy if the question was forwarded to the user. `state` is
+    `open`, `answered`, `solved` or `closed`. `group` is `help`, `yours` or `others`.
+
+    `act` is the user's next step: `send-note`, `pass-on`, `answer`, `read` or `wait`. `act` is empty if the
+    question no longer waits for an answer.
     """
 
     item: str
@@ -40,11 +44,11 @@ class Question:
     asker: str
     """The asker's name, or "you"."""
     carrier: str | None
-    """The name of the person who passed it on to the user."""
+    """The name of the person who forwarded the question to the user."""
     audience: str
     time: int
     active: int
-    """The time of its last version or comment."""
+    """The time of the question's last version or comment."""
     answers: int
     hint: str
     act: str
@@ -53,7 +57,7 @@ class Question:
 
     @property
     def asker_in_words(self) -> str:
-        """The asker's name, with the go-between's if there is one: "Anna, through Carla"."""
+        """The asker's name, and the name of any person who forwarded it: "Anna, through Carla"."""
         return f"{self.asker}, through {self.carrier}" if self.carrier else self.asker
 
 
@@ -67,9 +71,10 @@ class Questions:
 
 @dataclass(frozen=True, slots=True)
 class KeepRequest:
-    """A request to mark an answer as the solution, and to keep its note for the question's readers.
+    """A request to mark an answer as the solution, and to copy the answer's note for the question's readers.
 
-    `text` and `onward` are those of the mark `solved`, which is written unless the answer has it already.
+    A comment with the mark `solved` is written, unless the answer has that mark already. `text` and `onward`
+    belong to that comment, as in `CommentRequest`.
     """
 
     text: str = ""

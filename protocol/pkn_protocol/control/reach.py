@@ -9,10 +9,12 @@ from pkn_protocol.values import dataclass
 class Reachability:
     """A report on whether people beyond the local network can reach this computer.
 
-    `state` is `open` (at `address`), `introduced` (through the friends named in `introducers`), `closed` or
-    `off`. Later releases may add others. `summary` describes the state, and `advice` says what would help.
+    `state` is `open`, `introduced`, `closed` or `off`. Later releases may add other states. With `open`, the
+    computer is reachable at `address`. With `introduced`, it is reachable through the friends named in
+    `introducers`. `summary` describes the state, and `advice` says what would help.
+
     `port_waits` says that the router will be asked for a port once other people are expected. `pipes` counts
-    the connections that this computer relays for friends now, and `relayed_bytes` the bytes that it has
+    the connections that this computer now relays for friends. `relayed_bytes` counts the bytes that it has
     relayed today.
     """
 
@@ -22,6 +24,7 @@ class Reachability:
     address: str | None = None
     introducers: tuple[str, ...] = ()
     helper: bool = False
+    """Whether the setting `helper` is on, which makes this computer an always-on relay."""
     pipes: int = 0
     relayed_bytes: int = 0
     most_relayed_bytes: int = 0

@@ -14,10 +14,10 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class ReadersRequest:
-    """A request to change an item's audience. A new item for `audience` replaces the item.
+    """A request to change an item's audience, by replacing the item with a new item for `audience`.
 
-    With `keep` the new item is a copy, and the old one stays. `kind` and `folder` are those of the new item.
-    `confirmed` is needed for more readers, and for deleting old versions or comments.
+    With `keep` the new item is a copy, and the old item stays. `kind` and `folder` apply to the new item.
+    `confirmed` is required if the change adds readers, or deletes old versions or comments.
     """
 
     audience: str
@@ -27,19 +27,22 @@ class ReadersRequest:
     dry_run: bool = False
     confirmed: bool = False
     others: bool = False
-    """An admin who moves other people's work into another circle agrees to erase it in the old one."""
+    """An admin's consent to erasing other people's work in the old circle, when it moves to another."""
     circle: str | None = None
-    """If it is set, the reference in the route is the path of a folder in this circle."""
+    """The circle of the folder to move. If set, the reference in the route is that folder's path."""
     signatures: bool = False
-    """Signatures and comments go into a section, even if some of its members could not read them before."""
+    """The user's consent to copying signatures and comments into a section with new readers.
+
+    The new readers are members of the section who could not read the signatures and comments before.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class ReadersChanged:
     """The result of changing an audience, or of a dry run.
 
-    `plan` says in sentences what happens. `published` is the new item. It is null after a dry run, and for a
-    folder.
+    `plan` says in sentences what happens. `published` is the new item. `published` is null after a dry run,
+    and for a folder.
     """
 
     plan: tuple[str, ...]
@@ -47,17 +50,20 @@ class ReadersChanged:
     erases: bool = False
     """The plan erases other people's work."""
     moved: tuple[Published, ...] = ()
-    """The new items of a folder."""
+    """The new items that were published for the items of a folder."""
     left: tuple[UnmovedItem, ...] = ()
     """The items of a folder that stay where they were."""
     losses: Losses | None = None
     """The things that are deleted in the old audience."""
     new_readers: tuple[str, ...] = ()
-    """Names of the members who could not read the signatures and comments, and need `signatures`."""
+    """The names of the members who could not read the signatures and comments so far.
+
+    These members get them only with `ReadersRequest.signatures`.
+    """
     pages: int | None = None
     """The number of a folder's items that the plan moves, copies or updates."""
     updates: int = 0
-    """The number of these items that update an earlier copy."""
+    """The number of items among `pages` that update an earlier copy."""
 
 
 CHANGE_READERS = Route(

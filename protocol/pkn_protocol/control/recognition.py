@@ -8,6 +8,7 @@ from pkn_protocol.values import dataclass
 OFF, MINE, TEAM = "off", "mine", "team"
 """The values of the setting `recognise`."""
 READ = "read"
+"""The `RecognitionOutcome.result` of a file whose words were recognised."""
 NO_WORDS = "no-words"
 UNREADABLE = "unreadable"
 MODEL_BYTES = {"tiny": 153_544_121, "base": 292_886_385, "small": 969_477_513}
@@ -37,13 +38,13 @@ class UnrecognisedFile:
 class RecognitionState:
     """The progress of recognising words in recordings and scans. `setting` is the value of `recognise`.
 
-    `done` of `total` files are finished, and `absent` files wait for their content. `title` names the file in
-    progress, of which `percent` is done if its length is known. `downloaded` counts the model's bytes during
-    a download.
+    `done` of `total` files are finished. `absent` counts the files whose content has not arrived. `title`
+    names the file in progress. `percent` is the progress in that file, if its length is known. `downloaded`
+    counts the model's bytes during a download.
 
-    `failures` counts the files that lack some words, and `failed` has the latest of them. `empty` counts the
-    finished files that have no words. `offered` counts the files that could be recognised again, since they
-    were read with another language, model or release.
+    `failures` counts the files in which some words could not be recognised. `failed` lists the latest of
+    these files. `empty` counts the finished files that have no words. `offered` counts the files that could
+    be recognised again, since they were read with another language, model or release.
     """
 
     setting: str
@@ -64,7 +65,8 @@ class RecognitionState:
 class RecognitionOutcome:
     """The outcome of recognising the words of one file.
 
-    `result` is "read", "no-words" or "unreadable", wholly or in part. The last two have a `reason`.
+    `result` is `read`, `no-words` or `unreadable`. An unreadable file may be unreadable only in part.
+    `reason` explains the results `no-words` and `unreadable`.
     """
 
     result: str
@@ -73,10 +75,13 @@ class RecognitionOutcome:
 
 @dataclass(frozen=True, slots=True)
 class AgainRequest:
-    """A request to recognise words again: in an `item`, in `all` files, or else in the offered files.
+    """A request to run OCR or speech recognition again on some files.
 
-    `decline` only ends the offer. With the `warning_id` of an earlier reply, `confirmed` does not cover
-    erasures that came after that warning.
+    The request covers one `item`, or `all` files. By default it covers the files that
+    `RecognitionState.offered` counts. `decline` only ends that offer, and recognises nothing.
+
+    `confirmed` accepts the warning of an earlier reply. With that reply's `warning_id`, the confirmation does
+    not cover erasures that came after the warning.
     """
 
     item: str | None = None
@@ -90,7 +95,7 @@ class AgainRequest:
 class AgainQueued:
     """The reply to `AgainRequest`. `files` counts the files that are queued for recognition.
 
-    `warning` names further files that need the same request with `confirmed`.
+    `warning` names further files, which are queued only if the request is repeated with `confirmed`.
     """
 
     files: int
@@ -122,3 +127,4 @@ CORRECT = Route(
     "POST /v1/items/{item}/corrections", CorrectRequest, Corrected, "Correct a file's recognised words"
 )
 AGAIN = Route("POST /v1/recognition/again", AgainRequest, AgainQueued, "Recognise files again")
+"""The route that queues files for another run of recognition."""

@@ -7,14 +7,17 @@ import re
 VERSION_MARK = "@"
 """The separator between an item's reference and the number of one of its versions."""
 FIRST_VERSION = f"{VERSION_MARK}1"
-"""The suffix that names an item's first version. The id alone is the item's, and means the newest."""
+"""The suffix that names an item's first version.
+
+That version's id is also the item's id, so without the suffix the id means the newest version.
+"""
 PAGE_PORT = 7868
-"""The web interface's usual port. Links for colleagues have it, whichever port the writer uses."""
+"""The web interface's usual port. Links for colleagues use this port, even if the writer uses another."""
 ITEM_LINK = re.compile(
     r"http://(?:127\.0\.0\.1|localhost):[0-9]{1,5}/items/(bafyrei[a-z2-7]{52})((?:@|%40)[0-9]{1,6})?"
     r"(?![\w/])(#[\w%-]*)?"
 )
-"""The address of an item in anybody's web interface. Its groups are id, version and fragment."""
+"""The pattern of an item's address in anybody's web interface. Its groups are id, version and fragment."""
 _VERSIONED = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re.DOTALL)
 
 
@@ -30,7 +33,10 @@ def without_address(typed: str) -> str:
 
 
 def split_version(typed: str) -> tuple[str, str | None]:
-    """Split a reference at its `@`; the version is None if there is none. A title may have an `@` too."""
+    """Split a reference such as `ITEM@3` into the item and the version, which is None if absent.
+
+    An `@` that belongs to a title stays in the item's part.
+    """
     reference = without_address(typed).strip()
     match = _VERSIONED.fullmatch(reference)
     if match is None:

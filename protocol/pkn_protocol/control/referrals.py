@@ -23,13 +23,13 @@ class MatchingNote:
 
 @dataclass(frozen=True, slots=True)
 class Passing:
-    """The facts on passing a question on: whether it is allowed, to whom, and who gets the answers.
+    """The facts on forwarding a question: whether that is allowed, to whom, and who gets the answers.
 
-    `allowed` says that the question's readers may pass it on. `may_know` are friends and colleagues who wrote
-    on its subject. `passed_to` are the people to whom the user has passed it on.
+    `allowed` says that the question's readers may forward it. `may_know` are the friends and colleagues who
+    wrote on the question's subject. `passed_to` are the people to whom the user has forwarded the question.
 
-    A question that was passed on has the name of its `asker`, as its author says. `readers` says who gets the
-    answers that go back: `asker`, `trusted`, `circle` or `public`.
+    A forwarded question names its original `asker`, according to the person who forwarded it. `readers` says
+    who gets the answers that are relayed back: `asker`, `trusted`, `circle` or `public`.
     """
 
     allowed: bool = False
@@ -40,16 +40,16 @@ class Passing:
     because: tuple[MatchingNote, ...] = ()
     """The best matching note of each person in `may_know`."""
     notes: tuple[MatchingNote, ...] = ()
-    """The user's own notes that may answer it, private ones too."""
+    """The user's own notes that may answer the question, including private notes."""
     takes_notes: bool = False
-    """An answer can enclose a note."""
+    """Whether the user can send a note along with an answer."""
     to_teams: bool = False
-    """The asker's consent covers teams."""
+    """Whether the asker also allows the question to be forwarded to teams."""
     passed_to_teams: tuple[str, ...] = ()
     problem: str = ""
     """The reason why the user's answer would not reach the `asker`."""
     disclosure: str = ""
-    """A sentence on what the asker learns if the user passes it on."""
+    """A sentence that says what the asker learns if the user forwards the question."""
 
     @property
     def recipients(self) -> tuple[str, ...]:
@@ -63,15 +63,15 @@ class Passing:
 
     @property
     def readers_in_words(self) -> str:
-        """A phrase that says who gets the answers that go back."""
+        """A phrase that says who gets the answers that are relayed back to the asker."""
         return _READERS_TEMPLATES.get(self.readers or "", "{0} and the public").format(self.asker)
 
 
 @dataclass(frozen=True, slots=True)
 class PassedOn:
-    """A notice that a go-between, the `carrier`, has passed the user's question on.
+    """A notice that another person, the `carrier`, has forwarded the user's question.
 
-    `ended` says that they no longer relay anything.
+    `ended` says that this person no longer relays anything.
     """
 
     carrier: str
@@ -89,25 +89,28 @@ class PassedOn:
 class Conversation:
     """The state of a question and its answers.
 
-    `state` is open, answered, solved or closed. A referral (a passed-on copy) has the state of its question.
+    `state` is open, answered, solved or closed. A forwarded copy has the state of the original question.
     """
 
     state: str
     own: bool = False
-    """The user asked it, and can close it or mark a solution."""
+    """Whether the user asked the question, and so can close it or mark a solution."""
     solution: str | None = None
-    """The answer that solved it."""
+    """The answer that solved the question."""
     solved_by: str | None = None
-    """That answer's writer, such as "Bea, through Carla"."""
+    """The writer of the `solution`, such as "Bea, through Carla"."""
     edited_solution: str | None = None
-    """The answer that was marked as the solution, until an edit of it ended that mark."""
+    """An answer that was marked as the solution, and lost that mark because the answer was edited."""
     progress: tuple[PassedOn, ...] = ()
-    """The notices of go-betweens who have passed the question on."""
+    """The notices from the people who have forwarded the question."""
     referrals: tuple[str, ...] = ()
-    """The items by which the user passes it on."""
+    """The copies of the question that the user has forwarded."""
     skipped: bool = False
     connected: bool = False
-    """It was passed on to the user, who is connected with a person of its asker's name."""
+    """Whether the user already has a team of two with a person who has the asker's name.
+
+    This applies only to a question that was forwarded to the user.
+    """
 
     @property
     def waits(self) -> bool:
@@ -117,9 +120,12 @@ class Conversation:
 
 @dataclass(frozen=True, slots=True)
 class NoteOrigin:
-    """The source of a note that came with an answer. The go-between `carrier` says that `writer` wrote it.
+    """The source of a note that came with an answer.
 
-    `comment` is that answer, on the item `question`. Both are null if the user does not have it.
+    `carrier` is the person who relayed the note. `writer` wrote the note, according to the carrier.
+
+    `comment` is the answer, and `question` is the item that was answered. Both fields are null if the user
+    does not have the answer.
     """
 
     writer: str
@@ -127,6 +133,6 @@ class NoteOrigin:
     question: str | None = None
     comment: str | None = None
     kept: bool = False
-    """The asker has kept it for the readers of their question."""
+    """Whether the note is a copy that the asker has kept for the question's readers."""
     reply_name: str | None = None
-    """The person whom the user's reply to that answer can reach."""
+    """The name of the person whom the user can reach by replying to the answer."""

@@ -11,33 +11,41 @@ from pkn_protocol.values import dataclass
 class CommentRequest:
     """A request to comment on an item, or to answer a question.
 
-    `reply_to` is a reference to the comment that this one answers. With `answer`, the request is refused
-    unless the item is a question.
+    `reply_to` is a reference to the parent comment. With `answer`, the request is refused unless the item is
+    a question.
     """
 
     text: str
     reply_to: str | None = None
     answer: bool = False
     mark: str | None = None
-    """A mark as in `Verdict`. `text` may then be empty. For `solved`, `reply_to` is the solution.
+    """The verdict that the comment carries, as in `Verdict`. With a mark, `text` may be empty.
 
-    `resolved` and `reopened` apply to the thread of a comment.
+    For the mark `solved`, `reply_to` is the answer that solved the question. The marks `resolved` and
+    `reopened` apply to the thread of a comment.
     """
     base: tuple[str, ...] = ()
-    """The versions that were read, from the item's `shown`. By default the mark is on the present text.
-    If the item has got other readers since, the daemon refuses the comment."""
+    """The versions that the user read, copied from `ItemDetail.shown`.
+
+    By default the `mark` applies to the present text. If the item's audience has changed since these
+    versions, the daemon refuses the comment.
+    """
     quote: str | None = None
     """The passage that the comment is about.
 
     It must occur once, unless `before`, `after` or `occurrence` choose among several.
     """
     before: str = ""
+    """The text directly before the `quote`."""
     after: str = ""
-    """The text on each side of the quote."""
+    """The text directly after the `quote`."""
     occurrence: int | None = None
     """The occurrence of the quote that is meant, counted from 1."""
     onward: bool = False
-    """Relay this answer to a passed-on question, or reply to one, to the other side with the user's name."""
+    """Whether the comment is relayed, with the user's name, to the other party of a forwarded question.
+
+    The comment is an answer to the forwarded question, or a reply to an answer.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,28 +54,32 @@ class RatingRequest:
 
     value: int
     shown: tuple[str, ...] = ()
-    """The versions that were read. If the item has got other readers since, the daemon refuses."""
+    """The versions that the user read.
+
+    If the item's audience has changed since these versions, the daemon refuses the rating.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class TagRequest:
     """A request to change the user's own tags on an item.
 
-    `remove` and `clear`, which removes all of them, are applied before `add`.
+    `clear` removes all these tags. `remove` and `clear` are applied before `add`.
     """
 
     add: tuple[str, ...] = ()
     remove: tuple[str, ...] = ()
     clear: bool = False
     shown: tuple[str, ...] = ()
-    """As in `RatingRequest`."""
+    """The versions that the user read, as in `RatingRequest.shown`."""
 
 
 @dataclass(frozen=True, slots=True)
 class ShareRequest:
     """A request to share an item with an `audience`: trusted, public, a team or a person.
 
-    `onward` passes a question on to a person or team, whose answers come back. A sealed question implies it.
+    `onward` forwards a question to a person or team, and relays the answers back. An encrypted question is
+    always shared in this way.
     """
 
     audience: str = "trusted"
@@ -79,10 +91,12 @@ class ShareRequest:
 class Remark:
     """The record that was written for a remark on an item.
 
-    `kind` is comment, rating, tagging or share, or retraction if something was taken back. Sharing an entry
-    of a feed writes a bookmark, and passing a question on writes a question. `item` is the item's id, and
-    `title` its title. `readers` is the number of people who can read the remark, or null for public.
-    `unchanged` says that nothing was written, since the item has this rating or these tags already.
+    `kind` is comment, rating, tagging or share. The kind is retraction if something was taken back. Sharing
+    an entry of a feed writes a bookmark. Forwarding a question writes a question.
+
+    `item` is the item's id, and `title` is the item's title. `readers` is the number of people who can read
+    the remark, or null for public. `unchanged` says that nothing was written, since the item has this rating
+    or these tags already.
     """
 
     id: str

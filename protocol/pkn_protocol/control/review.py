@@ -12,8 +12,8 @@ class ReviewEntry:
     """One thing that the user should check before sharing resumes.
 
     `kind` is `person`, `circle`, `device`, `folder`, `feed`, `invitation`, `join`, `remarks` or `setting`.
-    Later releases may add others. `ref` names the thing in the routes of its kind. `files` are the files of a
-    folder that would be published.
+    Later releases may add other kinds. `ref` is the reference by which the API's routes for that kind know
+    the thing. For a folder, `files` are the files that would be published.
     """
 
     kind: str
@@ -39,7 +39,8 @@ class Review:
 class ResumeRequest:
     """A request to resume sharing.
 
-    With the `digest` of a review, it is refused if the entries have changed since.
+    `digest` comes from a `Review`. If it is given, the request is refused if the entries have changed since
+    that review.
     """
 
     digest: str | None = None

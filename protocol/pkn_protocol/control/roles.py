@@ -21,6 +21,9 @@ OLDER_MEMBERS_IGNORE_ROLES = (
     "Their pkn does not enforce roles: it shows readers' edits, and as an admin's it admits nobody by a"
     " link for readers."
 )
-"""The warning that front ends show about the members in `Circle.older`, if the circle has readers."""
+"""The warning about members with an older release (`Circle.older`), which ignores roles.
+
+Front ends show the warning if some members of the circle have the reader role.
+"""
 
 SET_ROLE = Route("POST /v1/circles/{circle}/role", RoleRequest, Circle, "Give a member a role")

@@ -1,6 +1,6 @@
-"""Declarations of routes. Server, client, manual and OpenAPI document are all made from them.
+"""Declarations of the routes, from which server, client, manual and OpenAPI document are all made.
 
-Each module of shapes ends with its routes, so that a command loads only its own.
+Each module of request and reply types ends with its routes. So a command loads only the routes that it needs.
 """
 
 from __future__ import annotations
@@ -24,15 +24,18 @@ NOTHING = type(None)
 class Route(Generic[Request, Result]):
     """A route of the control API that answers a `request` with one `reply`.
 
-    `line` is its method and its path, and `about` its summary in the manual. The request is the JSON body.
-    For a GET, or if its shape is `parameters`, it is the URL's parameters instead.
+    `line` is the HTTP method and the path. `about` is the route's summary in the manual.
 
-    With `large` the body may carry a text or thousands of paths. With `slow` the reply may take many minutes.
-    `switch` names a parameter whose value 1 chooses this route over another one with the same line.
+    The request is normally the JSON body. The request is the URL's parameters instead for a GET, or if
+    `parameters` is the same type as `request`.
 
-    A `strict` route refuses unknown parameters, as routes with parameters and GETs of a fixed path usually
-    do. The others ignore them, since released programs may send some. So does a `lenient` route, which got
-    its parameters after a release.
+    `large` says that the body may carry a text or thousands of paths. `slow` says that the reply may take
+    many minutes. `switch` names a URL parameter whose value 1 chooses this route over another route with the
+    same `line`.
+
+    A `strict` route refuses unknown parameters. Routes with parameters, and GETs of a fixed path, are strict
+    by default. The other routes ignore unknown parameters, since released programs may send some. `lenient`
+    turns the default off, for a route that got its parameters after a release.
     """
 
     def __init__(
@@ -61,13 +64,19 @@ class Route(Generic[Request, Result]):
         self.parameters: Any = self.request if self.method == "GET" else parameters
         self.body: Any = None if self.request is self.parameters else self.request
         self.names = tuple(part[1:-1] for part in self.path.split("/") if part.startswith("{"))
+        """The names of the placeholders in the path, such as `item`."""
         is_strict_by_default = bool(self.parameters) or (self.method == "GET" and not self.names)
         self.strict = strict or (is_strict_by_default and not lenient)
         self.references: tuple[str, ...] = ()
+        """The values for the path's placeholders, which `of` fills in."""
         self.given_parameters: object = None
+        """The URL parameters that `of` was given, for a request that also has a body."""
 
     def of(self, *references: str | int, parameters: object = None) -> Self:
-        """Return a copy with the path's references filled in, and with `parameters` if it also has a body."""
+        """Return a copy of the route with `references` as the values of the path's placeholders.
+
+        `parameters` are the URL's parameters, for a route that also has a body.
+        """
         filled = copy(self)
         filled.references = tuple(map(str, references))
         filled.given_parameters = parameters
@@ -80,7 +89,7 @@ class Route(Generic[Request, Result]):
 class Stream(Route[Request, Result], Generic[Request, Result, Event]):
     """A route that answers with a stream of JSON lines.
 
-    `events` has the shape of each kind of line. If it is empty, each line is a bare reply.
+    `events` maps each kind of line to the type of its data. If `events` is empty, each line is a bare reply.
     """
 
     def __init__(
@@ -101,12 +110,15 @@ class Stream(Route[Request, Result], Generic[Request, Result, Event]):
 
 
 def between(least: int, most: int, default: _Default) -> _Default:
-    """Declare a numeric field of a request. The daemon refuses values outside `least` and `most`."""
+    """Declare a numeric field of a request. The daemon refuses values below `least` or above `most`."""
     return field(default=default, metadata={"minimum": least, "maximum": most})
 
 
 def parameter_name(one: Field[Any]) -> str:
-    """Return a field's name in a URL. A list is a repeated parameter in the singular: `tag=a&tag=b`."""
+    """Return the name of the URL parameter for a field.
+
+    A list field becomes a repeated parameter with a singular name: `tags` becomes `tag=a&tag=b`.
+    """
     return one.name.removesuffix("s") if one.default == () else one.name
 
 

@@ -30,7 +30,7 @@ class ShelvedItems:
 class Marks:
     """Whether an item is a favourite, pinned or a template.
 
-    `pins_in` names the item's circle, if the user may pin there.
+    `pins_in` names the item's circle, if the user may pin items in that circle.
     """
 
     item: str

@@ -11,26 +11,32 @@ from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.values import dataclass
 
 PLEASE_READ = "please-read"
+"""The mark of a comment that asks members to read a text."""
 REQUEST_ENDED = "request-ended"
+"""The mark of a comment that ends a request to read."""
 READ = "read"
 APPROVED = "approved"
 SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
-"""States of a `Signer`. A member is shut out if they cannot open the request or the text."""
+"""The values of `Signer.state`. A member who cannot open the request or the text is shut out."""
 SIGNATURES_TYPE = "application/vnd.pkn.signatures"
 """Media type of a file of signatures."""
 CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own machine."
+"""The notice that the times of signatures come from the signers' own clocks."""
 TABLE_REVEALS = "The table shows the title, and each asked member's name and key, and when they signed."
+"""The notice on what an exported table of signers discloses."""
 FILE_REVEALS = (
     "The file shows this version's text, title, tags, folder, file name and writers, and hashes of its "
     "earlier titles; the team's name and its founder's key; each request with its note and the people in it; "
     "each signature with its time; and the name, key and machine name of each signer, asker, the author and "
     "you. It has no key of the team, no other version or page, and no picture or file that the text embeds."
 )
+"""The notice on what an exported file of signatures discloses."""
 CHECK_PROVES = (
     "The check proves that these keys signed this text under these names. Only the exporter vouches that "
     "each key is that member's, that an approver was an admin, and that no signature is left out or was "
     "taken back. So compare the exporter's key with one that you got from them in another way."
 )
+"""The notice on what the check of a file of signatures proves, and what it does not prove."""
 
 
 def tally(signatures: int, approvals: int) -> str:
@@ -43,8 +49,10 @@ def tally(signatures: int, approvals: int) -> str:
 class SignedText:
     """The text that a sign-off is about: one version, or several that were read as one merged text.
 
-    `numbers` are the version numbers, and empty if one of the `versions` is missing on this machine.
-    `is_current` is true if this is the text in the reply, or else the item's present text.
+    `numbers` are the version numbers. `numbers` is empty if one of the `versions` is missing on this machine.
+
+    `is_current` says that this is the text which the reply shows. If the reply shows no text, the item's
+    present text counts.
     """
 
     versions: tuple[str, ...]
@@ -63,7 +71,8 @@ class SignedText:
 class Signature:
     """A person's sign-off on a text.
 
-    `mark` is read, approved or still-true. `received` is the time at which it reached this machine.
+    `mark` is `read`, `approved` or `still-true`. `received` is the time at which the signature reached this
+    machine.
     """
 
     id: str
@@ -78,9 +87,12 @@ class Signature:
 class ReadRequest:
     """A request that members read an item by the day `due`. Without `people` it asks the whole circle.
 
-    `waits`: the user is asked, and has not signed. `reminded` is when the user was last reminded. `manages`:
-    the user is the asker or an admin. Only then are `asked`, `signed` and `shut_out` filled in. `shut_out`
-    are the asked members who joined without the team's history, and cannot open the request or the text.
+    `waits` says that the user is asked, and has not signed. `reminded` is the time at which the user was last
+    reminded.
+
+    `manages` says that the user is the asker or an admin. `asked`, `signed` and `shut_out` are filled in only
+    for such a user. `shut_out` are the asked members who cannot open the request or the text, because they
+    joined without the team's history.
     """
 
     id: str
@@ -106,10 +118,12 @@ class ReadRequest:
 class Standing:
     """The state of an item's sign-offs, as far as it concerns the user who reads the item.
 
-    `requests` are the open requests to read. `own` is the user's signature or confirmation, and `approval` an
-    admin's approval. Each is that of the shown text, or else the newest. `has_record`: the route
-    `sign_offs.RECORD` has something for the user. `is_on_record`: the item may have signatures, which would
-    lose their proof if versions were dropped.
+    `requests` are the open requests to read. `own` is the user's signature or "Still true" mark. `approval`
+    is an admin's approval. Both fields prefer a sign-off on the shown text, and fall back to the newest
+    sign-off.
+
+    `has_record` says that the route `sign_offs.RECORD` has a report for the user. `is_on_record` says that
+    the item may have signatures, which would lose their proof if old versions were deleted.
     """
 
     requests: tuple[ReadRequest, ...] = ()
@@ -125,7 +139,8 @@ class Standing:
 class ToRead:
     """The requests to read that need the user's attention, ordered by due day.
 
-    These are the requests that wait for the user, and the user's own requests that a member cannot open.
+    The list has the requests that the user has yet to sign. It also has the user's own requests that a member
+    cannot open.
     """
 
     requests: tuple[ReadRequest, ...] = ()
@@ -135,8 +150,9 @@ class ToRead:
 class Signer:
     """One person's row in a `SignOffRecord`.
 
-    `state` is signed, waiting or shut-out; releases may add others. `name` is the person's name in the
-    circle. `earlier` is the last signature of a person who has not signed this time.
+    `state` is `signed`, `waiting` or `shut-out` (the person cannot open the request or the text). Later
+    releases may add other states. `name` is the person's name in the circle. `earlier` is the last signature
+    of a person who has not signed this time.
     """
 
     person: Contributor
@@ -150,10 +166,10 @@ class Signer:
 
 @dataclass(frozen=True, slots=True)
 class SignOffRecord:
-    """A report of who has and has not signed `request`. Without any request, it lists all signers.
+    """A report of who has and has not signed `request`. Without any request, the report lists all signers.
 
-    `requests` are all requests that the user manages, newest first. `texts` are the texts that have
-    signatures.
+    `requests` are the requests that the user manages as their asker or as an admin, newest first. `texts` are
+    the texts that have signatures.
     """
 
     item: str
@@ -168,10 +184,11 @@ class SignOffRecord:
 
 @dataclass(frozen=True, slots=True)
 class AskRequest:
-    """Ask `people`, or the whole circle, to read the present text by the day `due`, as YYYY-MM-DD.
+    """A request that `people`, or the whole circle, read the present text by the day `due` (YYYY-MM-DD).
 
-    An open request of the user on the same text is changed, and keeps its signatures. With `again`, or after
-    an edit, a new request takes its place. `shown` is as in `SignRequest`.
+    If the user already has an open request on the same text, that request is updated and keeps its
+    signatures. With `again`, or after an edit of the text, a new request replaces the open one. `shown` is as
+    in `SignRequest`.
     """
 
     people: tuple[str, ...] = ()
@@ -205,10 +222,10 @@ class ShownText:
 
 @dataclass(frozen=True, slots=True)
 class TextToSign:
-    """The text that the user would sign for a reference, and whether the user has read it.
+    """The text that the user would sign for a reference, and whether the user has read that text.
 
-    `is_known`: the user has read, written or named this `text`. `earlier` is another text that the user has
-    read.
+    `is_known` says that the user has read or written this `text`, or has named its exact version in the
+    reference. `earlier` is another text of the item that the user has read.
     """
 
     item: str
@@ -219,9 +236,10 @@ class TextToSign:
 
 @dataclass(frozen=True, slots=True)
 class RemindRequest:
-    """Remind `people`, or all who have not signed. `request` is as in `RequestChoice`.
+    """A request to remind `people`, or all who have not signed. `request` is as in `RequestChoice`.
 
-    `share`: publish the present text again, if a member who joined without the past cannot read it.
+    `share` publishes the present text again, if a member cannot read the text after joining without the
+    team's history.
     """
 
     request: str | None = None
@@ -231,9 +249,10 @@ class RemindRequest:
 
 @dataclass(frozen=True, slots=True)
 class RequestChoice:
-    """The choice of one of an item's requests to read.
+    """The selection of one read request among those of an item.
 
-    `request` is a prefix of the request's id. The default is the newest request that the user manages.
+    `request` is a prefix of the read request's id. The default is the newest read request that the user
+    manages, as its asker or as an admin.
     """
 
     request: str | None = None
@@ -241,10 +260,10 @@ class RequestChoice:
 
 @dataclass(frozen=True, slots=True)
 class SignOffWritten:
-    """The result of a sign-off action: the comment that was written to carry its `mark`.
+    """The result of a sign-off action, which writes a comment with a `mark` such as `read`.
 
-    `people` counts the members who are asked or reminded. `unchanged`: the same was said before, so nothing
-    was written. `shut_out` is as in `ReadRequest`.
+    `people` counts the members who are asked or reminded. `unchanged` says that nothing was written, because
+    the same sign-off exists already. `shut_out` is as in `ReadRequest`.
     """
 
     id: str
@@ -310,7 +329,8 @@ class Exported:
 class CheckedMark:
     """A valid signature in an exported file.
 
-    `signer` is the name in the signature, and `name` is the name that the exporter gave.
+    `signer` is the signer's name as the signature states it. `name` is the signer's name according to the
+    person who exported the file.
     """
 
     mark: str
@@ -335,7 +355,10 @@ class CheckedVersion:
 
 @dataclass(frozen=True, slots=True)
 class CheckedFile:
-    """A file of signatures that has passed the check. Several `versions` were read as one merged text."""
+    """A file of signatures that has passed the check.
+
+    If there are several `versions`, the signers read them as one merged text.
+    """
 
     circle: str
     versions: tuple[CheckedVersion, ...]
@@ -364,6 +387,7 @@ TO_SIGN = Route(f"GET {_SIGN_OFFS_PATH}/text", NOTHING, TextToSign, "Tell whethe
 NOTE_SHOWN = Route(
     f"POST {_SIGN_OFFS_PATH}/text", ShownText, TextToSign, "Note that the user was shown a text"
 )
+"""The route that records that the user was shown a text."""
 CHANGES_SINCE = Route(
     f"GET {_SIGN_OFFS_PATH}/changes", SinceRequest, ChangesSince, "Show changes since a signature"
 )

@@ -27,14 +27,17 @@ _PEER_CREDENTIALS: dict[str, tuple[int, int, str, int]] = {
 
 
 class UnsafeSocket(Exception):
-    """The socket's folder or its other end may belong to another user. The message says why."""
+    """The error that the socket's folder, or the process at the other end, may belong to another user.
+
+    The message says why.
+    """
 
 
 def socket_path(home: str, user_id: int) -> str:
-    """Return the path of the control socket. `home` is absolute, with its links resolved.
+    """Return the path of the control socket for the data folder `home`.
 
-    The socket lies in the home. If that path would be too long, it lies in a runtime folder named after the
-    home.
+    `home` must be absolute, with its symbolic links resolved. The socket lies in `home`. If that path would
+    be too long, the socket lies in a runtime folder that is named after a hash of `home`.
     """
     path = f"{home}/{SOCKET_NAME}"
     encoded = path.encode("utf-8", "surrogateescape")
@@ -50,7 +53,7 @@ def check_folder(folder: str, *, mode: int, owner: int, is_link: bool, user_id: 
     """Refuse a socket folder that another user owns or could write to. The values come from `os.lstat`.
 
     Raises:
-        UnsafeSocket: it is a link, belongs to another user, or its mode is not 0700.
+        UnsafeSocket: the folder is a link, belongs to another user, or has a mode other than 0700.
     """
     if is_link:
         raise UnsafeSocket(f"{folder} is a link")

@@ -14,12 +14,18 @@ from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.values import dataclass
 
 UPGRADE_FILE = "upgrading"
-"""Name of a text file in the home with the progress of an upgrade. The daemon does not answer meanwhile."""
+"""The name of a text file in the data folder that shows the progress of an upgrade.
+
+The daemon answers no requests during the upgrade.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Fetching:
-    """Progress of fetching missing records: `known` were found to be missing, and `come` have arrived."""
+    """The progress of fetching missing records.
+
+    `known` counts the records that were found to be missing. `come` counts the records that have arrived.
+    """
 
     come: int
     known: int
@@ -29,8 +35,9 @@ class Fetching:
 class Recovered:
     """The state of recovering the user's list of trusted people from friends.
 
-    `written` is when the user's lost machine wrote the recovered list; None until a list has arrived. A newer
-    list may replace it until `newer_until`. Both times are in ms since 1970.
+    `written` is the time at which the user's lost machine wrote the recovered list. `written` is None until a
+    list has arrived. Until `newer_until`, a newer list may replace the recovered list. Both times are in ms
+    since 1970.
     """
 
     written: int | None = None
@@ -53,16 +60,20 @@ class NightlyBackup:
 CLOCK = "clock"
 """Code of the alert that names a computer whose clock disagrees."""
 NEWER_RELEASE = "newer-release"
-"""The code of the alert that a colleague or another own machine has a newer pkn."""
+"""The code of the alert that a colleague, or another of the user's machines, runs a newer pkn."""
 
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """Something that needs the user's attention, for as long as it lasts.
+    """A condition that needs the user's attention, for as long as it lasts.
 
-    `code` is a short stable name, and more may come. `text` is a sentence without a full stop. `next` says
-    what to do; an alert without it is information, and no fault. Its `hint` says what the user may do.
-    `since` is the time at which it began, or else at which this run of the daemon first noticed it.
+    `code` is a short stable name. Later releases may add codes. `text` is a sentence without a full stop.
+
+    `next` says what to do. An alert without `next` is only information, not a fault. The `hint` of such an
+    alert says what the user may do.
+
+    `since` is the time at which the condition began. If that is unknown, `since` is the time at which this
+    run of the daemon first noticed the condition.
     """
 
     code: str
@@ -74,7 +85,10 @@ class Alert:
 
 @dataclass(frozen=True, slots=True)
 class OpenDefault:
-    """A default setting that shows this computer to strangers. Setting `other_value` prevents that."""
+    """A default setting that makes this computer visible to strangers.
+
+    `other_value` is the value of the setting that prevents this.
+    """
 
     setting: str
     other_value: str
@@ -87,15 +101,18 @@ GIVE_LEADS_WARNING = (
     "Your friends, and your colleagues in small teams, then learn which of your friends publish. "
     "They keep those people's public summaries, and so find them while you are offline."
 )
+"""The privacy notice on what other people learn if the setting `give_leads` is on."""
 
 
 @dataclass(frozen=True, slots=True)
 class LeadsState:
-    """Statistics of leads: the friends of friends or of colleagues whose public summaries are kept.
+    """Statistics of leads: friends of friends or of colleagues, whose public summaries this computer keeps.
 
-    `summaries` and `people` are counts. They are not part of the `items`, `records` and `authors` of the
-    status. `gives`: the user names their own friends in turn; null until the user has answered. `is_default`:
-    the user has not chosen that value.
+    `summaries` counts the kept summaries, and `people` counts the leads. These counts are not part of
+    `items`, `records` and `authors` in `Status`.
+
+    `gives` says that the user's own friends are named as leads to other people. `gives` is null until the
+    user has answered. `is_default` says that the user has not chosen the value of `gives`.
     """
 
     summaries: int
@@ -113,17 +130,26 @@ class Alerts:
 class Status:
     """The state of the daemon, of its store and of its connections.
 
-    `id` is the person's did:key, and `fingerprint` its six words. `device` is 64 hexadecimal digits, and
-    `listen` has addresses as HOST:PORT. `author_secret_on_disk`: the author's secret is still on this machine
-    (`pkn identity recovery-words` removes it). `fetching` is the progress with records that peers have and
-    this machine lacks; None if there are none. `news` counts items that are news. `held_bytes` is the size of
-    what is stored for others, with all indexes, and `max_disk_bytes` is its limit. `clock_off_s` says by how
-    many seconds this machine's clock is ahead of those of connected devices (negative: behind); None while
-    they agree, or no device is connected. `problems` are sentences that every command prints. `damaged`: the
-    database is damaged, and nothing is written any more. `recovered` is set while the user's list of trusted
-    people is being recovered from friends, and for a day after. `removed`: this machine has learnt that it
-    was removed from the user's devices. `old_trust` is a sentence that names the readers while they may be
-    out of date (`/v1/review`). `meaning` is the state of search by meaning.
+    `id` is the user's did:key, and `fingerprint` is six words that identify this key. `device` is 64
+    hexadecimal digits. `listen` has addresses as HOST:PORT. `author_secret_on_disk` says that the identity's
+    secret key is still on this machine. `pkn identity recovery-words` removes the key.
+
+    `fetching` is the progress with records that peers have and this machine lacks. `fetching` is None if no
+    records are missing. `news` counts the items that are news. `meaning` is the state of search by meaning.
+
+    `held_bytes` is the size of what is stored for other people, with all indexes. `max_disk_bytes` is the
+    limit of `held_bytes`.
+
+    `clock_off_s` says by how many seconds this machine's clock is ahead of the clocks of connected devices. A
+    negative value means behind. The value is None while the clocks agree, or while no device is connected.
+
+    `problems` are sentences that every command prints. `damaged` says that the database is damaged, and that
+    nothing is written any more. `removed` says that this machine has learnt of its removal from the user's
+    devices.
+
+    `recovered` is set while the user's list of trusted people is being recovered from friends, and for a day
+    after. `old_trust` is a sentence that names the user's readers. It is set while the list of readers may be
+    out of date, until `/v1/review`.
     """
 
     id: str
@@ -157,7 +183,7 @@ class Status:
     meaning: MeaningState | None = None
     recognition: RecognitionState | None = field(default=None, kw_only=True)
     to_read: int = 0
-    """The number of requests to read that wait for the user."""
+    """The number of read requests that wait for the user's signature."""
     index_bytes: int = 0
     """The part of `held_bytes` that the database's tables and indexes take."""
     undelivered: tuple[Undelivered, ...] = ()
@@ -181,7 +207,8 @@ class Identity:
 class RecoveryWordsRequest:
     """A request to show the recovery words, or to confirm them.
 
-    Without `confirm` the words are shown and nothing changes. With it the secret is removed from the disk.
+    Without `confirm`, the words are shown and nothing changes. With `confirm`, the identity's secret key is
+    removed from the disk.
     """
 
     confirm: bool = False
@@ -204,7 +231,10 @@ class LogLevel(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class LogEntry:
-    """One event of the log; `time` in ms since the epoch, `fields` as text, `line` as logfmt."""
+    """One event of the log.
+
+    `time` is in ms since the epoch. The values of `fields` are text. `line` is the whole entry in logfmt.
+    """
 
     time: int
     level: LogLevel
@@ -252,7 +282,8 @@ class SettingRequest:
 class BrowserAddress:
     """The address of the web interface.
 
-    `url` works once, and signs that browser in. It is null once the web interface has been closed.
+    `url` works once, and signs in the browser that opens it. `url` is null once the web interface has been
+    closed.
     """
 
     url: str | None
@@ -270,7 +301,7 @@ class Stopping:
 
 @dataclass(frozen=True, slots=True)
 class LogFilter:
-    """A request for the last `lines` of the log. With `follow`, new entries follow."""
+    """A request for the last `lines` of the log. With `follow`, the stream goes on with new entries."""
 
     lines: int = between(0, 1_000, 100)
     follow: bool = False

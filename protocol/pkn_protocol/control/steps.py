@@ -13,9 +13,10 @@ from pkn_protocol.values import dataclass
 
 
 class Step(StrEnum):
-    """Things that a user can do next, each with the facts that it carries.
+    """The actions that a message can suggest as the user's next step.
 
-    The names are stable. New ones are added, so a reader must cope with a name that it does not know.
+    A step may carry facts, such as the item that it applies to. The names of the steps are stable. New steps
+    are added, so a client must cope with a name that it does not know.
     """
 
     # Items
@@ -103,29 +104,45 @@ class NextStep:
 
 
 class NoticeCode(Enum):
-    """Codes of the notices that the daemon's own code branches on. Replies carry only the sentence."""
+    """Codes by which the daemon's own logic recognises certain notices.
+
+    API replies carry only a notice's sentence, without the code.
+    """
 
     UNREAD_ARCHIVE = auto()
+    """An imported file, such as an archive, is kept private because it may hold private notes."""
     UNKNOWN_AUDIENCE = auto()
     ERASED_WORDS = auto()
     FOLDER_DENIED = auto()
     PASSED_ON = auto()
+    """A remark goes to the page's author, who passes it on to the page's readers."""
     CONTENT_SPOILED = auto()
+    """A part of an item's content is missing or damaged."""
     PORT_NOT_ASKED = auto()
+    """The router has not been asked for a port yet, because no other person is expected."""
     SECOND_ROUTER = auto()
+    """The router is behind another router."""
     PORT_CLOSED = auto()
     NO_ANSWER = auto()
     CROWDED = auto()  # Many guests at once cause it, and it passes within seconds.
     ANOTHER_PERSON = auto()
+    """Somebody other than the inviter answered at an invitation's address."""
     TEAM_FULL = auto()
     NOT_CAUGHT_UP = auto()
+    """This computer may lack records of a device that is to be removed."""
     NO_TIME_OF_LOSS = auto()
+    """A device is removed without a time of loss, so all its records that have arrived stay valid."""
     ARRIVED_AFTER_LOSS = auto()
+    """Some records of a lost device are dated before the loss, but arrived after the loss."""
     READERS_AS_BEFORE = auto()
+    """A file keeps the audience of its earlier version."""
     READERS_OF_SOURCES = auto()
+    """A file's audience is limited, because pkn wrote the file from pages with fewer readers."""
     ONLY_DATES = auto()
+    """Only their dates decide which records of a lost device stay, and a thief can backdate records."""
     CONTENT_NOT_HERE = auto()
     TEAMS_MAY_LACK = auto()
+    """A device is removed after a recovery, when some of the user's teams may not be back yet."""
     UNKNOWN_HOST = auto()
     NO_ROUTE = auto()
     NO_NETWORK = auto()

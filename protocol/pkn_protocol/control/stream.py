@@ -1,7 +1,10 @@
-"""The lines of the streaming routes: one JSON object a line, told apart by `event`.
+"""The lines of the streaming routes: one JSON object a line, told apart by the key `event`.
 
-A stream ends with exactly one `summary`, `final` or `error` line; a stream that ends without one was cut
-off. News and matches have no end; log entries come bare (`LogEntry`) as well.
+A stream ends with exactly one `summary`, `final` or `error` line. A stream that ends without such a line was
+cut off.
+
+The streams of news, of matches and of log entries have no final line. Each log entry is a bare `LogEntry`,
+without the wrapping object.
 """
 
 from __future__ import annotations

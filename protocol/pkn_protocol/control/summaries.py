@@ -1,7 +1,10 @@
-"""How lists and query results show an item: shapes of `GET /v1/items`, and the base of a hit.
+"""Shapes that describe an item in lists (`GET /v1/items`) and in search results.
 
-Ids of items and records are CIDs as text, of people did:keys, of devices 64 hexadecimal digits. Times are
-milliseconds since the epoch, sizes bytes. `audience` is public, trusted, private or a circle's name.
+The ids of items and records are CIDs as text. The ids of people are did:keys. The ids of devices are 64
+hexadecimal digits.
+
+Times are milliseconds since the epoch. Sizes are bytes. `audience` is public, trusted, private or a circle's
+name.
 """
 
 from __future__ import annotations
@@ -16,7 +19,11 @@ from pkn_protocol.values import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Contributor:
-    """A person who wrote or signed something. `author_claimed`: the name is their claim, not a petname."""
+    """A person who wrote or signed something.
+
+    `author_claimed` says that `author_name` is the name that the person claims, not a petname that the user
+    gave.
+    """
 
     author: str
     author_name: str
@@ -28,11 +35,13 @@ class Contributor:
 class ItemSummary:
     """One item as lists show it: the fields of its current record, and its state on this machine.
 
-    `author_name` is the petname where there is one, else the claimed name, and then `author_claimed` is true.
-    `sources` are the devices known to hold the content. `verified`: the record's signature was checked, and
-    the passage (if any) against the content's digest. `doubted`: the author's sketches are not believed (see
-    `Person`). `begun_by` is the item's first writer, if `author` is a later editor. `author_left`: the item
-    is for a circle that `author` is no longer in.
+    `author_name` is the user's petname for the author. Without a petname it is the name that the author
+    claims, and `author_claimed` is true. `begun_by` is the item's first writer, if `author` is a later
+    editor. `author_left` says that the item is for a circle that `author` is no longer in.
+
+    `sources` are the devices that are known to hold the content. `verified` says that the record's signature
+    was checked, and that any passage was checked against the content's digest. `doubted` says that the
+    author's sketches (published lists of a text's words) are not believed; see `Person`.
     """
 
     id: str
@@ -59,22 +68,28 @@ class ItemSummary:
     begun_by: Contributor | None = field(default=None, kw_only=True)
     author_left: bool = field(default=False, kw_only=True)
     trashed: int | None = field(default=None, kw_only=True)
-    """In a list of the trash, the time at which it was put there."""
+    """The time at which the item was put into the trash. Only a list of the trash has this field."""
     trashed_by: Contributor | None = field(default=None, kw_only=True)
     through: str | None = field(default=None, kw_only=True)
-    """The name of the person who supplied an item from beyond the horizon."""
+    """The name of the person who supplied this item, if its author is outside the user's trust horizon."""
     colleague: bool = field(default=False, kw_only=True)
     """The author shares a team with the user, and is not trusted."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
-    """Set if this copy has had no confirmation for 30 days. Its author may have changed or deleted it."""
+    """The time at which this cached copy was last confirmed as current, if that is over 30 days ago.
+
+    The author may have changed or deleted the item since.
+    """
     dated: int | None = field(default=None, kw_only=True)
     """The date that the item states, such as that of an imported note."""
     feed: str | None = field(default=None, kw_only=True)
-    """The title of the feed, if the item is a feed's entry. `author` has then only fetched it."""
+    """The title of the feed, if the item is a feed's entry. `author` has then only fetched the entry."""
     has_page: bool = field(default=False, kw_only=True)
     """Whether the item's excerpt and passages may come from a web page."""
     speaker: str | None = field(default=None, kw_only=True)
-    """The asker of a passed-on question, or the writer of a passed-on or kept note, as `author` says."""
+    """The original writer of a forwarded question or note, according to `author`.
+
+    The note may also be a copy that an asker kept for the question's readers.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,8 +104,10 @@ class ParentNote:
 class ListFilter:
     """The filters and paging of a list of items.
 
-    `author` is a reference to a person, `since` is in ms, and `cursor` comes from the previous page.
-    `unanswered`: only questions by the user and people near that no other one of them has answered.
+    `author` is a reference to a person. `since` is in ms. `cursor` comes from the previous page.
+
+    `unanswered` selects the questions of the user, of colleagues and of people within the trust horizon. It
+    leaves out a question that another of these people has answered.
     """
 
     tags: tuple[str, ...] = ()
@@ -103,18 +120,25 @@ class ListFilter:
     cursor: str | None = None
     unanswered: bool = False
     attachments: bool = True
-    """Also list a note's pictures and files, and the notes that the user only sent or carries."""
+    """Also list the pictures and files of notes, and the notes that the user only sent or relays."""
     unconfirmed: bool = False
     """Only texts that are out of date, or that nobody has changed or confirmed for a year."""
     trash: bool = False
-    """List the user's and their circles' trash instead, last trashed first. Only `audience` narrows it."""
+    """List the trash of the user and of the user's circles instead, the most recently trashed first.
+
+    Only the filter `audience` applies to this list.
+    """
     folder: str | None = None
     """Only items in or below this folder."""
     sections: bool = False
-    """The sections of the circle in `audience` count as that circle."""
+    """Whether the filter `audience` also selects the items in that circle's sections."""
     dated_from: str | None = None
+    """The first year, month or day to include, such as 2019-03."""
     dated_until: str | None = None
-    """The first and last year, month or day, such as 2019-03. An item without a date counts by its time."""
+    """The last year, month or day to include, such as 2019-03.
+
+    For both limits, an item that states no date counts by its record's time.
+    """
 
 
 @dataclass(frozen=True, slots=True)

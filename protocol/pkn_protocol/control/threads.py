@@ -1,4 +1,7 @@
-"""Order of comments in threads, and the choice of those that start collapsed. All front ends use it."""
+"""The order of comments in threads, and the choice of the comments that start collapsed.
+
+All front ends use this module.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +13,9 @@ from pkn_protocol.control.items import Comment
 from pkn_protocol.control.verdicts import Verdict, mark_note
 
 MAX_VOUCHED = 3
-"""Limit on the initially visible comments by people who are near only because others vouched for them.
+"""The limit on initially visible comments by people who are vouched for, but not trusted by the user.
 
-One person may use many names, and several friends may have vouched for them.
+There is a limit because one person may use many names, and several friends may have vouched for those names.
 """
 _STRANGER_DISTANCE = 99
 
@@ -22,8 +25,10 @@ def in_threads(
 ) -> Iterator[tuple[int, Comment]]:
     """Yield each comment with its depth, in the order of display.
 
-    Threads are ordered by their author's distance and then by time, and replies by time, as in `comments`. A
-    solution's thread comes first. Marks without text of their own are left out, unless they have replies.
+    The thread of a solution comes first. The other threads are ordered by their author's distance in trust,
+    and then by time. Replies are ordered by time. The order by time is taken from `comments`.
+
+    A comment that has only a mark, such as "Still true", is left out unless it has replies.
     """
     answered_ids = {comment.reply_to for comment in comments}
     solution_ids = {verdict.answer for verdict in verdicts}
@@ -48,9 +53,9 @@ def in_threads(
 
 
 def unfolded(ordered: Sequence[Comment]) -> set[str]:
-    """Return the ids of the comments to show at first. The others start collapsed.
+    """Return the ids of the comments to show at first. The other comments start collapsed.
 
-    These are the comments by trusted people, and the comments that they answer. Only a few comments by
+    Comments by trusted people are shown, with the comments above them in the thread. Only a few comments by
     vouched-for people are added, but at least one for each person who vouched.
     """
     by_id = {comment.id: comment for comment in ordered}
@@ -80,7 +85,7 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
 def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
     """Return the label to show beside a comment, such as "solution" or "resolved", or an empty text.
 
-    A mark that does not count for the shown text is labelled "not a current mark".
+    A review mark that does not apply to the shown text is labelled "not a current mark".
     """
     if any(verdict.answer == comment.id for verdict in verdicts):
         return "solution"
@@ -109,7 +114,7 @@ def _sort_distance(comment: Comment) -> int:
 
 
 def without_decisions(comments: Sequence[Comment]) -> list[Comment]:
-    """Leave out the replies that only accept or decline: the suggestion shows its state."""
+    """Leave out the replies that only accept or decline a suggestion, which shows its own state."""
     decision_ids = {comment.suggestion.decision for comment in comments if comment.suggestion is not None}
     decision_ids -= {comment.reply_to for comment in comments}
     return [comment for comment in comments if comment.id not in decision_ids]

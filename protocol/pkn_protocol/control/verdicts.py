@@ -8,15 +8,15 @@ STILL_TRUE = "still-true"
 OUT_OF_DATE = "out-of-date"
 SOLVED = "solved"
 MARK_TEXTS = {STILL_TRUE: "Still true.", OUT_OF_DATE: "Out of date.", SOLVED: "This solved it."}
-"""The words that begin a comment with each mark, for programs that know no marks."""
+"""The fixed opening words of a comment that carries each mark, for programs that do not know marks."""
 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """One person's newest mark on a version: still-true, out-of-date or solved; releases may add others.
+    """One person's newest review mark on a version: `still-true`, `out-of-date` or `solved`.
 
-    `id` is the comment that carries it, and `note` the rest of its text. `answer` is the comment that solved
-    a question.
+    Later releases may add other marks. `id` is the comment that carries the mark. `note` is that comment's
+    text without the mark's fixed opening. `answer` is the comment that solved a question.
     """
 
     id: str
@@ -31,5 +31,5 @@ class Verdict:
 
 
 def mark_note(text: str, mark: str | None) -> str:
-    """Return the writer's own note in a comment: its text without the fixed opening of its mark."""
+    """Return the text of a comment without the fixed opening words of its mark, such as "Still true." """
     return text.removeprefix(MARK_TEXTS.get(mark or "", "")).strip()

@@ -18,12 +18,16 @@ RETRACTED = "retracted"
 class ImportRequest:
     """A request to import files and folders.
 
-    `paths` are absolute. `dry_run` only counts, and writes nothing. `again`: also import what was retracted
-    or erased since. `everything`: also import the files that are usually left out (secrets, caches, what
-    ignore files name). Without it, `also` names those of them to import. Without `audience`, a file that was
-    imported before keeps its item's audience. `keep_metadata` is as in `PublishRequest`. `widen`: the user
-    agrees to more readers than the files had. If it is null, as from earlier clients, an `audience` counts as
-    that consent.
+    `paths` are absolute. `dry_run` only counts, and writes nothing. `keep_metadata` is as in
+    `PublishRequest`.
+
+    `again` also imports files whose items were retracted or erased since the last import. `everything` also
+    imports the files that are usually left out: secrets, caches, and files that an ignore file names. Without
+    `everything`, `also` names single such files to import.
+
+    Without `audience`, a file that was imported before keeps its item's audience. `widen` is the user's
+    consent to giving the files more readers than they had. Earlier clients leave `widen` null, and an
+    `audience` then counts as that consent.
     """
 
     paths: tuple[str, ...]
@@ -41,13 +45,25 @@ class ImportRequest:
     folder_names: bool | None = None
     """Whether readers see the names of subfolders. Null means yes, unless an earlier import hid them."""
     continues: bool = False
-    """The user agrees to continue the items that other present members made of the same files."""
+    """The user's consent to publish files as new versions of colleagues' items.
+
+    These are the items that other current members of the team made from the same files.
+    """
     former_addresses: tuple[str, ...] = ()
-    """Web addresses that the wiki had. Links below them lead to the imported pages."""
+    """The web addresses that the imported wiki had.
+
+    Links that begin with one of these addresses lead to the imported pages.
+    """
     as_followed: bool = False
-    """Take a folder's files one by one, as following it does, even if the folder is an export."""
+    """Import a folder's files one by one, even if the folder is another program's export.
+
+    A followed folder is imported in the same way.
+    """
     share_kept: bool | None = None
-    """The user's answer on files that were kept back before. Null shares all but a private item's text."""
+    """Whether the user agrees to share the files that an earlier import held back from readers.
+
+    Null shares all these files, except a file that has the text of a private item.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +73,10 @@ class FailedFile:
 
 
 NO_TEXT, PART_OF_TEXT = "its words are not searched", "only part of its text is searched"
-"""Beginnings of the notes on documents. Released commands match on them, so they never change."""
+"""The opening words of a `FileNote` about a document whose text is wholly or partly unsearchable.
+
+Released commands look for these words, so the words must never change.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +92,7 @@ class FileNote:
 
 
 HIDDEN = "hidden"
-"""The reason for ignoring a file whose name begins with a dot. It is not worth reporting."""
+"""The reason for ignoring a file whose name begins with a dot. Such a file is not worth reporting."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,17 +106,21 @@ class IgnoredFile:
     note: str
     secret: bool = False
     corrected: bool = False
-    """Releases up to 0.6 imported this file. If it is shared, the summary's `left` reports that once."""
+    """Whether releases up to 0.6 imported this file, which is ignored now.
+
+    If the file's item is still shared, `ImportSummary.left` reports that once.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class LeftItem:
-    """An earlier item of a file that stays behind, because the file now has another audience.
+    """A file's earlier item, which stays behind because the file now has another audience.
 
-    `id` and `audience` are the item's, and `now` is the file's new audience. `now` is `nobody` for a file
-    that an import leaves out. Items that have more readers than `now` are reported until they are retracted.
-    `widened`: the file's new item has readers that this one lacks. `too_wide`: this item has readers that the
-    file no longer allows; older daemons do not say.
+    `id` and `audience` describe the earlier item. `now` is the file's new audience, or `nobody` if the import
+    leaves the file out. An earlier item that has more readers than `now` is reported until it is retracted.
+
+    `widened` says that the file's new item has readers whom the earlier item lacks. `too_wide` says that the
+    earlier item has readers whom the file no longer allows. Older daemons leave `too_wide` null.
     """
 
     path: str
@@ -107,7 +130,10 @@ class LeftItem:
     widened: bool = False
     too_wide: bool | None = None
     moves: bool | None = None
-    """The item ends with a notice, and its id leads to the new item. Older daemons do not say."""
+    """Whether the earlier item ends with a notice of its move, so that its id leads to the new item.
+
+    Older daemons leave this field null.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,14 +143,14 @@ class GoneFile:
     path: str
     id: str
     in_circle: bool = False
-    """The item can go into the trash, which keeps colleagues' edits and comments."""
+    """Whether the item can go into a circle's trash, which keeps colleagues' edits and comments."""
 
 
 @dataclass(frozen=True, slots=True)
 class PlannedFile:
-    """A new or changed file of a dry run, with the audience that it would get.
+    """A new or changed file of a dry run, with the audience that the file would get.
 
-    `why` explains why that is not the requested audience, and is empty otherwise.
+    If `audience` differs from the requested audience, `why` gives the reason. If not, `why` is empty.
     """
 
     path: str
@@ -150,9 +176,14 @@ class FoundExport:
 class ImportedBundle:
     """The result of importing a file that `pkn export bundle` wrote.
 
-    `packer` is the name of the person who claims to have packed it. `records` counts the new records, and
-    `known` those that were stored already. `refused` counts the refused records by reason. `contents` counts
-    the contents that are now complete, and `left_out` those by others for which this machine has no room.
+    `packer` is the name of the person who claims to have packed the bundle.
+
+    `records` counts the new records. `known` counts the records that were stored already. `refused` counts
+    the refused records by reason.
+
+    `contents` counts the items' contents that are now complete. `left_out` counts other people's contents for
+    which this machine has no room.
+
     `damage` says where the file is damaged. Everything before the damage is stored.
     """
 
@@ -170,8 +201,8 @@ class ImportedBundle:
 class Omission:
     """Things of one kind that an import left out, kept private or could not convert.
 
-    `what` is the noun that goes with `count`, such as `restricted pages`. `outcome` says what became of them
-    and why, and `cure` what the user can do. `names` are titles, files or macros, as untrusted text.
+    `what` is the noun that goes with `count`, such as `restricted pages`. `outcome` says what became of the
+    things, and why. `cure` says what the user can do. `names` are titles, files or macros, as untrusted text.
     """
 
     count: int
@@ -183,10 +214,10 @@ class Omission:
 
 @dataclass(frozen=True, slots=True)
 class ImportAccount:
-    """An import's report on its texts, changed or not, and on their links and pictures.
+    """An import's report on all its texts, changed or not, and on their links and pictures.
 
-    `links` and `pictures` count the targets in each text that its readers can open, and `dead_links` and
-    `dead_pictures` the others. Web addresses are not counted.
+    `links` and `pictures` count the targets that the readers of a text can open. `dead_links` and
+    `dead_pictures` count the targets that these readers cannot open. Web addresses are not counted.
     """
 
     pages: int = 0
@@ -203,15 +234,20 @@ class ImportAccount:
 class ImportSummary:
     """The result of an import, or the plan of a dry run.
 
-    `imported` counts new and changed files, and `by_audience` counts them by audience. `skipped` are files
-    that were left out because their content was retracted. `linked` counts unchanged files with a new
-    version, since something they link to has become an item. `gone` are files that were imported before and
-    have disappeared. `files` names each new or changed file, only in a dry run. `ignored` are files and
-    folders that an import leaves out, each with the reason. `with_place` counts pictures and videos for
-    others that may still say where they were taken. `exports` are files of other programs, whose entries have
-    paths below the file. `feeds` counts new feeds of OPML files, whose entries arrive later. `bundles` are
-    files of records, which are not counted elsewhere; in a dry run they are only named. `withheld` are files
-    that get more readers only with `widen`, and `notes` says so of each.
+    `imported` counts the new and changed files. `by_audience` counts the same files by audience. `files`
+    names each new or changed file, but only in a dry run. `linked` counts unchanged files that got a new
+    version, because the target of a link has become an item.
+
+    `skipped` are files that were left out because their content was retracted. `ignored` are files and
+    folders that an import leaves out, each with the reason. `gone` are files that were imported before and
+    have disappeared.
+
+    `with_place` counts shared pictures and videos that may still say where they were taken. `withheld` are
+    files that get more readers only with `widen`. `notes` has a message about each of these files.
+
+    `exports` are files that other programs exported. Each entry of an export has a path below the export's
+    path. `feeds` counts the new feeds from OPML files. The entries of these feeds arrive later. `bundles` are
+    files of records, and are part of no other count. A dry run only names the bundles.
     """
 
     imported: int
@@ -232,28 +268,41 @@ class ImportSummary:
     feeds: int = 0
     withheld: tuple[str, ...] = ()
     folders: tuple[str, ...] = ()
-    """Folders whose names other people get."""
+    """The folders whose names become visible to other people."""
     moved: int = 0
-    """Unchanged files whose items go into another folder."""
+    """The number of unchanged files whose items go into another folder."""
     unasked: tuple[str, ...] = ()
-    """Folders that were imported before without the names of their subfolders, and need `folder_names`."""
-    doubled: tuple[FileNote, ...] = ()
-    """New files whose path the circle has already; `note` names the person who brought it."""
-    continued: tuple[FileNote, ...] = ()
-    """Files that are new to this machine and continue a circle's items; `note` names the item's owner."""
-    unconfirmed: tuple[FileNote, ...] = ()
-    """Files that would continue a circle's items with `continues`, and are new items without it.
+    """The folders that were imported before with the names of their subfolders hidden.
 
-    `note` names the owner.
+    The user has yet to decide, by `ImportRequest.folder_names`, whether readers see these names.
+    """
+    doubled: tuple[FileNote, ...] = ()
+    """The new files whose path already exists in the circle.
+
+    The `note` of each file names the person who brought that path into the circle.
+    """
+    continued: tuple[FileNote, ...] = ()
+    """The files that are new to this machine, and become new versions of a circle's existing items.
+
+    The `note` of each file names the item's owner.
+    """
+    unconfirmed: tuple[FileNote, ...] = ()
+    """The files that become new items, because the request lacks `continues`.
+
+    With `continues`, these files would become new versions of a circle's existing items. The `note` of each
+    file names the owner of the existing item.
     """
     cautions: tuple[FileNote, ...] = ()
     """Files whose items are in the trash, had text erased, or cannot be edited; `note` says what happens."""
     account: ImportAccount | None = None
     """The report on texts, links and omissions. Older daemons give none."""
     undelivered: tuple[Undelivered, ...] = ()
-    """The user's writing for the audiences of `by_audience` that no other person has yet."""
+    """The user's changes that no other person has received yet, for the audiences in `by_audience`."""
     kept_back: tuple[FileNote, ...] = ()
-    """Files and folders that were kept back before, and wait for a yes; `note` is the reason."""
+    """The files and folders that were held back from readers before, and wait for the user's consent.
+
+    The `note` of each is the reason.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -270,30 +319,39 @@ class RetractRequest:
     last_import: bool = False
     dry_run: bool = False
     archive: bool = False
-    """This, `trash` and `others` are as in `RetractOptions`."""
+    """See `RetractOptions`, which explains the fields `archive`, `trash` and `others`."""
     moved: bool = False
-    """Keep the old versions and comments of items that have a new item, in private notes."""
+    """Whether the retracted items have been replaced by new items.
+
+    The old versions and comments of the retracted items are then kept in private notes.
+    """
     trash: bool = False
     others: bool = False
     words: str | None = None
-    """As an admin of `circle`, erase each version and remark there that has these words."""
+    """The words to erase from `circle`, of which the user must be an admin.
+
+    Each version and remark in the circle that has these words is erased.
+    """
     circle: str | None = None
     anyway: bool = False
     """Erase even if the erasure is so large that members with an older release must update to sync."""
     inside_words: bool = False
-    """Erase `words` also inside longer words, if they consist only of letters."""
+    """Erase `words` also inside longer words, if `words` consists only of letters."""
     sections: bool = False
     """Erase `words` also in the sections of `circle` of which the user is an admin."""
     shown: str | None = None
-    """The token `shown` of a dry run with `words`. A page whose hits have changed is skipped and reported."""
+    """The token `RetractSummary.shown` from a dry run with `words`.
+
+    A page whose hits have changed since that dry run is skipped and reported.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class FormerReader:
-    """A person who could read a retracted item, and is no longer in its audience.
+    """A person who could read a retracted item, and is no longer in the item's audience.
 
-    `claimed`: the name is their own claim. `reachable`: the retraction can get to them; they keep the text
-    until it does.
+    `claimed` says that `name` is the name that the person claims. `reachable` says that the retraction can
+    reach the person. The person keeps the text until the retraction arrives.
     """
 
     id: str
@@ -306,8 +364,8 @@ class FormerReader:
 class RetractedItem:
     """The result of retracting one item.
 
-    `id` is the item's, and `versions` counts the versions deleted on this machine. `retraction` is the id of
-    the record that announces it, and is empty in a dry run.
+    `id` is the item's id. `versions` counts the versions that were deleted on this machine. `retraction` is
+    the id of the record that announces the retraction, and is empty in a dry run.
     """
 
     id: str
@@ -316,11 +374,15 @@ class RetractedItem:
     versions: int
     retraction: str = ""
     archived: bool = False
-    """It is in its circle's trash, and `retraction` is the record that says so."""
+    """Whether the item went into its circle's trash. `retraction` is then the record that trashed it."""
     act: str = RETRACTED
-    """`retracted`, `trashed`, `taken-back` (own versions), `erased` or `cleaned` (of some words)."""
+    """What was done to the item: `retracted`, `trashed`, `taken-back`, `erased` or `cleaned`.
+
+    `taken-back` means that only the user's own versions were deleted. `cleaned` means that some words were
+    erased.
+    """
     notes: tuple[str, ...] = ()
-    """Sentences that say what goes and what stays."""
+    """Sentences that tell the user what is deleted and what stays."""
     losses: Losses | None = None
     hits: tuple[WordHit, ...] = ()
 
@@ -329,8 +391,8 @@ class RetractedItem:
 class AttachmentOutcome:
     """The fate of a picture or file of a retracted note.
 
-    `outcome` is `retracted`, `narrowed` or `kept`. `note` says the same as text for the user, with the
-    reason.
+    `outcome` is `retracted`, `narrowed` (given fewer readers) or `kept`. `note` explains the outcome and its
+    reason to the user.
     """
 
     id: str
@@ -343,8 +405,8 @@ class AttachmentOutcome:
 class RetractSummary:
     """The result of retracting several items, or the plan of a dry run.
 
-    `readers` counts the people who could read the items for `trusted`. `attachments` are the user's pictures
-    and files that the retracted texts showed.
+    `readers` counts the people who could read the items whose audience was `trusted`. `attachments` are the
+    user's pictures and files that the retracted texts showed.
     """
 
     items: tuple[RetractedItem, ...]
@@ -353,15 +415,21 @@ class RetractSummary:
     attachments: tuple[AttachmentOutcome, ...] = ()
     former_readers: tuple[FormerReader, ...] = ()
     warnings: tuple[str, ...] = ()
-    """The people who may keep a copy, and the places that could not be cleaned."""
+    """Warnings about people who may keep a copy, and about places where words could not be erased."""
     needs_anyway: bool = False
-    """The request is refused without `anyway`, and `warnings` say why."""
+    """Whether the request is refused unless it has `RetractRequest.anyway`. `warnings` say why."""
     losses: Losses | None = None
-    """The sum over all items, with the attachments."""
+    """The numbers of deleted things, summed over all items and their attachments."""
     left: tuple[WordsLeft, ...] = ()
-    """The pages in which a second search found erased words; in a dry run, those that would keep them."""
+    """The pages in which a search after the erasure still found the erased words.
+
+    In a dry run, these are the pages that would keep the words.
+    """
     shown: str | None = None
-    """In a dry run with `words`, a token for the hits. Send it back to erase only these."""
+    """A token for the hits of a dry run with `words`.
+
+    Send the token back in `RetractRequest.shown` to erase only these hits.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -395,10 +463,12 @@ class BadThing:
 
 @dataclass(frozen=True, slots=True)
 class VerifySummary:
-    """The result of a verification: the numbers of checked records and payloads, and the bad ones.
+    """The result of a verification.
 
-    `gone` counts contents of earlier versions whose original files have since been changed or moved, which is
-    allowed.
+    `records` and `payloads` count what was checked. `bad` lists what failed the check.
+
+    `gone` counts the contents of earlier versions whose original files have been changed or moved since. That
+    is allowed, and is no failure.
     """
 
     records: int

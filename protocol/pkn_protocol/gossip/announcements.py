@@ -19,7 +19,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
 
 
 def next_hop(hops: int | None) -> int:
-    """Return the hop count to send, or 0 if it is unknown."""
+    """Return the hop count for the next receiver of a record: `hops` plus one, or 0 if `hops` is unknown."""
     return 0 if hops is None else min(hops + 1, MAX_HOPS)
 
 
@@ -28,7 +28,10 @@ class Parcels:
 
     def __init__(self) -> None:
         self.lazy_recipients: dict[AuthorId, set[DeviceId]] = {}
-        """The lazy neighbours chosen for each author, so that they hear of the whole batch."""
+        """For each author, the lazy neighbours (who get only ids) that were chosen for announcements.
+
+        The choice is remembered so that the same neighbours hear of all records in the batch.
+        """
         self._records: dict[tuple[DeviceId, AuthorId], list[Fresh]] = {}
         self._hops: dict[tuple[DeviceId, AuthorId], int] = {}
 
@@ -55,7 +58,7 @@ class Parcels:
 def announce_messages(
     device: DeviceId, found: Mapping[tuple[AuthorId, int], Sequence[ShortId]]
 ) -> Iterable[SendAnnounce]:
-    """Yield the announcements for ids grouped by author and hops."""
+    """Yield the messages that announce the ids in `found`, which are grouped by author and hop count."""
     lists: list[Names] = []
     count = 0
     for (author, hops), shorts in found.items():
@@ -103,7 +106,8 @@ class Announcements:
     ) -> list[Neighbour]:
         """Choose the neighbours to announce a record to.
 
-        These are all eager and new neighbours, and a few random others that stay the same for a batch.
+        All eager neighbours (those in the author's broadcast tree) and all new neighbours are chosen. A few
+        random other neighbours are added, which stay the same for a whole batch.
         """
         always_notified = [n for n in neighbours if n.is_new(now) or n.is_eager(author)]
         others = [n for n in neighbours if not (n.is_new(now) or n.is_eager(author))]
@@ -116,7 +120,7 @@ class Announcements:
         return always_notified + sampled
 
     def tell_missed(self, neighbour: Neighbour, now: int, effects: list[Effect]) -> None:
-        """Announce recent records to a neighbour that joins the tree, since it may have missed them."""
+        """Announce recent records to a neighbour that joins the broadcast tree, and may have missed them."""
         for name, entry in self._history.newest(now - self._limits.missed_for, self._limits.missed):
             if (
                 entry.fresh is not None
@@ -128,9 +132,10 @@ class Announcements:
     def put(
         self, neighbour: Neighbour, name: Name, is_awaited: bool, now: int, effects: list[Effect]
     ) -> None:
-        """Queue an id for a neighbour. It is due at once if `is_awaited`, or if the neighbour is new.
+        """Queue a record's id to be announced to a neighbour.
 
-        A full queue is emptied, and replaced by a comparison.
+        The id is due at once if `is_awaited` is true, or if the neighbour is new. If the queue is full, it is
+        emptied, and a full comparison of records with the neighbour is requested instead.
         """
         if len(neighbour.queue) >= self._limits.queued_each:
             neighbour.queue.clear()

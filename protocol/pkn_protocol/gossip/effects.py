@@ -11,52 +11,53 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Fresh:
-    """A newly stored record, as the broadcast sees it.
-
-    `size` is its block's bytes. `scope` is empty or a circle's tag. `standing` marks the kinds that are
-    needed before all others, such as `device`.
-    """
+    """A newly stored record, as the broadcast sees it."""
 
     id: Cid
     author: AuthorId
     size: int
+    """The size of the record's encoded block, in bytes."""
     time: int
     standing: bool
+    """Whether the record is of a kind that is needed before all others, such as `device`."""
     scope: bytes = b""
+    """The tag of the circle that the record is for, or empty."""
 
 
 class Interests(Protocol):
-    """Pure lookups of the neighbours' wants."""
+    """Lookups, without side effects, of the authors and records that each neighbour subscribes to."""
 
     def takes(self, device: DeviceId, fresh: Fresh) -> bool:
-        """Tell whether a neighbour wants a record and may read it."""
+        """Tell whether a neighbour subscribes to a record, and may read the record."""
 
     def brings(self, device: DeviceId, author: AuthorId) -> bool:
-        """Tell whether both this node and the neighbour want an author."""
+        """Tell whether both this node and the neighbour subscribe to an author's records."""
 
 
 @value_class
 class SendPush:
-    """Push one author's records in one message. `hops` counts from the publisher, and is 0 if unknown."""
+    """An order to send one author's records in full, in one message."""
 
     device: DeviceId
     author: AuthorId
     ids: tuple[Cid, ...]
     hops: int
+    """The number of hops from the publisher, or 0 if unknown."""
 
 
 @value_class
 class Names:
-    """The announced short ids of one author's records. `hops` is as in `SendPush`."""
+    """The short ids of one author's records in an announcement."""
 
     author: AuthorId
     shorts: tuple[ShortId, ...]
     hops: int
+    """The number of hops from the publisher, or 0 if unknown."""
 
 
 @value_class
 class SendAnnounce:
-    """Announce that these records are available."""
+    """An order to tell a neighbour the ids of records that this node has."""
 
     device: DeviceId
     lists: tuple[Names, ...]
@@ -64,33 +65,36 @@ class SendAnnounce:
 
 @value_class
 class SendGraft:
-    """Request the records `shorts` from a neighbour, and future pushes for `tree`."""
+    """An order to ask a neighbour for announced records, and for future records in full (a graft)."""
 
     device: DeviceId
     author: AuthorId
     shorts: tuple[ShortId, ...]
+    """The short ids of the requested records."""
     tree: Tree
+    """The authors whose future records the neighbour should push: none, this author, or all."""
 
 
 @value_class
 class SendPrune:
-    """Ask for ids instead of pushes, for one author or all."""
+    """An order to ask a neighbour to send only ids instead of whole records (a prune)."""
 
     device: DeviceId
     author: AuthorId
     tree: Tree
+    """Whether the prune applies to `author` alone, or to all authors."""
 
 
 @value_class
 class CompareDue:
-    """Start a full comparison with a neighbour, which is cheaper than announcing very many records."""
+    """An order to compare all records with a neighbour, which is cheaper than announcing very many."""
 
     device: DeviceId
 
 
 @value_class
 class Charge:
-    """Charge a neighbour for useless work, in units of records."""
+    """An order to count useless work against the neighbour that caused it. `amount` is in records."""
 
     device: DeviceId
     reason: str
@@ -99,7 +103,7 @@ class Charge:
 
 @value_class
 class WakeAt:
-    """Call `Broadcast.timer` at this time. It replaces the previous `WakeAt`."""
+    """An order to call `Broadcast.timer` at `time`. The order replaces the previous `WakeAt`."""
 
     time: int
 

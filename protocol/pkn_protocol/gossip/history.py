@@ -1,4 +1,4 @@
-"""Recent records, and each neighbour's knowledge of them."""
+"""A cache of recent records, which tracks the neighbours that know of each record."""
 
 from __future__ import annotations
 
@@ -27,41 +27,50 @@ class State(Enum):
     ARRIVING = auto()
     """Received, and being checked."""
     ASKED = auto()
-    """Received on request outside the tree. The tree may still deliver it."""
+    """The record came on request, outside the broadcast tree. The tree may still deliver it too."""
     PASSED_ON = auto()
+    """The record was published here or came through the broadcast tree, and is stored and relayed."""
     FETCHED = auto()
-    """Relayed after a request or comparison, so a later push does not indicate a cycle."""
+    """The record came by a request or by a comparison of records, and is relayed.
+
+    So a later push of the same record does not indicate a cycle in the broadcast tree.
+    """
     KEPT = auto()
-    """Not relayed, because it was refused or is a stranger's."""
+    """The record is not relayed, because it was refused or its author is a stranger."""
 
 
 @dataclass(slots=True)
 class Entry:
     """The gossip state of one recent record.
 
-    `known_by`, `told`, `asked`, `asked_again` and `answering` are bit sets of neighbours.
+    `known_by`, `told`, `asked`, `asked_again` and `answering` are bit sets with one bit for each neighbour.
     """
 
     id: Cid
     state: State
     since: int
+    """The time at which the entry was made."""
     fresh: Fresh | None = None
     """The record, once it is stored and may be relayed."""
     hops: int | None = None
     """Hops from the publisher, if known."""
     by: DeviceId | None = None
-    """The tree neighbour that delivered it."""
+    """The neighbour that delivered the record through the broadcast tree."""
     known_by: int = 0
+    """The neighbours that are known to have the record."""
     told: int = 0
-    """Neighbours to which its id was announced."""
+    """The neighbours to which the record's id was announced."""
     asked: int = 0
-    """Neighbours that requested it."""
+    """The neighbours that requested the record."""
     asked_again: int = 0
-    """Neighbours that requested it twice. A third request is refused."""
+    """The neighbours that requested the record twice. A third request is refused."""
     is_late: bool = False
-    """The tree delivered it after a request outside the tree."""
+    """Whether the broadcast tree delivered the record after all, when it had been requested elsewhere."""
     answering: int = 0
-    """Neighbours asked outside the tree. Their replies do not indicate a cycle."""
+    """The neighbours that this node asked for the record outside the broadcast tree.
+
+    A duplicate from one of these neighbours does not indicate a cycle in the tree.
+    """
 
 
 class History:
@@ -75,7 +84,10 @@ class History:
         return len(self._entries)
 
     def get(self, name: Name, now: int) -> Entry | None:
-        """Return an entry, unless its record arrived long ago and was never stored."""
+        """Return the entry of a record, or None.
+
+        An entry counts as absent if its record arrived long ago and was never stored.
+        """
         entry = self._entries.get(name)
         if entry is None or (
             entry.state in (State.ARRIVING, State.ASKED) and now - entry.since > self._limits.arriving_for
@@ -101,7 +113,7 @@ class History:
             yield name, entry
 
     def forget_neighbour(self, bit: int) -> None:
-        """Clear a neighbour's bit for reuse."""
+        """Clear a neighbour's bit in all entries, so that another neighbour can use the bit."""
         for entry in self._entries.values():
             entry.known_by &= ~bit
             entry.told &= ~bit

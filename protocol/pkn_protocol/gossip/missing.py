@@ -18,26 +18,26 @@ from pkn_protocol.values import dataclass
 
 @dataclass(slots=True)
 class Missing:
-    """An announced record that has not arrived.
-
-    `waiting` lists the announcers not asked yet. The record counts against the limit of `charged`, the first
-    announcer.
-    """
+    """A record that neighbours have announced, but that has not arrived."""
 
     since: int
     charged: DeviceId
+    """The neighbour against whose limit the record counts, at first the one that announced it first."""
     waiting: list[DeviceId]
+    """The neighbours that announced the record, and have not been asked for it yet."""
     due: int
+    """The time of the next request for the record."""
     tellers: int = 0
-    """Bit set of all announcers."""
+    """The bit set of all neighbours that announced the record."""
     asked: DeviceId | None = None
+    """The neighbour that was asked for the record last."""
     nearest: tuple[int, DeviceId] | None = None
-    """Hops and announcer of the shortest path."""
+    """The lowest announced hop count, and the neighbour that announced it."""
     beside: list[DeviceId] = field(default_factory=list)
-    """Neighbours asked outside the tree."""
+    """The neighbours that were asked for the record without being added to the broadcast tree."""
 
     def note(self, hops: int, neighbour: Neighbour) -> None:
-        """Remember an announcer, and its path if that is the shortest so far."""
+        """Remember a neighbour that announced the record, and its hop count if that is the lowest so far."""
         self.tellers |= neighbour.bit
         device = neighbour.device
         if hops and (self.nearest is None or hops < self.nearest[0]):
@@ -46,16 +46,21 @@ class Missing:
 
 @dataclass(slots=True)
 class Due:
-    """The requests to send now (`asks`) and the requests that timed out (`in_vain`), by neighbour."""
+    """The requests for missing records that are due now, and the earlier requests that have timed out."""
 
     asks: dict[DeviceId, list[Name]] = field(default_factory=dict)
+    """The records to request now, by neighbour."""
     in_vain: dict[DeviceId, list[Name]] = field(default_factory=dict)
+    """The records whose requests have timed out, by neighbour."""
     no_way: set[tuple[DeviceId, AuthorId]] = field(default_factory=set)
-    """Neighbours that were grafted into an author's tree and delivered nothing."""
+    """The neighbours that were added to an author's broadcast tree and delivered nothing, with the author."""
 
 
 class MissingRecords:
-    """The announced records that have not arrived, with a limit for each first announcer."""
+    """The announced records that have not arrived.
+
+    Each record counts against a limit for the neighbour that announced the record first.
+    """
 
     def __init__(self, limits: BroadcastLimits) -> None:
         self._limits = limits
@@ -70,7 +75,10 @@ class MissingRecords:
         return self._missing.get(name)
 
     def announce(self, name: Name, neighbour: Neighbour, hops: int, now: int, due: int) -> bool:
-        """Note an announced missing record. Return False if the neighbour is over its limit."""
+        """Note that a neighbour announced a missing record.
+
+        Return False if too many of that neighbour's announced records are missing already.
+        """
         device = neighbour.device
         missing = self._missing.get(name)
         if missing is not None:
@@ -99,11 +107,11 @@ class MissingRecords:
         return missing
 
     def asked_beside(self, name: Name, device: DeviceId) -> None:
-        """Note a request that does not graft the neighbour into the tree."""
+        """Note that a neighbour was asked for a record without being added to the broadcast tree."""
         self._missing[name].beside.append(device)
 
     def due(self, now: int, again_after: int) -> Due:
-        """Return the requests due now, and count the previous ones as failed."""
+        """Return the requests that are due now. An earlier request for the same record counts as failed."""
         requests = Due()
         while self._heap and self._heap[0][0] <= now:
             due_at, name = heappop(self._heap)
@@ -123,9 +131,10 @@ class MissingRecords:
         return requests
 
     def gone(self, neighbour: Neighbour, now: int, is_urgent: Callable[[Name], bool]) -> None:
-        """Reassign the requests of a neighbour that disconnected.
+        """Forget a neighbour that disconnected, and ask other neighbours for the records that it owed.
 
-        `is_urgent` tells whether a record has no path in the tree, and must be requested at once.
+        `is_urgent` tells whether the broadcast tree has no path for a record, so that the record must be
+        requested at once.
         """
         device = neighbour.device
         for name, missing in list(self._missing.items()):
@@ -160,7 +169,7 @@ class MissingRecords:
             heapify(self._heap)
 
     def _reassign_charges(self, device: DeviceId) -> None:
-        """Charge a departed neighbour's records to other announcers."""
+        """Count a departed neighbour's missing records against other neighbours that announced them."""
         for missing in self._missing.values():
             if missing.charged == device:
                 missing.charged = missing.asked if missing.asked is not None else missing.waiting[0]
@@ -198,23 +207,24 @@ class Grafts:
         return int(self._timeout * (1 + self._random()))
 
     def look_at_doubts(self, now: int, effects: list[Effect]) -> None:
-        """Repair the tree if it never delivered records that were fetched outside it."""
+        """Repair the broadcast tree if it failed to deliver records that had to be requested elsewhere."""
         for doubt in self._trees.health.doubts_due(now):
             entry = self._history.get(doubt.name, now)
             if entry is not None and not entry.is_late:
                 effects += self._trees.missed(doubt.giver, doubt.name.author)
 
     def learn_patience(self, *, in_vain: bool) -> None:
-        """Adapt the timeout until one message in ten is redundant.
+        """Adapt the timeout for the broadcast tree, so that about one request in ten is redundant.
 
-        A shorter one wastes traffic, and a longer one delays lost records.
+        `in_vain` says that records arrived twice. A shorter timeout wastes traffic, and a longer timeout
+        delays lost records.
         """
         limits = self._limits
         timeout = self._timeout * (_TIMEOUT_GROWTH if in_vain else _TIMEOUT_DECAY)
         self._timeout = min(limits.most_patience, max(limits.patience, timeout))
 
     def ask(self, now: int, effects: list[Effect]) -> None:
-        """Send due requests, and charge neighbours that did not deliver."""
+        """Send the requests that are due, and penalise neighbours that left earlier requests unanswered."""
         due = self._missing.due(now, max(self._limits.graft_again, int(3 * self._timeout)))
         for device, author in due.no_way:
             if (neighbour := self._neighbours.get(device)) is not None:

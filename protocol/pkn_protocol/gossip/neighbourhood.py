@@ -1,8 +1,10 @@
 """Choice and eviction of neighbours (SPEC, Gossip).
 
-This follows HyParView (Leitão, Pereira, Rodrigues 2007). A small active view carries all traffic, and a
-passive view supplies replacements. The passive view is not shuffled between neighbours. Its addresses come
-from signed device records and the local network, so a peer cannot fill it with fakes.
+This follows HyParView (Leitão, Pereira, Rodrigues 2007). A small set of connected peers (the active view)
+carries all traffic. A set of known peers (the passive view) supplies replacements.
+
+Unlike in the paper, neighbours do not swap parts of their passive views. The addresses come from signed
+device records and from the local network, so a peer cannot fill the passive view with fakes.
 """
 
 from __future__ import annotations
@@ -17,50 +19,62 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
 Key = TypeVar("Key", bound=Hashable)
-"""A device, or the caller's handle for a device that is not identified yet."""
+"""The identifier of a peer: a device id, or any key of the caller's for a device not yet identified."""
 HOLDERS = 2
-"""The number of neighbours that should store each wanted author's records."""
+"""The number of neighbours that should store the records of each author that this node subscribes to."""
 SECTION_NEIGHBOURS = 4
-"""Neighbours sought in each section. Only its members carry its records, and in a large team they seldom meet
-by chance. A split then needs two groups of five that never picked each other."""
-AUTHORS_AN_EXCHANGE, MAX_STRETCH = 16, 32
-"""The interval between exchanges of a neighbour grows with the wanted authors, by at most this factor.
+"""The number of neighbours to seek in each section (a restricted part of a team).
 
-A new connection costs bytes for each author, and one exchange by any node heals a partition.
+Only a section's members carry the section's records, and in a large team they seldom meet by chance. With
+this number, a section splits only if two groups of five members never picked each other.
+"""
+AUTHORS_AN_EXCHANGE, MAX_STRETCH = 16, 32
+"""The growth of the interval between replacements of a neighbour, and the limit of that growth.
+
+The mean interval is multiplied by the number of subscribed authors divided by `AUTHORS_AN_EXCHANGE`, but at
+most by `MAX_STRETCH`. The interval grows because a new connection costs bytes for each author. A long
+interval is enough, because one replacement by any node heals a partition.
 """
 
 
 @value_class
 class ViewLimits:
-    """Limits on the number of neighbours, and the intervals for replacing one, in seconds."""
+    """Limits on the number of neighbours, and the intervals for replacing a neighbour, in seconds."""
 
     full: int = 32
-    """Up to this many known peers, as on a local network, all are neighbours."""
+    """The number of known peers up to which all become neighbours, as on a local network."""
     target: int = 16
-    """Neighbours sought in larger networks. 5 keep a random graph of 10,000 connected when half of it fails
-    (HyParView), and 16 halve the path length."""
+    """The number of neighbours to seek if more than `full` peers are known.
+
+    With 5 neighbours, a random graph of 10,000 nodes stays connected when half of the nodes fail (HyParView).
+    16 neighbours halve the path length.
+    """
     most: int = 32
     """The maximum of neighbours, including inbound ones."""
     dials: int = 8
-    """Concurrent dials."""
+    """The maximum number of connection attempts at one time."""
     exchange_every: float = 300.0
     """Interval for replacing a random link, so that a partition heals even when all slots are full."""
     exchange_when_lacking: float = 30.0
-    """The interval while only a candidate, and no neighbour, holds a wanted author."""
+    """The interval for replacing a neighbour while no neighbour stores a subscribed author's records.
+
+    This interval applies only if a candidate stores those records.
+    """
 
 
 @value_class
 class NeighbourCandidate(Generic[Key]):
-    """A possible neighbour, with the authors that it is known to hold."""
+    """A possible neighbour, with the authors whose records it is known to store (`holds`)."""
 
     key: Key
     trusted: bool = False
     near: bool = False
+    """Whether the device's owner is a known contact of the user, rather than a stranger."""
     holds: frozenset[AuthorId] = frozenset()
     sections: frozenset[str] = frozenset()
-    """The sections that its person shares with the user."""
+    """The team sections that both the device's owner and the user are in."""
     is_newly_added: bool = False
-    """Whether the user recently added that person to a section, so that they may not know of it yet."""
+    """Whether the user recently added the device's owner to a section. The owner may not know that yet."""
 
 
 class Neighbourhood(Generic[Key]):
@@ -83,16 +97,16 @@ class Neighbourhood(Generic[Key]):
         return self._neighbours.keys()
 
     def wanted(self, authors: Collection[AuthorId]) -> None:
-        """Set the authors that HOLDERS neighbours should hold."""
+        """Set the authors whose records should each be stored by `HOLDERS` neighbours."""
         self._wanted_authors = frozenset(authors)
 
     def describe(self, candidate: NeighbourCandidate[Key]) -> None:
-        """Update a neighbour's trust, and the authors that it stores."""
+        """Update what is known of a neighbour: whether it is trusted, and whose records it stores."""
         if candidate.key in self._neighbours:
             self._store_neighbour(candidate)
 
     def connected(self, candidate: NeighbourCandidate[Key]) -> Key | None:
-        """Add an inbound or outbound neighbour. Return the one to evict, if any."""
+        """Add an inbound or outbound neighbour. Return the neighbour to evict, if there are too many now."""
         self._store_neighbour(candidate)
         if candidate.key in self._newcomers:
             self._newcomers.discard(candidate.key)
@@ -135,7 +149,11 @@ class Neighbourhood(Generic[Key]):
         return self._fill_slots(list(ready), under_way, free_slots) if free_slots > 0 and ready else []
 
     def next_exchanges(self, now: float) -> tuple[float, float]:
-        """Return the times of the next exchange, with and without a missing wanted author."""
+        """Return the two possible times at which a neighbour is next replaced.
+
+        The first time applies if a candidate stores a subscribed author that no neighbour stores. The second
+        time applies in all other cases.
+        """
         if self._exchange_times is None:
             limits = self.limits
             stretch = min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
@@ -155,7 +173,11 @@ class Neighbourhood(Generic[Key]):
         dialling: Iterable[NeighbourCandidate[Key]],
         free_slots: int,
     ) -> list[Key]:
-        """Choose members of the sections with the fewest neighbours, and newly added members."""
+        """Choose section members to dial.
+
+        The choice covers the sections in which this node has the fewest neighbours, and members who were
+        newly added.
+        """
         active = [candidate for candidate in (*self._neighbours.values(), *dialling) if candidate.sections]
         members = [candidate for candidate in ready if candidate.sections]
         chosen = list[Key]()
@@ -179,7 +201,10 @@ class Neighbourhood(Generic[Key]):
         return chosen
 
     def _choose_newcomer(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
-        """Choose a newcomer if an exchange is due, preferring one that holds missing authors."""
+        """Choose a candidate to replace a neighbour, if a replacement is due.
+
+        Prefer a candidate that stores subscribed authors which no neighbour stores.
+        """
         missing = self._wanted_authors.difference(*(c.holds for c in self._neighbours.values()))
         gains = [(len(c.holds & missing), self._random(), c.key) for c in ready]
         gain, _, best = max(gains, key=lambda entry: entry[:2])
@@ -198,8 +223,8 @@ class Neighbourhood(Generic[Key]):
     ) -> list[Key]:
         """Choose candidates for the free slots.
 
-        A quarter of the slots goes to trusted devices, up to half to holders of rare authors, and the rest at
-        random.
+        A quarter of the slots goes to trusted devices. Until half of the slots are used, devices are
+        preferred that store authors whom few neighbours store. The remaining slots are filled at random.
         """
         chosen: list[Key] = []
         active = [*self._neighbours.values(), *dialling]
@@ -234,16 +259,17 @@ class Neighbourhood(Generic[Key]):
         return ready[int(self._random() * len(ready))]
 
     def _count_holders(self, candidates: Iterable[NeighbourCandidate[Key]]) -> dict[AuthorId, int]:
-        """Count the holders of each wanted author."""
+        """Count, for each subscribed author, the candidates that store the author's records."""
         return Counter(
             chain.from_iterable(candidate.holds & self._wanted_authors for candidate in candidates)
         )
 
     def _choose_eviction(self, spared: Key | None) -> Key | None:
-        """Choose a random neighbour of the lowest class to evict.
+        """Choose a random neighbour of the lowest rank to evict.
 
-        Strangers go first, then near peers, then holders of rare authors, then the trusted quarter
-        and the few members of a section.
+        Strangers are evicted first, and known contacts second. Third are devices that store authors whom few
+        neighbours store. Last are the trusted devices that fill a quarter of the slots, and the members of
+        sections with few neighbours.
         """
         candidates = [c for c in self._neighbours.values() if c.key != spared]
         if not candidates:

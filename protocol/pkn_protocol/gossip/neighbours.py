@@ -1,8 +1,10 @@
-"""Neighbours with their eager or lazy state and their queued ids.
+"""The gossip state of each neighbour: its place in the broadcast trees, and the ids queued for it.
 
-One shared tree serves all authors, since most neighbours want the same ones and a tree must exist before its
-record. But interests and shortest paths differ. So a bounded number of recent authors get their own trees,
-which start as the shared one.
+An eager link is part of a broadcast tree, and carries whole records. A lazy link carries only ids.
+
+One shared tree serves all authors. Most neighbours subscribe to the same authors, and a tree must exist
+before the record that it carries. But subscriptions and shortest paths differ. So a bounded number of recent
+authors get their own trees, which start as copies of the shared tree.
 """
 
 from __future__ import annotations
@@ -21,18 +23,29 @@ from pkn_protocol.values import dataclass
 
 @dataclass(slots=True)
 class Branch:
-    """A link's eager or lazy state in the shared tree, and in the own trees of recent authors."""
+    """One link's membership in the broadcast trees: the shared tree, and the trees of recent authors.
+
+    The link is eager in a tree that it belongs to, and lazy in any other tree.
+    """
 
     most_authors: int
+    """The maximum number of authors whose own trees are remembered."""
     shared: bool = False
+    """Whether the link is in the tree that all authors share."""
     _own: OrderedDict[AuthorId, bool] = field(default_factory=OrderedDict)
+    """Whether the link is in each recent author's own tree, the least recently used author first."""
     _duplicate_of: AuthorId | None = None
+    """The author of the last duplicate record that came over this link while it was in the shared tree."""
 
     def is_eager(self, author: AuthorId) -> bool:
         return self._own.get(author, self.shared)
 
     def set_eager(self, author: AuthorId, eager: bool, tree: Tree) -> None:
-        """Join or leave the author's tree, or the shared one too. Other authors' own trees stay."""
+        """Add the link to the author's broadcast tree, or remove it if `eager` is false.
+
+        With `Tree.EVERYBODY` the shared tree changes too. With `Tree.NOBODY` nothing changes. The own trees
+        of other authors stay as they are.
+        """
         if tree is Tree.NOBODY:
             return
         if tree is Tree.EVERYBODY and self.shared is not eager:
@@ -41,7 +54,10 @@ class Branch:
         self._set_author_state(author, eager)
 
     def used(self, author: AuthorId) -> None:
-        """Pin a used link in the author's tree, so that it outlasts changes of the shared one."""
+        """Note that the link carried a record of the author, and fix the link in the author's own tree.
+
+        The link then stays in that tree when the shared tree changes.
+        """
         if self.is_eager(author):
             self._set_author_state(author, True)
 
@@ -52,9 +68,10 @@ class Branch:
             self._own.popitem(last=False)
 
     def leaves(self, author: AuthorId) -> Tree:
-        """Note a duplicate push, and return the tree that the link should leave.
+        """Note that the link pushed a duplicate record, and return the tree that the link should leave.
 
-        That is the author's tree, or the shared tree after a duplicate of a second author.
+        The link normally leaves only the author's tree. It leaves the shared tree if its previous duplicate
+        was by another author.
         """
         if not self.shared:
             return Tree.AUTHOR
@@ -65,23 +82,26 @@ class Branch:
 
 @dataclass(slots=True)
 class Neighbour:
-    """The gossip state of one connected device.
-
-    `bit` stands for it in bit sets. `speaks` is false if it does not support gossip, and then it gets only
-    pushes.
-    """
+    """The gossip state of one connected device."""
 
     device: DeviceId
     bit: int
+    """The bit that stands for this neighbour in bit sets."""
     speaks: bool
+    """Whether the device supports gossip. A device that does not gets only whole records."""
     branch: Branch
     queue: dict[Name, None] = field(default_factory=dict)
     flush_at: int | None = None
+    """The time at which the ids in `queue` must be announced, or None."""
     settled_at: int | None = None
-    """Until this time ids are sent at once, since the tree grows along them. None before the first id."""
+    """The time until which the neighbour counts as new, or None before the first id is sent.
+
+    A new neighbour gets ids without delay, since the broadcast tree grows along announced ids.
+    """
     pruned: OrderedDict[AuthorId, int] = field(default_factory=OrderedDict)
-    """The time of the last prune that was sent, for each recent author."""
+    """For each recent author, the time at which the neighbour was last told to send only ids (a prune)."""
     undelivered: int = 0
+    """The number of records that the neighbour announced, but did not deliver on request."""
     ignored_until: int = 0
 
     @classmethod
@@ -132,9 +152,9 @@ class Neighbours:
         return [n for n in self if not known_by & n.bit and self._interests.takes(n.device, fresh)]
 
     def has_way(self, author: AuthorId) -> bool:
-        """Tell whether a neighbour is expected to push an author's records."""
+        """Tell whether any neighbour is expected to push an author's records to this node."""
         return any(n.is_eager(author) and self._interests.brings(n.device, author) for n in self)
 
     def is_wide(self, author: AuthorId) -> bool:
-        """Tell whether all neighbours in the shared tree want an author."""
+        """Tell whether all neighbours in the shared broadcast tree subscribe to an author."""
         return all(self._interests.brings(n.device, author) for n in self if n.branch.shared)

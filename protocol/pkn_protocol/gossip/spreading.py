@@ -20,14 +20,20 @@ from pkn_protocol.sync.spreading import ArrivalMode, CompareDue, Eager, Give, Lo
 from pkn_protocol.values import dataclass
 
 MAX_CHARGED = 16_384
-"""Limit on the useless work that a connection may cause, in records. It is four times `missing_each`."""
+"""The limit on the useless work that a connection may cause, counted in records.
+
+The value is four times `BroadcastLimits.missing_each`.
+"""
 FORGIVEN_A_SECOND = 8
-"""Charged records that are forgiven each second, about the rate that a lossy link causes."""
+"""The number of records that are deducted each second from a connection's count of useless work.
+
+A lossy link causes useless work at about this rate.
+"""
 
 
 @dataclass(slots=True)
 class _ChargeAccount:
-    """The useless work that a connection has caused, which decays with time."""
+    """A count of the useless work that a connection has caused. The count decays with time."""
 
     amount: float = 0.0
     updated_at: int = 0
@@ -56,8 +62,9 @@ class TreeSpreading:
         self._devices: dict[ConnectionId, DeviceId] = {}
         self._accounts: dict[ConnectionId, _ChargeAccount] = {}
         self._arriving: OrderedDict[Cid, AuthorId] = OrderedDict()
+        """The authors of the pushed records that are still being checked, by record id."""
         self._hops: dict[ConnectionId, dict[AuthorId, int]] = {}
-        """Hop counts of the ids that are being looked up."""
+        """The announced hop counts of the ids that are being looked up in the store."""
 
     @property
     def counts(self) -> Counts:

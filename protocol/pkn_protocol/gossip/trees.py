@@ -1,8 +1,10 @@
 """Joining, leaving, shortening and repairing the broadcast trees.
 
-A late record is requested outside the tree, without changing it. Under the paper's rule each lost packet
-rewires the tree, which tripled path lengths with 200 nodes and 10 % loss. A tree counts as broken only if it
-never delivers such records.
+If a tree is late with a record, the record is requested from another neighbour, and the tree stays as it is.
+A tree counts as broken only if it never delivers such records.
+
+In the Plumtree paper, each lost packet rewires the tree instead. That rule tripled the path lengths with 200
+nodes and 10 % loss.
 """
 
 from __future__ import annotations
@@ -19,24 +21,36 @@ from pkn_protocol.gossip.neighbours import Neighbour, Neighbours
 from pkn_protocol.records.ids import AuthorId, DeviceId
 
 LATE_MS = 2000
-"""Time for the tree to deliver a late record. A packet lost twice takes 0.9 s (RFC 6298 with Linux's minimum
-timeout)."""
+"""The time that the broadcast tree gets to deliver a record that has already come by another way.
+
+A packet that is lost twice takes 0.9 s (RFC 6298 with Linux's minimum timeout).
+"""
 _MISSES_UNTIL_BROKEN = 2.0
-"""Missed records before the tree changes. One may have been late for all nearby nodes."""
+"""The number of records that the broadcast tree must miss before the tree is changed.
+
+One miss is not enough, since that record may have been late for all nearby nodes.
+"""
 _DELIVERY_CREDIT = 1 / 3
-"""Credit for each delivered record, so that a tree that misses a third is broken."""
+"""The amount by which each delivered record lowers the tree's count of misses.
+
+So a tree that misses a third of the records counts as broken.
+"""
 _INITIAL_MISSES = 1.0
-"""An unproven tree starts with one miss."""
+"""The count of misses that a tree starts with, since it has not proven itself yet."""
 _MAX_DOUBTS = 1024
+"""The maximum number of pending checks on whether the tree delivers a late record."""
 _MAX_PARENTS = 1024
+"""The maximum number of authors for whom the neighbour that delivered the last record is remembered."""
 
 
 class Doubt(NamedTuple):
-    """A pending check of the tree: it should deliver by `due` a record that `giver` sent outside it."""
+    """A pending check on whether the broadcast tree also delivers a record that came by another way."""
 
     due: int
+    """The time by which the tree should deliver the record."""
     name: Name
     giver: DeviceId
+    """The neighbour outside the tree that sent the record."""
 
 
 class TreeHealth:
@@ -53,7 +67,7 @@ class TreeHealth:
         self._has_lost_link = True
 
     def brought(self, author: AuthorId, by: DeviceId) -> None:
-        """Note a delivery by the tree, even a late one."""
+        """Note that the broadcast tree delivered a record of `author`, on time or late. `by` sent it."""
         self._miss_score = max(0.0, self._miss_score - _DELIVERY_CREDIT)
         self._parents[author] = by
         self._parents.move_to_end(author)
@@ -65,11 +79,14 @@ class TreeHealth:
         return self._parents.get(author)
 
     def is_known(self, author: AuthorId) -> bool:
-        """Tell whether the tree has delivered this author before."""
+        """Tell whether the broadcast tree has delivered a record of this author before."""
         return author in self._parents
 
     def overdue(self, author: AuthorId, is_wide: bool) -> Tree:
-        """Return the tree to graft for an overdue record. `is_wide`: all tree neighbours want its author."""
+        """Return the tree, if any, that a neighbour joins when it is asked for an overdue record.
+
+        `is_wide` says that all neighbours in the shared tree subscribe to the record's author.
+        """
         if self._has_lost_link:
             self._has_lost_link = False
             return Tree.EVERYBODY
@@ -79,7 +96,7 @@ class TreeHealth:
         return Tree.NOBODY
 
     def doubt(self, name: Name, giver: DeviceId, now: int) -> None:
-        """Note a record that arrived outside the tree, to check on it later."""
+        """Note a record that came outside the broadcast tree, to check later whether the tree delivers it."""
         if len(self._doubts) < _MAX_DOUBTS:
             self._doubts.append(Doubt(now + LATE_MS, name, giver))
 
@@ -100,10 +117,11 @@ class TreeHealth:
 
 
 _PRUNE_INTERVAL_MS = 1000
-"""Milliseconds in which pushes that were already in flight cause no second prune."""
+"""The time after a prune in which duplicates cause no second prune, since they were already in flight."""
 _MAX_PRUNED = 64
+"""The maximum number of authors for whom the time of a neighbour's last prune is remembered."""
 _SLACK_HOPS = 2
-"""Extra hops tolerated in the shared tree."""
+"""The extra hops that a path in the shared tree may have, before a shorter path replaces it."""
 
 
 class Trees:
@@ -116,19 +134,22 @@ class Trees:
         self._limits = limits
 
     def begin(self, author: AuthorId, chosen: list[Neighbour]) -> None:
-        """Make the chosen neighbours eager for an author without a tree."""
+        """Start a broadcast tree for an author who has none, with the links to the `chosen` neighbours."""
         is_first = not any(n.branch.shared for n in self._neighbours)
         for neighbour in chosen:
             neighbour.branch.set_eager(author, True, Tree.EVERYBODY if is_first else Tree.AUTHOR)
 
     def brought(self, neighbour: Neighbour, author: AuthorId) -> None:
-        """Make a link eager after an unrequested push of a new record."""
+        """Add a link to the author's broadcast tree, after the neighbour pushed a new record unasked."""
         if not neighbour.is_eager(author):
             neighbour.branch.set_eager(author, True, self._tree_for_new_path(neighbour, author))
         neighbour.branch.used(author)
 
     def asked(self, neighbour: Neighbour, author: AuthorId) -> Tree:
-        """Graft a neighbour that is asked for records, and return the tree that it joins."""
+        """Decide which broadcast tree a neighbour joins when it is asked for records, and add it there.
+
+        Return that tree, or `Tree.NOBODY` if no tree changes.
+        """
         if neighbour.is_eager(author):
             return Tree.NOBODY
         if self._neighbours.has_way(author):
@@ -139,7 +160,10 @@ class Trees:
         return tree
 
     def missed(self, giver: DeviceId, author: AuthorId) -> list[Effect]:
-        """Count a record that the tree missed. If the tree is broken, graft its sender, `giver`."""
+        """Count a record that the broadcast tree failed to deliver, and that `giver` sent instead.
+
+        If the tree now counts as broken, add the link to `giver` to the tree.
+        """
         neighbour = self._neighbours.get(giver)
         if neighbour is None or neighbour.is_eager(author) or not self._interests.brings(giver, author):
             return []
@@ -152,12 +176,12 @@ class Trees:
         return [SendGraft(giver, author, (), tree)]
 
     def gave_nothing(self, neighbour: Neighbour, author: AuthorId) -> None:
-        """Undo the graft of a neighbour that did not answer."""
+        """Remove a neighbour from the broadcast tree again, because it did not answer a request."""
         tree = Tree.EVERYBODY if neighbour.branch.shared else Tree.AUTHOR
         neighbour.branch.set_eager(author, False, tree)
 
     def prune(self, neighbour: Neighbour, author: AuthorId, now: int) -> list[Effect]:
-        """Make a link lazy after a duplicate."""
+        """Remove a link from the broadcast tree, after the neighbour pushed a duplicate record."""
         pruned_at = neighbour.pruned.get(author)
         if pruned_at is not None and now - pruned_at < _PRUNE_INTERVAL_MS and not neighbour.is_eager(author):
             return []
@@ -175,9 +199,11 @@ class Trees:
     def shorten(
         self, parent: Neighbour, author: AuthorId, hops: int, nearest: tuple[int, DeviceId]
     ) -> list[Effect]:
-        """Switch to a neighbour whose path has `nearest[0]` hops instead of `hops`.
+        """Replace `parent` in the broadcast tree by a neighbour with a shorter path from the publisher.
 
-        It is closer to the publisher, so it cannot be downstream.
+        `hops` is the length of the path through `parent`. `nearest` is the length of the shorter path, and
+        the neighbour that has it. That neighbour is closer to the publisher, so it cannot be downstream of
+        this node.
         """
         shorter_hops, device = nearest
         new_parent = self._neighbours.get(device)
@@ -203,9 +229,10 @@ class Trees:
         return [SendPrune(parent.device, author, tree), SendGraft(device, author, (), tree)]
 
     def _tree_for_new_path(self, neighbour: Neighbour, author: AuthorId) -> Tree:
-        """Return the tree that a new path joins.
+        """Return the broadcast tree that the link to `neighbour` should join.
 
-        That is the shared one, unless its neighbours do not deliver this author.
+        The link normally joins the shared tree. It joins only the author's tree if the other neighbours in
+        the shared tree do not deliver this author's records.
         """
         others = [n for n in self._neighbours if n is not neighbour and n.branch.shared]
         if not others or neighbour.branch.shared:

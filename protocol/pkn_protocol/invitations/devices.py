@@ -1,4 +1,4 @@
-"""The `data` of the messages by which a new device joins its person (SPEC, Devices, Joining)."""
+"""The `data` field of the messages by which a new device joins an identity (SPEC, Devices, Joining)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pkn_protocol.values import value_class
 PUBLIC_NAME = "this device"
 """The name in every `device` record. These records are public, so the name says nothing about the machine."""
 GUEST_AGENT = "pkn-join/"
-"""The beginning of the `agent` of a machine that connects only to join."""
+"""The prefix of the `agent` (program name) that a machine sends if it connects only to join."""
 _SIGNATURE_BYTES = 64
 _MAX_RECORDS = 8
 
@@ -35,7 +35,7 @@ class Consent:
 
     @classmethod
     def decode(cls, data: bytes) -> Consent:
-        """Read the `data` of `join`. Raises BadEncoding, BadField."""
+        """Decode the `data` field of a `join` message. Raises BadEncoding, BadField."""
         fields = Fields(decode(data, most_bytes=limits.RECORD_BYTES))
         return cls(
             DeviceId(fields.bytes("device", KEY_BYTES)),
@@ -56,12 +56,15 @@ class Consent:
 
 
 def write_admission(blocks: list[bytes]) -> bytes:
-    """Write the `data` of `joined`: the new `device` record, then records that the machine needs to start."""
+    """Encode the `data` field of a `joined` message, which admits a new device.
+
+    `blocks` has the new `device` record first, and then the records that the new machine needs to start.
+    """
     return encode({"records": list(blocks)})
 
 
 def read_admission(data: bytes, author: AuthorId, device: DeviceId) -> list[Record]:
-    """Read and verify the `data` of `joined`. Raises BadEncoding, BadField, RecordError."""
+    """Decode and verify the records in a `joined` message. Raises BadEncoding, BadField, RecordError."""
     fields = Fields(decode(data, most_bytes=_MAX_RECORDS * limits.RECORD_BYTES))
     blocks = checked_list(fields.take("records"), "records", 1, _MAX_RECORDS)
     records = [decode_record(checked_bytes(block, "records", 1, limits.RECORD_BYTES)) for block in blocks]

@@ -15,14 +15,22 @@ from pkn_protocol.values import value_class
 VERSION = 1
 SECRET_BYTES = 16
 DEFAULT_PORT = 7867
-"""Port that an address without one means."""
+"""The port that is used if an address states none."""
 MAX_BYTES = 91
-"""Size limit of an invitation. With the prefix it makes 149 characters, and a QR code of 37 modules."""
+"""The size limit of an encoded invitation.
+
+As text with its prefix, an invitation of this size has 149 characters, and fits a QR code that is 37 modules
+wide.
+"""
 MAX_ADDRESSES = 8
 MAX_INTRODUCERS = 2
+"""The maximum number of addresses of the inviter's friends in an invitation."""
 MINUTE_MS = 60_000
 REMEMBERED_MS = 30 * 24 * 60 * MINUTE_MS
-"""Time for which an inviter remembers whom an expired invitation admitted. The answer may have been lost."""
+"""The time for which an inviter remembers whom an expired invitation admitted.
+
+The guest may ask again, because the inviter's answer may have been lost.
+"""
 _HASH_BYTES = 16
 _EXPIRY_BYTES = 4
 _PORT_BYTES = 2
@@ -30,8 +38,13 @@ _CHECKSUM_BYTES = 2
 _HEADER_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
 MIN_BYTES = _HEADER_BYTES + _CHECKSUM_BYTES
 PIN_BYTES = 12
+"""The size of a pin: the hash by which an invitation link names its circle."""
 _IP_ENTRY, _HOST_NAME_ENTRY, _INTRODUCER_ENTRY, _PIN_ENTRY = 0, 1, 2, 3
-"""Types of entries. Only the first pin of a link counts. An empty second one says that there is a mailbox."""
+"""The types of the entries that follow an invitation's header.
+
+In an invitation link, the first pin entry is the hash that names the circle. An empty second pin entry says
+that the circle has a mailbox.
+"""
 _MAX_ENTRY_BYTES = 63
 _IP_LENGTHS = (4, 16)
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
@@ -45,7 +58,7 @@ class Kind(IntEnum):
     DEVICE = 1
     """A further machine of the same person."""
     CIRCLE = 2
-    """A link: any number of people who join a named circle."""
+    """An invitation link, by which any number of people join a named circle."""
 
 
 class Flaw(Enum):
@@ -88,9 +101,9 @@ class Invitation:
     introducers: tuple[Address, ...] = ()
     """Addresses of the inviter's friends, who pass the guest on to the inviter."""
     pin: bytes = b""
-    """The hash by which a link names its circle."""
+    """The keyed hash by which an invitation link names its circle."""
     mailbox: bool = False
-    """Whether the circle has a mailbox, in which the guest can leave a join request (a knock)."""
+    """Whether the circle has a mailbox on a shared drive, in which the guest can leave a join request."""
 
     def is_by(self, author: AuthorId) -> bool:
         """Tell whether an author made this invitation."""
@@ -105,7 +118,10 @@ def hash_key(author: AuthorId) -> bytes:
 def fitting_introducers(
     introducers: Iterable[Address], beside: Iterable[Address], pin: bytes = b"", *, mailbox: bool = False
 ) -> tuple[Address, ...]:
-    """Choose the introducers that fit into an invitation which already has the addresses `beside`."""
+    """Choose the addresses of relaying friends that fit into an invitation.
+
+    `beside` are the inviter's own addresses, which the invitation already has.
+    """
     used_bytes = len(_encode_entries(beside, (), pin, mailbox))
     return _choose_fitting(introducers, _encode_introducer, used_bytes)[:MAX_INTRODUCERS]
 
@@ -137,7 +153,7 @@ def _choose_fitting(
 
 
 def encode_invitation(invitation: Invitation) -> bytes:
-    """Write an invitation whose addresses are known to fit."""
+    """Encode an invitation as bytes. The caller must have chosen addresses that fit."""
     entries = _encode_entries(
         invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox
     )
@@ -161,7 +177,7 @@ def decode_invitation(data: bytes) -> Invitation:
     """Decode an invitation. `data` must have the length that its second byte states.
 
     Raises:
-        BadInvitation: with the flaw.
+        BadInvitation: the data is damaged or of a later version, as the error's `flaw` says.
     """
     body = data[:-_CHECKSUM_BYTES]
     checksum = data[-_CHECKSUM_BYTES:]

@@ -1,6 +1,7 @@
 """Links: invitations into a named circle (SPEC, Invitations, Links).
 
-The guest signs with a key from the secret. So a host needs only the public key, and cannot use the link.
+The guest signs with a key that is derived from the link's secret. So the host who admits the guest needs only
+the public key, and cannot use the link to join.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _MAX_HOST_BYTES = 64
 
 
 def link_key(secret: bytes) -> Ed25519Key:
-    """Derive the key pair of a link."""
+    """Derive the signing key pair of an invitation link from the link's secret."""
     seed = blake2b(key=secret, digest_size=SEED_BYTES, person=b"pkn link key   1").digest()
     return Ed25519Key.from_seed(seed)
 
@@ -34,7 +35,10 @@ def pin_of(secret: bytes, circle: str) -> bytes:
 
 
 def link_proof(secret: bytes, transcript: bytes) -> tuple[bytes, bytes]:
-    """Return the link's public key, and its signature for the connection with this transcript."""
+    """Return the link's public key, and a signature that proves possession of the link.
+
+    The signature is valid only on the connection that has this handshake `transcript`.
+    """
     key = link_key(secret)
     return key.public, key.sign(_SIGNING_CONTEXT + transcript)
 
@@ -45,12 +49,17 @@ def proves_link(public: bytes, transcript: bytes, signature: bytes) -> bool:
 
 
 def write_welcome(circle: str, blocks: Sequence[bytes]) -> bytes:
-    """Write the `data` for an admitted guest: the circle, and the records that make them a member."""
+    """Encode the `data` of the reply to an admitted guest: the circle, and the membership records."""
     return encode({"circle": circle, "records": list(blocks)})
 
 
 def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
-    """Read what `write_welcome` wrote. Raises BadEncoding, or BadField, also for another circle."""
+    """Decode the circle and the records that `write_welcome` encoded.
+
+    Raises:
+        BadEncoding: the data cannot be decoded.
+        BadField: a field is invalid, or the circle is not the link's circle.
+    """
     circle, fields = _read_circle_fields(data, link)
     values = checked_list(fields.take("records"), "records", 0, _MAX_WELCOME_RECORDS)
     blocks = [block for block in values if isinstance(block, bytes)]
@@ -60,16 +69,21 @@ def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
 
 
 def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
-    """Write the `data` that refers a guest, who is not admitted, to the addresses of admins.
+    """Encode the `data` of a reply that does not admit a guest, but gives the addresses of admins.
 
-    It shows that the host knows the link's circle.
+    The data includes the circle, which shows the guest that the host knows the link's circle.
     """
     fitting = [admin for admin in admins if len(admin.host.encode()) <= _MAX_HOST_BYTES][:MAX_ADDRESSES]
     return encode({"circle": circle, "admins": [[admin.host, admin.port] for admin in fitting]})
 
 
 def read_referral(data: bytes, link: Invitation) -> list[Address]:
-    """Read the addresses of admins. Raises BadEncoding, or BadField, also for another circle."""
+    """Decode the addresses of admins that `write_referral` encoded.
+
+    Raises:
+        BadEncoding: the data cannot be decoded.
+        BadField: a field is invalid, or the circle is not the link's circle.
+    """
     admins = checked_list(_read_circle_fields(data, link)[1].take("admins"), "admins", 0, MAX_ADDRESSES)
     return [
         Address(checked_text(host, "admins", _MAX_HOST_BYTES, 1), checked_integer(port, "admins", 1, 65_535))

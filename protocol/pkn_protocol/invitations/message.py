@@ -15,7 +15,11 @@ MAX_FILE_BYTES = 64 * 1024
 TEAM_LABEL = "Team"
 INVITER_LABEL = "Invited by"
 _MAX_NAME_BYTES = 64
-"""Names are short because Windows cuts `mailto:` at about 2,000 characters, and the invitation comes last."""
+"""The size limit of a name in the message.
+
+Windows cuts a `mailto:` address at about 2,000 characters. Long names would cut off the invitation, which
+comes last.
+"""
 
 _JOINING_STEPS = """\
 1. Install pkn, if you do not have it yet.
@@ -63,9 +67,9 @@ def write_message(invitation: Invitation, *, inviter: str, until: str) -> Invita
 
 
 def read_message_field(text: str, label: str) -> str:
-    """Return the value after `label` in a message, or an empty text.
+    """Return the value after `label` in an invitation message, or an empty text.
 
-    It is for display only, since anybody can write it.
+    The value is for display only, since anybody can write such a message.
     """
     match = re.search(rf"^[> ]*{label}: ([^\r\n]{{1,{_MAX_NAME_BYTES}}})\r?$", text, re.MULTILINE)
     return match[1].strip() if match and match[1].isprintable() else ""

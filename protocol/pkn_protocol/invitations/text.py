@@ -1,7 +1,8 @@
 """An invitation as a text that people send each other (SPEC, Invitations).
 
-The text is `PKN` and digits of base 32. Chat programs break lines, add spaces and quote marks, and make
-links. So a reader drops everything but letters and digits, and the invitation itself says where it ends.
+The text is `PKN`, followed by digits of base 32. Chat programs break lines, add spaces and quote marks, and
+turn text into links. So the parser drops everything but letters and digits. The invitation states its own
+length, which tells the parser where it ends.
 """
 
 from __future__ import annotations
@@ -21,13 +22,13 @@ from pkn_protocol.invitations.invitation import (
 
 PREFIX = "PKN"
 MAX_READ = 64 * 1024
-"""Characters of a text that are searched for an invitation: a long message."""
+"""The number of characters of a text that are searched for an invitation, enough for a long message."""
 _DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's base 32: no I, L, O or U, and only characters that a QR code stores in 5.5 bits."""
 _DIGIT_VALUES = {digit: value for value, digit in enumerate(_DIGITS)} | {"O": 0, "I": 1, "L": 1}
 _BITS_PER_DIGIT = 5
 _LENGTH_DIGITS = 4
-"""Digits that hold the first two bytes; the second one is the length."""
+"""The number of base-32 digits that hold an invitation's first two bytes. The second byte is the length."""
 
 
 def write_invitation(invitation: Invitation) -> str:
@@ -53,10 +54,10 @@ def is_friend_invitation(text: str) -> bool:
 
 
 def read_invitation(text: str) -> Invitation:
-    """Find the invitation in a text, whatever stands around it.
+    """Find and decode the invitation in a text, which may have other words around it.
 
     Raises:
-        BadInvitation: there is none, or it is damaged, or of a later version.
+        BadInvitation: the text has no invitation, or the invitation is damaged or of a later version.
     """
     characters = "".join(char for char in text[:MAX_READ] if char.isascii() and char.isalnum()).upper()
     flaws: list[Flaw] = []

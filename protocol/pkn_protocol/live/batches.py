@@ -12,32 +12,49 @@ from pkn_protocol.records.limits import DRAFT_FIELD_SIZES
 from pkn_protocol.values import value_class
 
 NAME_BYTES = 16
-"""Size of a node's name: the hash of a start, or of a batch together with its parent's name."""
+"""The size of the hash that names a node in a draft's tree of edits.
+
+The root's name is the hash of the draft's start. Any other name is the hash of a batch and of its parent's
+name.
+"""
 TAB_BYTES = 8
+"""The size of the id of a browser tab."""
 MAX_SEQ = 2**32 - 1
+"""The highest sequence number of a tab's batch."""
 MAX_STEP_BYTES = 256 * 1024
 """Size limit of the steps in one batch, such as a long pasted text."""
 MAX_RUN_BATCHES = 256
+"""The maximum number of batches in one message."""
 MAX_RUN_BYTES = 384 * 1024
-"""Size limit of the steps in one message. With their other fields they fit into the largest frame."""
+"""The size limit of the editing steps in one message.
+
+Together with the other fields of the batches, this size still fits into the largest frame.
+"""
 MAX_TEXT_BYTES = 384 * 1024
+"""The size limit of the text that a shared draft begins with."""
 MAX_CURSOR_BYTES = 512
 MAX_HOPS = 8
+"""The maximum number of times that editing steps are forwarded on their way to the draft's host."""
 MAX_SUMMARY_NAMES = 512
+"""The maximum number of node names by which a device tells a peer which edits it has."""
 MAX_DISCARDED_TABS = 256
+"""The maximum number of browser tabs in one notice of discarded edits."""
 _KEY_PREFIX_BYTES = DRAFT_FIELD_SIZES.start
 _CLOCK_ENTRY_BYTES = DRAFT_FIELD_SIZES.step
 
 Clock: TypeAlias = Mapping[bytes, int]
-"""A vector clock: the number of each tab's last batch.
+"""A vector clock of a branch of edits: for each browser tab, the number of the tab's last batch.
 
-A branch that has this batch also has the tab's earlier ones.
+A branch that has a tab's batch also has all earlier batches of that tab.
 """
 
 
 @value_class
 class DraftStart:
-    """The text that a draft begins with. Of two starts, the one with the greater (`time`, key) wins."""
+    """The text that a shared draft begins with.
+
+    If two starts compete, the start with the later `time` wins. For equal times, the greater `key` wins.
+    """
 
     versions: tuple[Cid, ...]
     time: int
@@ -54,7 +71,7 @@ class DraftStart:
 
 @value_class
 class Batch:
-    """Editing steps from one browser tab. Only editors can interpret them.
+    """A group of editing steps from one browser tab. Only the browser's editor can interpret the steps.
 
     A batch keeps `tab` and `seq` when it is rebased.
     """
@@ -82,7 +99,7 @@ def _hash_node(parent: bytes, value: Value) -> bytes:
 
 
 def clock_of(batches: Iterable[Batch]) -> dict[bytes, int]:
-    """Make the clock of a branch. The tab that typed last comes last."""
+    """Make the vector clock of a branch from its batches. The tab that typed last is the last key."""
     clock: dict[bytes, int] = {}
     for batch in batches:
         clock.pop(batch.tab, None)
@@ -115,12 +132,18 @@ def read_clock(data: bytes) -> dict[bytes, int]:
 
 
 def write_draft_field(key: bytes, clock: Clock) -> bytes:
-    """Encode a version's field `draft`. If the clock has too many tabs, only the last ones are kept."""
+    """Encode the field `draft` of a published version: a prefix of the draft's key, and the clock.
+
+    If the clock has too many tabs, only the last tabs are kept.
+    """
     return key[:_KEY_PREFIX_BYTES] + write_clock(clock)[_KEY_PREFIX_BYTES - DRAFT_FIELD_SIZES[-1] :]
 
 
 def is_same_draft(field: bytes, key: bytes) -> bool:
-    """Tell whether a version's field `draft` belongs to the draft of `key`, which may be such a field too."""
+    """Tell whether a version's field `draft` belongs to the draft that has this `key`.
+
+    The field `draft` of another version may be passed as `key`.
+    """
     return field[:_KEY_PREFIX_BYTES] == key[:_KEY_PREFIX_BYTES]
 
 

@@ -1,6 +1,7 @@
-"""Merge of a private draft onto the text left by an erasure, a move or tidying (SPEC, Live, Private drafts).
+"""Merge of a private draft onto a page's surviving text (SPEC, Live, Private drafts).
 
-A *gap* is the `[erased]` that stands in place of erased words.
+The surviving text (`survivor`) is what remains after an erasure, a move, or the deletion of old versions. A
+*gap* is the placeholder `[erased]`, which stands in place of erased words.
 """
 
 from __future__ import annotations
@@ -15,11 +16,14 @@ from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
 from pkn_protocol.values import value_class
 
 _MIN_ERASED_CHARS = 4
-"""Shorter words cannot be erased."""
+"""Minimum length of a word or phrase that can be erased."""
 _CONTEXT_CHARS = 24
 """Characters on each side of a gap that are used to find its position in an earlier text."""
 _MIN_CONTEXT_WORDS = 3
-"""With fewer words around a gap, as in "Call [erased]", a lone writer's new lines match it by chance."""
+"""Minimum number of words around a gap for searching the lines that a lone writer has added.
+
+With fewer words, as in "Call [erased]", an unrelated new line could match by chance.
+"""
 _MAX_GAPS = 64
 _MAX_PHRASE_CHARS = 200
 _WORD = re.compile(r"\w+")
@@ -55,11 +59,13 @@ def merge_draft(
     has_new_erasure: bool,
     is_shared: bool = False,
 ) -> DraftContent:
-    """Apply the changes between `start` and `present` to `survivor`. Conflicts get marks.
+    """Apply a draft's changes to the page's surviving text, and put conflict markers around conflicts.
 
-    `has_new_erasure` says that the page's erasure level is above the draft's. Without a start every
-    difference gets marks. `is_shared` says that colleagues had the draft open, and may have published its
-    typing.
+    `start` is the text that the draft began with, and `present` is the draft's text now. If `start` is None,
+    every difference from `survivor` counts as a conflict.
+
+    `has_new_erasure` says that words were erased from the page since the draft began. `is_shared` says that
+    colleagues had the draft open, so they may have published what was typed in it.
     """
     clean = make_eraser(start, present, survivor, has_new_erasure=has_new_erasure, is_shared=is_shared)
     start = start and start.cleaned(clean)
@@ -84,9 +90,9 @@ def make_eraser(
     has_new_erasure: bool,
     is_shared: bool = False,
 ) -> Callable[[str], str]:
-    """Return a function that replaces the erased words in a draft's text with gaps.
+    """Return a function that replaces the erased words in a draft's text with `[erased]`.
 
-    No record names those words, so they are inferred by comparing the texts.
+    No record names the erased words, so they are inferred by comparing the texts.
     """
     before = start.full_text if start else ""
     after = survivor.full_text
@@ -107,7 +113,7 @@ def make_eraser(
 
 
 def erase_as_in_saved(start: DraftContent | None, present: DraftContent, saved: DraftContent) -> DraftContent:
-    """Remove from an open editor's text the words that were erased in its `saved` draft."""
+    """Remove from an open editor's text the words that were erased in the editor's `saved` draft."""
     # Match the gaps against the start first, or a line typed since could be taken for the erased one.
     present = present.cleaned(make_eraser(start, DraftContent(), saved, has_new_erasure=False))
     return present.cleaned(make_eraser(present, DraftContent(), saved, has_new_erasure=False))
@@ -123,7 +129,10 @@ def _phrase_pattern(phrase: str) -> str:
 
 
 def _find_erased_phrases(before: str, present: str, survivor: DraftContent, min_words: int) -> Iterator[str]:
-    """Find the phrases that stood where the survivor has new gaps. A secret may consist of short words."""
+    """Find the phrases that `survivor` has newly replaced with `[erased]`.
+
+    Whole phrases are needed, since a secret may consist of words that are too short to be erased singly.
+    """
     after = survivor.full_text
     front_matter = FRONT_MATTER.match(survivor.text)
     old_lines = lines_of(before)
@@ -159,7 +168,10 @@ def _find_between(left: str, right: str, lines: Sequence[str]) -> list[str]:
 
 
 def find_added_passages(start: DraftContent, present: DraftContent) -> list[str]:
-    """List the passages that a draft added, for a page that its writer can no longer read."""
+    """List the passages that a draft has added to the text that it began with.
+
+    They are what is kept if the draft's writer can no longer read the page.
+    """
     old_lines = lines_of(start.full_text)
     new_lines = lines_of(present.full_text)
     in_old = set(old_lines) - {""}

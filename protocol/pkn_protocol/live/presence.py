@@ -6,16 +6,20 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid, DeviceId
 
 REPEAT_SECONDS = 20.0
+"""The interval at which a device repeats its announcement while it has the page open."""
 LIFETIME_SECONDS = 45.0
 """Lifetime of an announcement. It is long enough to survive one lost repetition."""
 _LOST_GRACE_SECONDS = 2.0
 MAX_ANNOUNCEMENTS = 1024
 MAX_PER_NEIGHBOUR = 256
-"""Limit on the announcements from one neighbour, so that a liar leaves room for the others."""
+"""Limit on the announcements from one neighbour, so that a flood from one cannot crowd out the others."""
 
 
 class Presence:
-    """The latest announcement of each device for each page that it edits, with its expiry and sender."""
+    """A table of the latest announcement that each device has made for each page that it edits.
+
+    Each entry also has the announcement's expiry time, and the neighbour that delivered it.
+    """
 
     def __init__(self) -> None:
         self._entries: dict[tuple[Cid, DeviceId], tuple[m.Writing, float, DeviceId | None]] = {}
@@ -39,7 +43,10 @@ class Presence:
         return True
 
     def on_neighbour_lost(self, device: DeviceId, now: float) -> None:
-        """Expire a disconnected neighbour's announcements soon. If it still writes, it repeats them."""
+        """Shorten the lifetime of the announcements of a neighbour that has disconnected.
+
+        A neighbour that still has the page open will repeat its announcements.
+        """
         for key, (announcement, expires_at, source) in self._entries.items():
             if announcement.writer.device == device:
                 self._entries[key] = announcement, min(expires_at, now + _LOST_GRACE_SECONDS), source

@@ -1,7 +1,8 @@
-"""Merge of the two texts that one shared draft became during a network split, once no editor is open.
+"""Merge of the two texts into which a shared draft diverged during a network split.
 
-No version has the draft's text at the split. So an ordinary merge would treat all that was typed before the
-split as two insertions. This merge keeps a line that both sides added only once.
+This merge is used once no editor is open. No version records the draft's text at the moment of the split. So
+an ordinary merge would duplicate everything that was typed before the split. Here, a line that both sides
+added appears only once.
 """
 
 from __future__ import annotations
@@ -15,13 +16,16 @@ from pkn_protocol.text.matching import LineMatcher
 
 _WORD = re.compile(r"\s*\S+|\s+")
 _MIN_SHARED_WORDS = 3
-"""With this many words shared at their ends, two lines always count as one. Short lines need fewer."""
+"""The number of equal words at the start and end that makes two lines count as the same line.
+
+Short lines need fewer equal words.
+"""
 _LOOKAHEAD_LINES = 8
-"""The number of lines that are searched for the other side's form of a line that both sides continued."""
+"""How many of the other side's lines are searched for the counterpart of a line that both sides edited."""
 
 
 def rejoin_texts(base: str, left: str, right: str) -> str:
-    """Merge two texts that grew from `base`, and keep the lines that both added only once.
+    """Merge two texts that grew from `base`. A line that both texts added appears only once.
 
     Raises TooDifferent if comparing the texts would take too long.
     """

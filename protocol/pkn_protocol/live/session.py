@@ -1,8 +1,12 @@
 """One daemon's state machine for editing a page together with other devices (SPEC, Live).
 
-The device that has attended longest is the host. Each daemon follows the neighbour with the shortest path to
-it. Offers go up these paths, and batches and cursors spread along them. A host only prevents branches: while
-there are two hosts, nothing is lost.
+The *host* is the device that has had the page open longest. It puts all edits into one order. Each daemon
+routes through the neighbour with the shortest path to the host.
+
+An *offer* asks the host to append batches of editing steps. Offers travel towards the host. Accepted batches
+and cursors spread along the same paths.
+
+The host only keeps the draft from branching. So nothing is lost while there are two hosts.
 """
 
 from __future__ import annotations
@@ -19,9 +23,9 @@ from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.values import dataclass
 
 RETRY_SECONDS = 2.0
-"""Timeout of an offer.
+"""The time after which an offer of editing steps is sent to the host again.
 
-If the line has not grown by then, the offer was lost or the path to the host is dead.
+If the draft has not grown by then, the offer was lost or the path to the host is dead.
 """
 _MAX_TABS = 128
 
@@ -33,19 +37,20 @@ class _Peer:
     route: m.Attend
     sent_route: m.Attend | None = None
     has_our_summary: bool = False
-    """Whether this side has sent the summary of its tree (`m.Held`)."""
+    """Whether this device has sent the peer the summary of the local tree (`m.Held`)."""
     summary: m.Held | None = None
     served_tree: StepTree | None = None
+    """The local tree whose nodes have been sent to the peer, or None if sending has to begin anew."""
     sent_nodes: int = 0
-    """The number of nodes of `served_tree` that the peer has, in their order."""
+    """The number of nodes that the peer has, counted from the start of `served_tree.order`."""
     cursor_counts: dict[bytes, int] = field(default_factory=dict)
-    """The count of each cursor that the peer has."""
+    """For each browser tab, the sequence number of the latest cursor position that the peer has."""
 
 
 class LiveSession:
-    """The live editing of one page on this device: its peers, its route to the host, and the draft.
+    """The live editing of one page on this device: the peers, the route to the host, and the draft.
 
-    Call `advance` after any other method, and at `deadline`. It returns the messages to send.
+    Call `advance` after any other method, and at `deadline`. `advance` returns the messages to send.
     """
 
     def __init__(self, item: Cid, me: m.Contact, since: int, tree: StepTree | None = None) -> None:
@@ -56,7 +61,10 @@ class LiveSession:
         self.cursors: dict[bytes, m.Cursor] = {}
         self.route = self._route_as_host = m.Attend(item, since, (me.device,))
         self.suspect: DeviceId | None = None
-        """The upstream neighbour, if the last `advance` had to repeat an offer. It may be unreachable."""
+        """The neighbour towards the host, if that neighbour may be unreachable.
+
+        This is set when the last `advance` had to repeat an offer.
+        """
         self._cursor_count = since
         self._turns = OfferQueue()
         self._offers_to_forward: list[m.Submit] = []
@@ -83,7 +91,10 @@ class LiveSession:
         return replace(self.route, first=True)
 
     def adopt_start(self, start: DraftStart) -> None:
-        """Switch to a new draft with this start, if it outranks the current draft's start."""
+        """Switch to a new draft that begins with `start`, if `start` outranks the current draft's.
+
+        The start with the later time wins, or else the one with the greater key.
+        """
         if self.tree is None or (start.time, start.key()) > self.tree.rank:
             self.tree = StepTree(start)
 
@@ -92,7 +103,7 @@ class LiveSession:
         self._own_offers[tab] = m.Submit(self.item, tab, parent, tuple(batches)), None
 
     def move_cursor(self, tab: bytes, place: str) -> None:
-        """Move the cursor of one of this machine's tabs. An empty place removes it."""
+        """Move the cursor of one of this machine's browser tabs. An empty `place` removes the cursor."""
         self._cursor_count += 1
         self._store_cursor(m.Cursor(self.item, tab, self.me, self._cursor_count, place))
 
@@ -164,7 +175,10 @@ class LiveSession:
             self._own_offers = {tab: (offer, None) for tab, (offer, _) in self._own_offers.items()}
 
     def _due_own_offers(self, now: float) -> Iterator[m.Submit]:
-        """Yield the offers to send. An outdated offer is sent once, to reserve a turn in the host's queue."""
+        """Yield the offers of this machine's tabs that have to be sent now.
+
+        An offer that is already outdated is still sent once, to reserve its tab a turn in the host's queue.
+        """
         for tab, (offer, retry_at) in list(self._own_offers.items()):
             if retry_at is None or (retry_at <= now and self._is_offer_open(offer)):
                 self._own_offers[tab] = offer, now + RETRY_SECONDS

@@ -1,8 +1,11 @@
-"""A shared draft as a tree of batches. Its longest branch is the *line*, which editors show.
+"""A shared draft as a tree of batches of editing steps.
 
-Two copies merge by their union. So a change of host, two people who open a page at once, and a healed split
-are one case: the tree has a branch beside its line. Editors rebase that branch's batches onto the line, and
-no branch takes a batch twice.
+The longest branch is called the *line*, and is what editors show. Two copies of a tree merge by taking the
+union of their nodes.
+
+A change of host, two people who open a page at once, and the end of a network split all have the same result:
+the tree gets a side branch. Editors rebase the side branch's batches onto the line. No branch contains a
+batch twice.
 """
 
 from __future__ import annotations
@@ -26,9 +29,10 @@ from pkn_protocol.records.ids import AuthorId
 MAX_TREE_BYTES = 24 * 1024 * 1024
 """Size limit of a tree: some 80,000 keystrokes, or five people who type for an hour without a pause."""
 MAX_TIPS = 256
+"""Limit on the branches of a tree. A tip is the last node of a branch."""
 MAX_TABS = 4096
 _NODE_OVERHEAD_BYTES = 200
-"""The bytes that each batch counts in addition to its steps."""
+"""The bytes that each batch adds to the tree's size, besides the bytes of its steps."""
 
 
 class Node(NamedTuple):
@@ -38,7 +42,7 @@ class Node(NamedTuple):
     batch: Batch
     depth: int
     source: bytes | None
-    """The device that sent it."""
+    """The device from which the batch was received, if any."""
 
 
 Run = tuple[bytes, tuple[Batch, ...]]
@@ -46,7 +50,10 @@ Run = tuple[bytes, tuple[Batch, ...]]
 
 
 class StepTree:
-    """The batches of one shared draft, as a tree below its start. Nodes are named by their hashes."""
+    """The batches of editing steps of one shared draft, as a tree whose root is the draft's initial text.
+
+    The name of a node is its hash.
+    """
 
     def __init__(self, start: DraftStart) -> None:
         self.start = start
@@ -60,7 +67,7 @@ class StepTree:
         """The author of each tab."""
         self.size = 0
         self.visited_nodes = 0
-        """The nodes that were visited in search of branches. It measures the work that a peer causes."""
+        """The number of nodes visited in searches for branches, as a measure of the work a peer causes."""
         self._tip_clocks: dict[bytes, dict[bytes, int]] = {self.key: {}}
 
     @property
@@ -70,12 +77,12 @@ class StepTree:
 
     @property
     def head(self) -> bytes:
-        """The name of the line's last node, or the start's key if the tree is empty."""
+        """The name of the longest branch's last node, or the root's key if the tree has no nodes."""
         return self.line[-1] if self.line else self.key
 
     @property
     def clock(self) -> Clock:
-        """The clock of the line."""
+        """The vector clock of the longest branch: the number of each tab's last batch there."""
         return self._tip_clocks[self.head]
 
     @property
@@ -88,9 +95,10 @@ class StepTree:
         return merge_clocks(self._tip_clocks.values())
 
     def author_of_tab(self, tab: bytes) -> AuthorId | None:
-        """Return the person who typed a tab's batches, or None.
+        """Return the person who typed the batches of a browser tab, or None.
 
-        The tab that is named after the draft's key has no author: its batches only parse the start again.
+        The pseudo-tab whose id is a prefix of the draft's key has no author. Its batches come from parsing
+        the initial text again, and not from typing.
         """
         return None if self.key.startswith(tab) else self.authors.get(tab)
 
@@ -104,7 +112,7 @@ class StepTree:
     def add(self, parent: bytes, batches: Iterable[Batch], source: bytes | None = None) -> None:
         """Add a chain of batches after `parent`, if that node is known.
 
-        Stop at the first batch that its branch already has, or that exceeds a limit.
+        Stop at the first batch that exceeds a limit, or that occurs earlier on the same branch.
         """
         for batch in batches if self.has_node(parent) else ():
             name = batch.name(parent)
@@ -136,7 +144,10 @@ class StepTree:
         return [self.nodes[name].batch for name in names]
 
     def find_fork(self, name: bytes) -> tuple[int, list[bytes]]:
-        """Return how many nodes the branch to `name` shares with the line, and the names of the rest."""
+        """Find where the branch that ends at `name` leaves the longest branch.
+
+        Return the number of nodes that the two branches share, and the names of the nodes after the fork.
+        """
         names = []
         while (node := self.nodes.get(name)) and self.line[node.depth - 1 : node.depth] != [name]:
             names.append(name)
@@ -151,17 +162,17 @@ class StepTree:
         return self.line[:shared_count] + names
 
     def find_unmerged_tip(self) -> bytes | None:
-        """Find the tip of a branch that has batches which the line lacks."""
+        """Find the last node of a side branch that has batches which the longest branch lacks."""
         return min(
             (tip for tip, clock in self._tip_clocks.items() if not clock_covers(self.clock, clock)),
             default=None,
         )
 
     def summary(self) -> tuple[bytes, ...]:
-        """Return the names that tell a peer which nodes this tree has.
+        """Return a sample of node names from which a peer can tell which nodes this tree has.
 
-        These are the tips, and nodes of the line at doubling distances. The peer need not send these or their
-        ancestors.
+        The sample has the last node of each branch. It also has nodes of the longest branch, at doubling
+        distances from its end. The peer need not send these nodes or their ancestors.
         """
         earlier = (self.line[-(2**power)] for power in range(len(self.line).bit_length()))
         return tuple(dict.fromkeys((*self._tip_clocks, *earlier)))[:MAX_SUMMARY_NAMES]

@@ -1,6 +1,7 @@
-"""The host's queue of offers.
+"""The queue in which offered editing steps wait at the host of a shared draft.
 
-A tab whose offer was refused keeps its turn, or nearby colleagues would starve a distant one.
+A browser tab whose offer was refused keeps its turn. Otherwise colleagues near the host would always get in
+before a distant colleague.
 """
 
 from __future__ import annotations
@@ -9,7 +10,10 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.live.tree import StepTree
 
 TURN_SECONDS = 1.5
-"""Time for a refused tab to rebase and offer again. Only a tab that has vanished uses it up."""
+"""The time that a tab gets to rebase its refused offer and send it again.
+
+Only a tab that has vanished lets this time run out.
+"""
 _MAX_WAITING_TABS = 128
 
 
@@ -27,7 +31,7 @@ class OfferQueue:
             self.waiting[offer.tab] = offer
 
     def advance(self, tree: StepTree, now: float) -> None:
-        """Append offers to the line, until it is the turn of a tab that has yet to rebase."""
+        """Append the waiting offers to the draft in turn. Stop at a tab that has yet to rebase its offer."""
         while self.waiting:
             offer = next(iter(self.waiting.values()))
             if offer.parent == tree.head:

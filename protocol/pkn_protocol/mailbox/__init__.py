@@ -1,1 +1,4 @@
-"""A team's mailbox on shared storage: its files, and all decisions of a round (SPEC, Mailbox)."""
+"""A team's mailbox: encrypted files on shared storage, through which members sync (SPEC, Mailbox).
+
+This package has the file formats, and the rules for a *round*, which is one pass of reading and writing.
+"""

@@ -1,4 +1,7 @@
-"""The bodies of a mailbox's files, as lists of frames (SPEC, Mailbox, Bodies). Readers raise BadFile."""
+"""Encoding of the bodies of a mailbox's files (SPEC, Mailbox, Bodies).
+
+A body is a list of frames (byte strings with a length prefix). The reading functions raise BadFile.
+"""
 
 from __future__ import annotations
 
@@ -37,29 +40,33 @@ from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.values import value_class
 
 MAX_PACK_ERASURES = 131_072
-"""Limit on the erased records that one pack names. The largest merge has fewer."""
+"""Limit on the erased records that one pack lists. Even the largest merge of packs stays below it."""
 FINAL_STATES = (JoinState.UNKNOWN, JoinState.EXPIRED, JoinState.SUSPENDED, JoinState.FULL)
+"""The outcomes of a join request that a `Refusal` can state."""
 
 
 @value_class
 class Letter:
-    """The body of a letter or notice: the membership changes of a circle, and records about its people.
-
-    `changes` begins with their signers' `device` records.
-    """
+    """The body of a letter or notice, the files that carry a circle's membership changes."""
 
     circle: str
     changes: Sequence[bytes]
+    """The `device` records of those who signed the changes, followed by the changes."""
     records: Sequence[bytes] = ()
+    """Records about the circle's people: `device` records, device retractions and profiles."""
 
 
 @value_class
 class Pack:
-    """The body of a pack: a batch of sealed records, each with its payload's only block or empty bytes."""
+    """The body of a pack, a file with a batch of sealed records."""
 
     records: Sequence[tuple[bytes, bytes]]
+    """Pairs of a sealed record and its payload. The payload is empty unless it is a single block."""
     erasures: Mapping[Cid, Cid]
-    """The ids of erased records, each with the id of the key change whose key sealed its erasure."""
+    """A map from each erased record's id to the id of a key change in the team's log.
+
+    The record that ordered the erasure was encrypted with that change's key.
+    """
 
 
 @value_class
@@ -71,13 +78,16 @@ class MailboxReceipt:
     refused_removers: tuple[AuthorId, ...] = ()
     """The people whose removals of members the signer has refused."""
     given_up_seats: tuple[Cid, ...] = ()
-    """The seats that the signer gives up."""
+    """The ids of the signer's admissions to the team (seats), if the signer asks to leave."""
     last_packs: tuple[str, ...] = ()
-    """The unconfirmed packs of a signer who leaves. An admin reads them before removing that member."""
+    """The packs of a leaving signer that nobody has acknowledged yet.
+
+    An admin reads these packs before removing the signer from the team.
+    """
     damaged_files: tuple[str, ...] = ()
-    """The files that the signer asks their holders to post again."""
+    """The names of damaged files. The signer asks the devices that have the content to post it again."""
     agent: str | None = None
-    """Program and version, as in `hello`."""
+    """The name and version of the signer's program, as in the message `hello`."""
 
 
 @value_class
@@ -99,7 +109,7 @@ class Refusal:
 
 
 MessageBody: TypeAlias = MailboxReceipt | Knock | Refusal
-"""A body that needs no other key than its cover's secret."""
+"""A body that needs no epoch key: the secret that decrypts the file's metadata decrypts it too."""
 
 
 def seal_letter(
@@ -112,7 +122,7 @@ def seal_letter(
 ) -> bytes:
     """Return the encrypted file of a letter or notice.
 
-    `keys` maps each recipient's public key to the secrets that it gets.
+    `keys` maps each recipient's public key to the epoch secrets that this recipient gets.
     """
     rings = {
         recipient: b"".join(cid + secret for cid, secret in sorted(ring.items()))
@@ -132,7 +142,10 @@ def seal_letter(
 
 
 def read_letter(body: Sequence[bytes], slot: KeySlot) -> tuple[Letter, dict[Cid, bytes]]:
-    """Read a letter, and the secrets that it gives to the holder of a slot."""
+    """Decode a letter's body.
+
+    Return the letter, and the epoch secrets for the recipient who opened `slot`.
+    """
     with errors_as_bad_file():
         fields, changes, records, boxes = body[:4]
         circle = read_fields(fields).text("circle", AUDIENCE_BYTES)
@@ -174,7 +187,10 @@ def write_message(message: MessageBody) -> bytes:
 
 
 def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> MessageBody:
-    """Decode the body of a receipt, refusal or knock. A knock's proof is verified too."""
+    """Decode the body of a receipt, a refusal or a knock (a join request).
+
+    For a knock, also verify the proof that the guest has the invitation link.
+    """
     with errors_as_bad_file():
         [fields] = map(read_fields, body[:1])
         if kind is FileKind.RECEIPT:

@@ -1,4 +1,4 @@
-"""A machine's index of the files in a mailbox, which lets it fetch each file only once."""
+"""A machine's index of the files in a mailbox, kept so that each file is fetched only once."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 DAY_MS = 24 * HOUR_MS
 REPOST_DELAY_MS = 10 * MINUTE_MS
-"""Initial wait before a missing file counts as lost.
+"""The initial wait before a missing file counts as lost.
 
-A sync client may deliver a deletion before the file that replaces it.
+A sync client may deliver the deletion of a file before it delivers the file's replacement.
 """
 
 
@@ -26,49 +26,66 @@ class FileStatus(IntEnum):
 
     UNREAD = 0
     DAMAGED = 1
-    """Its bytes do not fit its name, perhaps because it is still being written."""
+    """The file does not match the hash in its name, perhaps because it is still being written."""
     RUINED = 2
     """Damaged for an hour without a change of size. Another machine's copy may be intact."""
     FOREIGN = 3
-    """Too large, invalid, or of a later version. It is never read again."""
+    """The file is too large, invalid, or of a later format version. It is never read again."""
     LOCKED = 4
-    """A key to its cover or body is missing."""
+    """This machine lacks a key to the file's metadata or body."""
     OPEN = 5
+    """The file has been decrypted and read."""
 
 
 @value_class
 class PackContents:
-    """The ids of a pack's records, except expired ones. `with_payload` are those whose payload it has too."""
+    """The ids of the records in a pack. Expired records are left out."""
 
     epoch: bytes = b""
     records: frozenset[Cid] = frozenset()
     with_payload: frozenset[Cid] = frozenset()
+    """The records whose payload is in the pack too."""
     named_erasures: Mapping[Cid, Cid] = field(default_factory=dict)
-    """The erased records that the pack itself names, as in `Pack`."""
+    """The records that the pack itself lists as erased; see `Pack.erasures`."""
     erased: Mapping[Cid, Cid] = field(default_factory=dict)
-    """Its records that the store refuses as erased, each with the key change that sealed the erasure."""
+    """The pack's records that the local store refuses because they were erased.
+
+    Each id maps to the id of a key change, as in `Pack.erasures`.
+    """
     erased_parts: tuple[str, ...] = ()
+    """The names of the part files that carry the payloads of the `erased` records."""
 
 
 @value_class
 class CatalogueEntry:
-    """This machine's knowledge of one file. Times are by its own clock, in ms since 1970; 0 means never."""
+    """What this machine knows about one file of a mailbox.
+
+    Times are by this machine's clock, in ms since 1970. A time of 0 means never.
+    """
 
     name: str
     kind: FileKind
     size: int
     found: int
-    """When the file was first listed. After damage, when that damage was first noticed."""
+    """When the file was first listed. For a damaged file, when the damage was first noticed."""
     status: FileStatus = FileStatus.UNREAD
     failed: int = 0
     """When the last attempt to read the file failed."""
     checked: int = 0
+    """When this machine last checked the file again and found it intact, or wrote it as a part."""
     missing_since: int = 0
     void_since: int = 0
+    """When the file was found to be void.
+
+    A file is void once its signer no longer counts as a member, or the signing device has been removed.
+    """
     is_taken: bool = False
     """Whether all changes, keys and records of a letter have been stored."""
     basis: bytes = b""
-    """A hash of the local state at the last reading. Reading again is useless until that state changes."""
+    """A hash of the local state when the file was last read.
+
+    Reading the file again is useless until that state changes.
+    """
     lock: LockMarks | None = None
     cover: Cover | None = None
     contents: PackContents = field(default_factory=PackContents)
@@ -85,18 +102,19 @@ class CatalogueEntry:
         return not (self.missing_since or is_backing_off or self.status is FileStatus.FOREIGN)
 
     def as_damaged(self, now: int) -> CatalogueEntry:
-        """Return a fresh entry that marks the file as damaged, or as ruined after an hour of that."""
+        """Return a fresh entry that marks the file as `DAMAGED`, or as `RUINED` after an hour of damage."""
         since = self.found if self.status in (FileStatus.DAMAGED, FileStatus.RUINED) else now
         status = FileStatus.RUINED if now - since >= HOUR_MS else FileStatus.DAMAGED
         return CatalogueEntry(self.name, self.kind, self.size, since, status, failed=now)
 
 
 class Catalogue:
-    """The entries of one mailbox by file name. `changed` names those that the caller must save or delete."""
+    """The entries for the files of one mailbox, by file name."""
 
     def __init__(self, entries: Iterable[CatalogueEntry] = ()) -> None:
         self.entries = {entry.name: entry for entry in entries}
         self.changed: set[str] = set()
+        """The names of the entries that the caller has yet to save or delete."""
         self._loss_count = 0
         self._last_loss_at = 0
 

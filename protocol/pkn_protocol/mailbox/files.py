@@ -1,4 +1,7 @@
-"""The envelope of a mailbox's files: name, header, signed cover and encrypted body (SPEC, Mailbox, Files)."""
+"""The format that a mailbox's files share (SPEC, Mailbox, Files).
+
+A file has a name, a header, a *cover* (its signed metadata) and an encrypted body.
+"""
 
 from __future__ import annotations
 
@@ -23,30 +26,43 @@ from pkn_protocol.teams.log import MAX_CHANGES
 from pkn_protocol.values import value_class
 
 MAX_FILE_BYTES = 32 * 1024 * 1024
-"""Size limit of a file, with room for a letter with a full log. A larger file is never read."""
+"""Size limit of a file. A larger file is never read.
+
+The limit leaves room for a letter that carries the longest possible log of membership changes.
+"""
 MAX_FILE_NAMES = 4096
 """Limit on the file names in one list."""
 MAX_NAME_BYTES = 48
 _MAGIC = b"pkn mailbox 1\n"
 _SIGNING_CONTEXT = b"pkn mailbox cover 1"
 _MAX_FIELDS_BYTES = 1024 * 1024
-"""Size limit of one CBOR map. Longer data lies in frames, which cannot expand in memory."""
+"""Size limit of one CBOR map.
+
+Longer data is stored as plain byte strings (frames), which take no extra memory when they are decoded.
+"""
 _MARK_BYTES = 8
 _SLOT_BYTES = CID_BYTES + 2 * KEY_BYTES + SEAL_BYTES
 _MAX_SLOTS = 16_384
 _LENGTH_BYTES = 4
 _ZERO_NONCE = bytes(24)
-"""The nonce of all boxes. Each key seals one plaintext."""
+"""The nonce for every encryption. A fixed nonce is safe, since each key encrypts only one plaintext."""
 
 
 class FileKind(StrEnum):
     LETTER = "letter"
+    """A device's copy of the team's membership changes, with keys for each member."""
     NOTICE = "notice"
+    """A letter without keys, which tells of a member's removal or of the mailbox's move."""
     PACK = "pack"
+    """A batch of sealed records."""
     RECEIPT = "receipt"
+    """A device's report of what it has read, refused or found damaged."""
     KNOCK = "knock"
+    """A guest's request to join."""
     REFUSAL = "refusal"
+    """An admin's rejection of a request to join."""
     PART = "part"
+    """Some blocks of a payload that is too large for a pack."""
 
 
 _FILE_NAME = re.compile(rf"({'|'.join(FileKind)})-[0-9a-f]{{32}}\.pkn")
@@ -58,9 +74,10 @@ class BadFile(ValueError):
 
 @value_class
 class LockMarks:
-    """Short hashes (marks) in a file's header, by which a reader tells which of its secrets open the file.
+    """The short hashes (marks) in a file's header that tell a reader which secrets decrypt the file.
 
-    The first mark is for the cover's secret. The others are for the secrets of a pack's body.
+    The first mark identifies the secret for the file's metadata (the cover). Any further marks identify the
+    secrets for a pack's body.
     """
 
     nonce: bytes
@@ -82,19 +99,21 @@ class LockMarks:
 
 @value_class
 class Cover:
-    """The signed metadata of a file.
-
-    `secret` decrypts it, and is the id of the log's first change, or a link's public key.
-    """
+    """The signed metadata of a mailbox file."""
 
     secret: bytes
+    """The secret that decrypts the cover.
+
+    It is the id of the first change in the team's log, or the public key of an invitation link.
+    """
     author: AuthorId
     device: DeviceId
     time: int
     heads: tuple[Cid, ...] = ()
+    """The ids of the newest membership changes that the file is based on."""
     replaces: tuple[str, ...] = ()
     digest: bytes = b""
-    """Lets the writer of a letter tell whether it is still up to date."""
+    """A hash of a letter's contents, by which the writer tells whether the letter is still up to date."""
 
 
 @value_class
@@ -104,6 +123,7 @@ class KeySlot:
     secret: bytes
     body_key: bytes
     ring_key: bytes
+    """The key that decrypts the recipient's key ring, which is the list of their epoch secrets."""
 
 
 @value_class
@@ -115,7 +135,10 @@ class FileSigner:
 
 
 def parse_file_kind(name: str) -> FileKind | None:
-    """Return the kind that a file name states, or None for other programs' files and conflict copies."""
+    """Return the kind that a file name states.
+
+    Return None for the files of other programs, and for the conflict copies that sync clients make.
+    """
     match = _FILE_NAME.fullmatch(name)
     return FileKind(match[1]) if match else None
 
@@ -266,7 +289,7 @@ def split_evenly(data: bytes, size: int, limit: int) -> list[bytes]:
 
 
 def write_fields(**fields: Value) -> bytes:
-    """Encode a map without its empty lists."""
+    """Encode keyword arguments as a CBOR map, and leave out those that are empty lists."""
     return encode({name: value for name, value in fields.items() if value not in ([], ())})
 
 

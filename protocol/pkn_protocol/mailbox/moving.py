@@ -1,4 +1,9 @@
-"""The places of a mailbox that has moved, and the members who have followed (SPEC, Mailbox, Moving)."""
+"""Rules for a mailbox that has moved to another storage location (SPEC, Mailbox, Moving).
+
+A *place* is a storage location. `entries` are the files found in one place. A *move* is a change in the
+team's log that announces a new place. An *update* is a change of the mailbox that may mean a new place, but
+is not marked as a move.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +21,9 @@ def is_place_abandoned(
     confirmed_move: Cid | None,
     device: DeviceId | None = None,
 ) -> bool:
-    """Tell whether the team has moved its mailbox away from the place that has `entries`.
+    """Tell whether the team has moved its mailbox away from the location whose files are `entries`.
 
-    `confirmed_move` is the move after which the place was known to be current.
+    `confirmed_move` is the id of a move after which this location was already known to be the current one.
     """
     if team.last_mailbox_move in (None, confirmed_move):
         return False
@@ -33,9 +38,10 @@ def is_place_abandoned(
 
 
 def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirmed_update: Cid | None) -> bool:
-    """Tell whether the admin who last updated the mailbox uses the place that has `entries`.
+    """Tell whether the admin who last changed the mailbox's setting uses this storage location.
 
-    `confirmed_update` is the update for which that was already confirmed.
+    `entries` are the location's files. `confirmed_update` is the id of a change for which the location has
+    been confirmed before.
     """
     if (update := team.mailbox_update) is None or update == confirmed_update:
         return True
@@ -43,7 +49,7 @@ def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirme
 
 
 def devices_since_update(team: Team, entries: Collection[CatalogueEntry]) -> set[DeviceId]:
-    """Find the devices that have used a place since the last update."""
+    """Find the devices that have written a letter among `entries` since the mailbox's last update."""
     log = team.log
     update = team.mailbox_update
     letters = (entry.cover for entry in entries if entry.kind is FileKind.LETTER and entry.cover)
@@ -55,13 +61,13 @@ def devices_since_update(team: Team, entries: Collection[CatalogueEntry]) -> set
 
 
 def has_move_notice(team: Team, entries: Collection[CatalogueEntry]) -> bool:
-    """Tell whether a place has an admin's notice of the mailbox's last move."""
+    """Tell whether the files `entries` include an admin's notice of the mailbox's last move."""
     notices = (entry.cover for entry in entries if entry.kind is FileKind.NOTICE and entry.cover)
     return any(cover.heads == (team.last_mailbox_move,) and cover.author in team.admins for cover in notices)
 
 
 def members_who_followed(team: Team, entries: Collection[CatalogueEntry]) -> set[AuthorId]:
-    """Return the members who have written a letter in this place since the last move."""
+    """Return the members who have written a letter among `entries` since the mailbox's last move."""
     return {cover.author for cover in _letters_after_move(team, entries)}
 
 

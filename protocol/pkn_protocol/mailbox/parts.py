@@ -19,11 +19,17 @@ from pkn_protocol.records.payload import chunk_count, stored_size
 MAX_PAYLOAD_BYTES = 100 * 1024 * 1024
 """Size limit of a payload in a mailbox. Larger ones would fill the storage, so they go over connections."""
 BLOCKS_PER_PART = 8
-"""Few enough that a part fits into memory, and that a broken upload repeats only one part."""
+"""The number of blocks in one part file.
+
+It is small, so that a part fits into memory, and little has to be repeated after a broken upload.
+"""
 
 
 def part_names(circle: str, payload: Payload) -> tuple[str, ...]:
-    """Return the file names of a payload's parts. There are none if it fits into a pack, or is too large."""
+    """Return the file names of a payload's parts.
+
+    A payload has no parts if it fits into a pack, or if it is too large for the mailbox.
+    """
     chunks = chunk_count(stored_size(payload.size, sealed=payload.key is not None))
     if chunks == 1 or payload.size > MAX_PAYLOAD_BYTES:
         return ()
@@ -33,7 +39,10 @@ def part_names(circle: str, payload: Payload) -> tuple[str, ...]:
 
 
 def seal_part(circle: str, payload: Payload, number: int, blocks: Sequence[bytes]) -> bytes:
-    """Write a part. All members write the same bytes, so two at once do no harm."""
+    """Encrypt some blocks of a payload as a part file.
+
+    Every member produces the same bytes, so it does no harm if two members write a part at once.
+    """
     return seal(_part_key(circle, payload, number), join_frames(blocks))
 
 

@@ -1,4 +1,8 @@
-"""The files that a round fetches, and the order in which it applies letters (SPEC, Mailbox, A round)."""
+"""Rules for which mailbox files to fetch, and in which order to apply letters (SPEC, Mailbox, A round).
+
+A *letter* is a file with membership changes and keys. A *pack* is a file with records. The numbers of the
+rules are those of the specification.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 
 ADMIN_REMOVAL_WAIT_MS = 5 * MINUTE_MS
-"""Wait before the removal of an admin is believed, so that the other side's letter can arrive."""
+"""The wait before the removal of an admin is applied, so that the removed admin's own letter can arrive."""
 LETTER_KINDS = (FileKind.LETTER, FileKind.NOTICE)
 
 
@@ -37,18 +41,19 @@ L = TypeVar("L", bound=OpenLetter)
 class LetterOrder(NamedTuple, Generic[L]):
     """Groups of letters, in the order in which to apply them.
 
-    All letters of one group are checked against the same log. If `waits_until` is set, none is applied before
-    that time.
+    All letters of one group are checked against the same state of the team's log.
     """
 
     groups: list[list[L]]
     waits_until: int = 0
+    """The time before which no letter may be applied, or 0."""
 
 
 def cover_secrets(teams: Iterable[Team]) -> set[bytes]:
-    """Return the secrets that open the covers of these teams: ids of first changes, and keys of links.
+    """Return the secrets that decrypt the metadata (covers) of these teams' files.
 
-    A founder's two devices may each have begun the log.
+    They are the public keys of invitation links, and the ids of the first changes in the teams' logs. A log
+    can have several first changes, since two devices of the founder may each have begun it.
     """
     secrets: set[bytes] = set()
     for team in teams:
@@ -63,7 +68,7 @@ def files_to_open(
     body_keys: Collection[bytes],
     now: int,
 ) -> list[CatalogueEntry]:
-    """List the new files, and the locked files that these secrets open further than before."""
+    """List the files to fetch: the unread files, and the locked files whose missing key is now available."""
 
     def can_open(entry: CatalogueEntry) -> bool:
         if entry.status is not FileStatus.LOCKED or entry.lock is None:
@@ -77,9 +82,10 @@ def files_to_open(
 
 
 def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int) -> list[CatalogueEntry]:
-    """List this device's letters, notices, knocks and refusals that are due for their daily check.
+    """List this device's letters, notices, join requests and refusals that are due for their daily check.
 
-    No receipt would report damage to them, since no receipts pass between a guest and members.
+    The device has to check these files for damage itself. A guest and the members exchange no receipts, so
+    nobody would report the damage.
     """
     kinds = (*LETTER_KINDS, FileKind.KNOCK, FileKind.REFUSAL)
     own_entries = [
@@ -102,7 +108,7 @@ def letter_state_hash(teams: Iterable[Team]) -> bytes:
 def letters_to_reread(
     entries: Iterable[CatalogueEntry], teams: Collection[Team], now: int
 ) -> list[CatalogueEntry]:
-    """List the open letters of which more may be accepted, now that a log has changed (rule 1)."""
+    """List the letters to read again, since a team's log has changed and may now accept more (rule 1)."""
     state_hash = letter_state_hash(teams)
 
     def has_more(entry: CatalogueEntry, cover: Cover) -> bool:
@@ -131,7 +137,11 @@ def is_letter_applied(local_state: MailboxLocalState, cover: Cover, keys: Iterab
 
 
 def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> LetterOrder[L]:
-    """Order the letters of one log: ordinary, then disputed, then those of lost devices (rule 2)."""
+    """Sort the letters of one team's log into the order in which to apply them (rule 2).
+
+    Ordinary letters come first. Then come the letters whose signers are involved in a disputed removal or
+    have only void admissions. Letters from lost devices come last.
+    """
     new_changes = {
         change.id: change for letter in letters for change in letter.changes if change.id not in stored_log
     }
@@ -177,14 +187,17 @@ def may_store_pack(local_state: MailboxLocalState, cover: Cover) -> bool:
 
 
 def pack_state_hash(local_state: MailboxLocalState, cover: Cover, missing: Collection[Cid]) -> bytes:
-    """Hash the state that decides on a pack's missing records. A retry is useless until it changes."""
+    """Hash the local state that decides whether a pack's `missing` records can be stored.
+
+    Reading the pack again is useless until this hash changes.
+    """
     return derive_key(
         b"pack", local_state.state_hash, bytes([may_store_pack(local_state, cover)]), *sorted(missing)
     )
 
 
 def packs_to_retry(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
-    """List the packs with missing records that the store may now judge differently."""
+    """List the packs to read again, because the store may now accept records that it did not take before."""
     local_state = snapshot.local_state
     current = {pack.name for pack in snapshot.packs}
     # A replaced pack is the last trace of its erased records' parts.
@@ -204,7 +217,10 @@ def packs_to_retry(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
 
 
 def unread_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
-    """List the packs in which former members left records, which an admin may accept."""
+    """List the packs of former members with records that are not stored.
+
+    An admin may accept those records.
+    """
     return [
         pack
         for pack in snapshot.files_of_kind(FileKind.PACK)
@@ -215,7 +231,7 @@ def unread_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 
 def locked_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
-    """List the packs of former members under a key that has not reached this machine."""
+    """List the packs of former members that are encrypted with a key which this machine lacks."""
     packs = (
         snapshot.files_of_kind(FileKind.PACK)
         if snapshot.local_state.team.has_past(snapshot.local_state.me)
@@ -232,7 +248,10 @@ def locked_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 
 def removed_device_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
-    """List the packs of removed devices with records that are not stored. No admin may accept those."""
+    """List the packs of removed devices with records that are not stored.
+
+    Not even an admin may accept these records.
+    """
     return [
         pack
         for pack in snapshot.packs
@@ -242,7 +261,7 @@ def removed_device_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 
 def parts_to_fetch(snapshot: MailboxSnapshot) -> list[Cid]:
-    """List the records whose payload is missing locally, and has all its parts in the mailbox."""
+    """List the records whose payload this machine lacks, but can fetch completely from the mailbox."""
     local_state = snapshot.local_state
     entries = snapshot.entries
     return [
@@ -277,7 +296,7 @@ def _removal_wait_end(
 
 
 def _claimed_seats(merged: ChangeLog, cover: Cover) -> set[Cid]:
-    """Return the seats that a letter's signer has according to that letter."""
+    """Return the ids of the admissions to the team (seats) that a letter shows for its own signer."""
     seats = merged.all_seats(cover.author)
     if len(seats) != len(merged.seats(cover.author)):
         seats = (

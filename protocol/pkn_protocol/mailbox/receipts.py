@@ -1,4 +1,7 @@
-"""Receipts, knocks and leaving, and what files prove about other members (SPEC, Mailbox, rule 9)."""
+"""Rules for a mailbox's receipts, join requests and requests to leave (SPEC, Mailbox, rule 9).
+
+This module also works out what the files prove about other members. A join request is called a *knock*.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +18,10 @@ from pkn_protocol.teams.team import Team
 
 
 def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[Cover, MailboxReceipt] | None:
-    """Return this device's new receipt with its cover, or None if none is due.
+    """Return this device's new receipt with its metadata, or None if no new receipt is due.
 
-    Each device keeps one receipt. It is written again each day, and when it has news.
+    Each device keeps one receipt in the mailbox. It replaces the receipt daily, and whenever there is
+    something new to report.
     """
     local_state = snapshot.local_state
     # A receipt is written even while a member is due for removal: an admin's machine removes them only after
@@ -80,7 +84,7 @@ def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[C
 
 
 def other_members_files(snapshot: MailboxSnapshot) -> list[SignedFile]:
-    """List the files that other present members signed, with devices that are not removed."""
+    """List the files that other current members have signed, except those signed by removed devices."""
     return [
         file
         for file in snapshot.files.values()
@@ -89,7 +93,10 @@ def other_members_files(snapshot: MailboxSnapshot) -> list[SignedFile]:
 
 
 def last_heard_times(files: Iterable[SignedFile]) -> dict[tuple[AuthorId, DeviceId], int]:
-    """Return the time of each signer's latest file. A file dated ahead counts from when it was found."""
+    """Return the time of each signer's latest file.
+
+    A file that is dated in the future gets the time at which this machine found it.
+    """
     times = sorted(
         (min(file.cover.time, file.entry.found), file.cover.author, file.cover.device) for file in files
     )
@@ -103,7 +110,11 @@ def agents_by_device(snapshot: MailboxSnapshot) -> dict[DeviceId, str]:
 
 
 def log_comparison_times(snapshot: MailboxSnapshot) -> dict[tuple[AuthorId, DeviceId], int]:
-    """Return the latest time at which each device of another member had no change that this machine lacks."""
+    """Map each device of another member to the time when its team log was last known to have nothing new.
+
+    That is the time of the device's latest file. A device is left out if its files refer to membership
+    changes that this machine lacks.
+    """
     files = [file for file in other_members_files(snapshot) if file.entry.kind is not FileKind.NOTICE]
     devices_ahead = {file.cover.device for file in files if not snapshot.knows_heads(file)}
     return last_heard_times(file for file in files if file.cover.device not in devices_ahead)
@@ -145,7 +156,7 @@ def delivered_records(snapshot: MailboxSnapshot) -> set[Cid]:
 
 
 def refusing_members(snapshot: MailboxSnapshot) -> dict[AuthorId, bool]:
-    """Map each other person to whether their latest receipt refuses the user's removals."""
+    """Map each other person to whether their latest receipt refuses the removals that the user has made."""
     me = snapshot.local_state.me
     files = sorted(snapshot.current_files(FileKind.RECEIPT), key=lambda file: file.cover.time)
     # A void receipt counts too: its signer may be the one whom the user has removed.
@@ -159,9 +170,9 @@ def refusing_members(snapshot: MailboxSnapshot) -> dict[AuthorId, bool]:
 
 
 def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
-    """List the members who asked to leave, and whom this admin may remove now.
+    """List the members who have asked to leave, and whom this admin may remove now.
 
-    Their last packs get a day to arrive.
+    The removal waits up to a day for the leaving member's last packs to arrive.
     """
     local_state = snapshot.local_state
     if not _can_act_as_admin(snapshot):
@@ -188,7 +199,7 @@ def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
 
 
 def unanswered_knocks(snapshot: MailboxSnapshot) -> list[tuple[str, Cover, Knock]]:
-    """List the knocks that this admin has yet to answer."""
+    """List the join requests (knocks) that this admin has yet to answer."""
     local_state = snapshot.local_state
     entries = snapshot.entries.values() if _can_act_as_admin(snapshot) else ()
     refused = {
@@ -209,13 +220,19 @@ def unanswered_knocks(snapshot: MailboxSnapshot) -> list[tuple[str, Cover, Knock
 
 
 def is_recently_expired(team: Team, link: bytes, now: int) -> bool:
-    """Tell whether a link has merely expired, so that its knocks wait for an admin's command."""
+    """Tell whether an invitation link has expired recently, and is not suspended.
+
+    Join requests for such a link are not refused, but wait for an admin's command.
+    """
     expires_at, is_suspended = team.links.get(link, (0, True))
     return not is_suspended and is_within(expires_at, RETENTION_MS, now)
 
 
 def own_knocks(entries: Iterable[CatalogueEntry], link: bytes, device: DeviceId) -> set[str]:
-    """Return the file names of a guest's knocks for a link. A guest without any knocks again."""
+    """Return the file names of the join requests (knocks) that `device` has written for an invitation link.
+
+    If there are none, the guest has to write a new request.
+    """
     return {
         entry.name
         for entry in entries
@@ -232,7 +249,10 @@ def has_lost_letter(
     lost: Iterable[CatalogueEntry],
     listed: Iterable[CatalogueEntry],
 ) -> bool:
-    """Tell whether all of a device's letters that carried `removal` have disappeared with this listing."""
+    """Tell whether the mailbox has just lost the last letter in which `device` passed on a removal.
+
+    `lost` are the files that have disappeared since the previous listing. `listed` are the files that remain.
+    """
 
     def has_removal(entry: CatalogueEntry) -> bool:
         cover = entry.cover

@@ -1,4 +1,8 @@
-"""The files that a round writes and deletes (SPEC, Mailbox, A round)."""
+"""Rules for which mailbox files to write and to delete (SPEC, Mailbox, A round).
+
+A file is *sound* while its signer counts as a member, and the signing device is not removed. Any other file
+is *void*. The numbers of the rules are those of the specification.
+"""
 
 from __future__ import annotations
 
@@ -17,37 +21,47 @@ from pkn_protocol.values import value_class
 T = TypeVar("T")
 
 RETENTION_MS = 30 * DAY_MS
-"""Time for which a file is kept for the machines that may need it. It outlasts a holiday."""
+"""How long a file is kept for the machines that may still need it: longer than a holiday."""
 UNREAD_RETENTION_MS = 90 * DAY_MS
-"""Retention of work that may have no other copy: in a former member's pack, or in an abandoned place."""
+"""How long files are kept that may have the only copy of somebody's work.
+
+These are a former member's packs, and the files in a location that the mailbox has moved away from.
+"""
 DELAY_PER_MEMBER_MS = 10_000
-"""Longest random wait before work that any member could do. It is multiplied by the number of members."""
+"""The longest random wait, per member of the team, before work that any member could do."""
 FULL_PACK_BYTES = 4 * 1024 * 1024
-"""Size of a full pack. One erasure makes each member fetch this much again."""
+"""The size of a full pack.
+
+Erasing one record replaces its whole pack, so each member may have to fetch this much again.
+"""
 PACKS_PER_MERGE = 16
 """The number of small packs of one epoch and size class that are merged into one."""
 _MERGE_SIZE_LIMITS = (64 * 1024, 512 * 1024)
-"""Upper limits of the two size classes that are merged. So a record is written at most three times."""
+"""The upper size limits of the two classes of small packs.
+
+Packs are merged only within a class, so a record is written at most three times.
+"""
 _MAX_DEVICES_PER_PERSON = 16
 """Limit on one person's devices in a letter, so that nobody can make all letters too large."""
 
 
 @value_class
 class LetterPlan:
-    """A letter or notice to write, with the changes up to its cover's heads.
-
-    `keys` maps each recipient's public key to the epochs whose keys it gets.
-    """
+    """A letter or notice to write. It will carry the membership changes up to `cover.heads`."""
 
     kind: FileKind
     cover: Cover
     keys: Mapping[bytes, Sequence[bytes]]
+    """A map from each recipient's public key to the epochs whose keys this recipient gets."""
     records: tuple[Cid, ...] = ()
 
 
 @value_class
 class PackPlan:
-    """A pack to write. Its records come from the packs that it replaces, or else from the store."""
+    """A pack to write.
+
+    If it replaces other packs, the records are copied from those packs. Otherwise they come from the store.
+    """
 
     epoch: bytes
     records: tuple[Cid, ...]
@@ -57,18 +71,20 @@ class PackPlan:
 
 @value_class
 class PostingPlan:
-    """The packs to write now, and the records whose parts to write.
-
-    `has_deferred_work`: more is to be written when this device's turn comes.
-    """
+    """The packs and the payload parts to write to the mailbox now."""
 
     packs: Sequence[PackPlan] = ()
     parts: Sequence[Cid] = ()
+    """The ids of the records whose payloads are to be written as part files."""
     has_deferred_work: bool = False
+    """Whether more has to be written once this device's random wait is over; see `TurnTimer`."""
 
 
 class TurnTimer:
-    """A timer for the random wait before work that any member could do, so that it is seldom done twice."""
+    """A timer for the random wait before work that any member could do.
+
+    The wait makes it unlikely that two members do the same work.
+    """
 
     def __init__(self) -> None:
         self._started_at = 0
@@ -82,9 +98,9 @@ class TurnTimer:
         return bool(self._started_at) and not is_within(self._started_at, self._delay, now)
 
     def schedule(self, now: int, *, has_deferred_work: bool, members: int, random: float) -> int | None:
-        """Start a wait if the round that began at `now` deferred work, and return the time of the turn.
+        """Return the time at which to do deferred work, or None if no work was deferred.
 
-        A wait that is still running continues. Return None if no work was deferred.
+        `now` is the time at which the round began. A new wait starts then, unless a wait is still running.
         """
         if self.is_due(now):
             self._started_at = 0
@@ -94,9 +110,10 @@ class TurnTimer:
 
 
 def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
-    """Plan the letter and notices that this device must write (rule 4).
+    """Plan the letter and the notices that this device must write (rule 4).
 
-    A device keeps one up-to-date letter, and a notice for each person whom its user removed recently.
+    Each device keeps one up-to-date letter in the mailbox. It also keeps one notice for each person whom the
+    user has recently removed from the team.
     """
     local_state = snapshot.local_state
     team = snapshot.local_state.team
@@ -150,9 +167,9 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 
 def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
-    """Plan an admin's missing notices for a place that the team has left.
+    """Plan the notices of a move that an admin has yet to leave in the mailbox's old location.
 
-    Only present members can open them.
+    Only current members can decrypt these notices.
     """
     local_state = snapshot.local_state
     log = snapshot.log
@@ -183,7 +200,10 @@ def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 
 def plan_update_notice(snapshot: MailboxSnapshot) -> list[LetterPlan]:
-    """Plan the notice for a place that an admin has left without a move, so that members check their own."""
+    """Plan the notice for a location that an admin has stopped using without announcing a move.
+
+    The notice prompts the members to check which location they use.
+    """
     local_state = snapshot.local_state
     update = snapshot.local_state.team.mailbox_update
     if update is None or not local_state.is_member or local_state.me not in local_state.team.admins:
@@ -197,9 +217,10 @@ def plan_update_notice(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 
 def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None = None) -> PostingPlan:
-    """Plan the posting of the records that no sound pack has, and the replacing of packs (rules 6 to 8).
+    """Plan new packs for the records that the mailbox lacks, and replacements for packs (rules 6 to 8).
 
-    `limit` is the size of a full pack, if the storage has refused a larger one.
+    A record counts as present only in the pack of a current member. `has_turn` says that this device's random
+    wait is over. `limit` lowers the size of a full pack, after the storage has refused a larger file.
     """
     local_state = snapshot.local_state
     stored = snapshot.local_state.stored_records
@@ -250,7 +271,7 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
 
 
 def posted_records(snapshot: MailboxSnapshot, packs: Iterable[SignedFile]) -> set[Cid]:
-    """Find the stored records that `packs` already carry, so that this machine has nothing to add."""
+    """Find the locally stored records that `packs` already carry, and that need not be posted again."""
     stored = snapshot.local_state.stored_records
     posted = set()
     for pack in packs:
@@ -267,7 +288,7 @@ def posted_records(snapshot: MailboxSnapshot, packs: Iterable[SignedFile]) -> se
 
 
 def update_void_times(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
-    """Return updated entries for the files that have become void or sound, with a new `void_since`."""
+    """Return entries with a new `void_since` for the files whose signer has lost or regained membership."""
     return [
         replace(file.entry, void_since=0 if file.is_sound else snapshot.local_state.now)
         for file in snapshot.files.values()
@@ -276,7 +297,7 @@ def update_void_times(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
 
 
 def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
-    """List the files that nobody needs any more, parts first (rule 10)."""
+    """List the files that nobody needs any more (rule 10). The part files of payloads come first."""
     local_state = snapshot.local_state
     to_delete = set[str]()
     if not (snapshot.may_write and local_state.is_participating):
@@ -392,9 +413,9 @@ def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator
 
 
 def _find_duplicate_packs(oldest_first: Iterable[SignedFile], now: int) -> Iterator[str]:
-    """Yield the names of larger packs that only repeat earlier ones.
+    """Yield the names of the packs whose records are all in earlier packs. Small packs are left out.
 
-    That happens when two members posted one import.
+    Such duplicates arise when two members have posted the records of the same import.
     """
     earlier = defaultdict[bytes, tuple[set[Cid], set[Cid]]](lambda: (set(), set()))
     for name, entry, _, is_sound in oldest_first:
@@ -414,7 +435,8 @@ def _find_duplicate_packs(oldest_first: Iterable[SignedFile], now: int) -> Itera
 def _plan_replacement(snapshot: MailboxSnapshot, packs: Sequence[SignedFile]) -> PackPlan:
     """Plan one pack that replaces `packs`.
 
-    It keeps even the records that another pack has too, since that pack may be replaced at the same moment.
+    The new pack keeps even the records that some other pack has too. Another member may be replacing that
+    other pack at the same moment.
     """
     stored = snapshot.local_state.stored_records
     records = set[Cid]()

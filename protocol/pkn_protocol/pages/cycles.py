@@ -11,7 +11,10 @@ Graph = Mapping[Cid, Sequence[Cid]]
 
 
 def find_components(graph: Graph) -> dict[Cid, Cid]:
-    """Map each node to one node of its component. An edge is on a cycle if both ends map to the same."""
+    """Map each node to a representative of its strongly connected component.
+
+    An edge lies on a cycle if its two ends have the same representative.
+    """
     reverse = defaultdict[Cid, list[Cid]](list)
     for node, targets in graph.items():
         for target in targets:
@@ -23,7 +26,10 @@ def find_components(graph: Graph) -> dict[Cid, Cid]:
 
 
 def _postorder(graph: Graph, root: Cid, seen: set[Cid]) -> Iterator[Cid]:
-    """Walk the unseen nodes depth first. A history can be deeper than Python's stack."""
+    """Walk the unseen nodes depth first.
+
+    The walk uses no recursion, since a version history can be deeper than Python's stack.
+    """
     path = [] if root in seen else [(root, iter(graph.get(root, ())))]
     seen.add(root)
     while path:

@@ -1,4 +1,10 @@
-"""Rules that make an admin's erasure last (SPEC, Pages, Levels and Ended items)."""
+"""Rules that keep erased words and items from coming back (SPEC, Pages, Levels and Ended items).
+
+A version's *erasure level* is a number that tells which erasure of words the version follows. Each erasure
+raises the level. Records state it in the field `cleaned`.
+
+An item *ends* when an admin erases it or moves it away. A *placeholder* is the version that then remains.
+"""
 
 from __future__ import annotations
 
@@ -16,20 +22,26 @@ from pkn_protocol.records.targets import hash_former_name, name_key
 PLACEHOLDER_TITLE = "Erased"
 PLACEHOLDER_TEXT = "An admin erased this item, with its history and comments.\n"
 _MAX_LEVEL_AHEAD_MS = 365 * 86_400_000
-"""Limit on how far a version's `cleaned` may exceed its time.
+"""Limit on how far a version's erasure level (`cleaned`) may exceed the version's timestamp.
 
-Any writer can set it, and an admin needs room for a higher level.
+Any writer can state a level, and an admin must always be able to state a higher one.
 """
 
 
 def stated_level(version: Record) -> int:
-    """Return the erasure level that a version claims in `cleaned`, capped at a year after its time."""
+    """Return the erasure level that a version claims in its field `cleaned`.
+
+    Levels are timestamps. The result is capped at one year after the version's own time.
+    """
     cleaned = body_of(version).cleaned if version.item is not None else None
     return min(cleaned or 0, version.time + _MAX_LEVEL_AHEAD_MS)
 
 
 def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> dict[Cid, int]:
-    """Map versions to the highest erasure level that they, or admins' drops about them, claim."""
+    """Map each version to the highest erasure level that is claimed for it.
+
+    A level is claimed by the version itself, or by an admin's drop that names the version as its survivor.
+    """
     stated = {version.id: stated_level(version) for version in versions if body_of(version).cleaned}
     for drop in admin_drops:
         if drop.about is not None and drop.cleaned:
@@ -48,9 +60,10 @@ def inherit_levels(history: VersionHistory, stated: Mapping[Cid, int]) -> dict[C
 def find_late_versions(
     history: VersionHistory, valid_versions: Collection[Cid], levels: Mapping[Cid, int]
 ) -> tuple[Cid, ...]:
-    """List the versions that missed the latest erasure of words, newest first.
+    """List the versions that were written without knowledge of the latest erasure of words, newest first.
 
-    Such a version neither has the highest level, nor is an ancestor of a version that has it.
+    A version is *late* unless it has the highest erasure level, or is an ancestor of a version with that
+    level.
     """
     if not (highest := max((levels.get(cid, 0) for cid in valid_versions), default=0)):
         return ()
@@ -71,9 +84,9 @@ def plan_drops(
     cleaned: int | None = None,
     ended: str | None = None,
 ) -> list[tuple[tuple[Cid, ...], dict[str, Value]]]:
-    """Return `replaces` and the other fields for each drop that is needed to delete `records`.
+    """Plan the drops (deletion records) that delete `records`, and leave the version `about` in place.
 
-    The version `about` stays.
+    Return a pair for each drop: the ids for its field `replaces`, and its other fields.
     """
     owner = state.owner if state.circle else None
     # A link from `about` to a late version would put the late ones before it into the history.
@@ -87,17 +100,19 @@ def plan_drops(
 
 
 def is_deleted_by_end(record: Record) -> bool:
-    """Tell whether a record is deleted when its item ends.
+    """Tell whether a record is deleted when an admin erases its whole item, or moves the item away.
 
-    A placeholder stays, since its author's right to end the item may become known later.
+    A placeholder (a version with the field `ended`) is never deleted. This machine may learn only later that
+    the placeholder's author had the right to end the item.
     """
     return record.kind in ABOUT_KINDS or (isinstance(record.body, Item) and record.body.ended is None)
 
 
 def is_old_placeholder(state: ItemState, head: Record, admin_drops: Iterable[Drop]) -> bool:
-    """Tell whether `head` marks a whole item's erasure by release 0.4, which wrote no `ended`.
+    """Tell whether `head` is the placeholder that release 0.4 left when it erased a whole item.
 
-    `head` must have admin right.
+    That release did not write the field `ended`. The caller must check that `head` was written with admin
+    rights.
     """
     is_only_trashed_head = state.is_trashed and state.heads == (head.id,)
     return (
@@ -110,7 +125,7 @@ def is_old_placeholder(state: ItemState, head: Record, admin_drops: Iterable[Dro
 def may_be_old_placeholder(state: ItemState) -> bool:
     """Tell whether `is_old_placeholder` could be true if the item were in the trash.
 
-    Only the first of the item's names is checked, which is that of the head's title.
+    This checks only the first of the item's name hashes, which is the hash of the newest version's title.
     """
     return state.name_hashes[:1] == (hash_former_name(name_key(PLACEHOLDER_TITLE)),)
 

@@ -41,7 +41,10 @@ def wording_of(version: Record) -> TextMerge:
 
 
 class VersionHistory(Ancestry[Cid]):
-    """The graph of an item's stored versions. Drops supply the links across deleted versions."""
+    """The graph of an item's stored versions.
+
+    Where versions were deleted, the drops (deletion records) supply the links that bridge the gap.
+    """
 
     def __init__(self, versions: Iterable[Record], drops: Iterable[Drop] = ()) -> None:
         self.versions = {version.id: version for version in versions}
@@ -59,7 +62,10 @@ class VersionHistory(Ancestry[Cid]):
             self._add_drop_links(bridges)
 
     def _add_drop_links(self, bridges: Mapping[Cid, Sequence[Cid]]) -> None:
-        """Add the links that drops state. Those on a cycle are false, since ids are hashes."""
+        """Add the parent links that drops claim.
+
+        A link that lies on a cycle is ignored. It must be false, since ids are hashes.
+        """
         stated = {
             cid: (*self.parents.get(cid, ()), *bridges.get(cid, ())) for cid in {*self.parents, *bridges}
         }
@@ -85,17 +91,18 @@ class VersionHistory(Ancestry[Cid]):
         return self.newest(set.intersection(*map(self.upto, sides)))
 
     def common(self, first: Collection[Cid], second: Collection[Cid]) -> list[Cid]:
-        """Find the nearest common ancestors of two sides.
+        """Find the nearest common ancestors of two sets of versions.
 
-        An ancestor that is missing, and that no drop names, is left out if there are others.
+        An ancestor is left out if it is neither stored nor known to be deleted, unless no ancestor would
+        remain.
         """
         nearest = self.common_ancestors([first, second])
         return [cid for cid in nearest if cid in self.versions or cid in self.dropped] or nearest
 
     def merge_heads(self, heads: Sequence[Cid], leader: Cid, has_text: Callable[[Record], bool]) -> TextMerge:
-        """Plan the merge of `leader` with each other head whose base texts are available.
+        """Plan the merge of the head `leader` with the other `heads`, which are given newest first.
 
-        `heads` are newest first.
+        A head is merged only if the texts of its merge bases are available.
         """
         first = self.versions[leader]
         awaited = set[Cid]()
@@ -117,7 +124,10 @@ class VersionHistory(Ancestry[Cid]):
         return TextMerge(plan, *self._merge_fields(plan), unmerged, tuple(sorted(awaited)))
 
     def _merge_fields(self, plan: MergePlan[Cid]) -> tuple[str, tuple[str, ...]]:
-        """Merge titles and tags in the same steps as the text. Of two changed titles the newer wins."""
+        """Merge titles and tags in the same steps as the text.
+
+        If both sides have changed the title, the newer title wins.
+        """
         first = body_of(self.versions[plan[0][0]])
         title = first.title
         tags = first.tags

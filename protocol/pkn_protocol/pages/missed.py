@@ -10,13 +10,13 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 
 
 class MissedEdit(NamedTuple):
-    """An edit that missed an erasure or a move. `head` is its newest version."""
+    """An edit that was written without knowledge of an erasure or a move. `head` is its newest version."""
 
     head: Cid
     versions: tuple[Cid, ...]
-    """The writer's missed versions up to `head`."""
+    """The versions that make up the edit: those by the same writer, up to `head`."""
     bases: tuple[Cid, ...]
-    """The nearest versions before `head` that the surviving text follows too, newest first."""
+    """The nearest common ancestors of `head` and the page's surviving text, newest first."""
 
 
 def find_missed_edits(
@@ -26,9 +26,10 @@ def find_missed_edits(
     me: AuthorId,
     device: DeviceId,
 ) -> Iterator[MissedEdit]:
-    """Find the user's missed edits that this device signed, and so has to turn into drafts.
+    """Find the user's edits that missed an erasure or a move, and that this device has to turn into drafts.
 
-    `surviving_ancestors` are the versions that the surviving text follows.
+    Each edit is the job of the device that signed its newest version. `surviving_ancestors` are the ancestors
+    of the page's surviving text.
     """
     own_versions = sorted((cid for cid in missed if history.versions[cid].author == me), key=history.sort_key)
     for head in history.newest(own_versions):

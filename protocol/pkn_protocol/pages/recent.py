@@ -11,15 +11,21 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 
 _COVERED_BIT = 1
-"""Flags a version as an ancestor of a merge base that was found. Each side of a walk has a higher bit."""
+"""The flag for a merge base that has been found, and for all its ancestors.
+
+The higher bits tell from which sides of the merge a version was reached.
+"""
 
 
 class RecentHistory(VersionHistory):
-    """The lazily loaded history of an item without drops.
+    """The lazily loaded history of an item from which no version has been deleted.
 
-    `versions` and `parents` contain what was loaded so far. `generation_of` gives a version a higher number
-    than all its ancestors, and 0 if it is not stored. `read_version` returns a stored version, and whether it
-    counts for the item's state.
+    `versions` and `parents` contain what has been loaded so far.
+
+    `generation_of` returns a number that is higher for a version than for any of its ancestors. It returns 0
+    for a version that is not stored.
+
+    `read_version` returns a stored version, and whether that version counts for the item's state.
     """
 
     def __init__(
@@ -46,7 +52,10 @@ class RecentHistory(VersionHistory):
     def find_merge_bases(
         self, sides: Sequence[Collection[Cid]], is_eligible: Callable[[Cid], bool] = lambda _: True
     ) -> list[Cid]:
-        """Find the newest eligible versions that every side has or follows, as Git finds merge bases."""
+        """Find the newest eligible common ancestors of all `sides`, as Git finds merge bases.
+
+        A side is a set of versions. A version counts as its own ancestor.
+        """
         flags: dict[Cid, int] = {}
         queue: list[tuple[int, Cid]] = []
         uncovered = set[Cid]()

@@ -14,7 +14,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class ItemContext:
-    """The facts besides an item's own records that a machine needs to compute the item's state."""
+    """The facts that are needed to compute an item's state, besides the item's own records."""
 
     me: AuthorId | None
     first_author: AuthorId | None
@@ -28,11 +28,12 @@ class ItemContext:
 
 @value_class
 class Rights:
-    """The permissions on one item. `is_open_to_edits` means that it is a page, which others can edit."""
+    """The permissions on one item."""
 
     owner: AuthorId | None
     audience: str | None
     is_open_to_edits: bool
+    """Whether the item is a page, which other people than its owner can edit."""
     context: ItemContext
 
     @property
@@ -40,11 +41,11 @@ class Rights:
         return _is_circle(self.audience)
 
     def is_by_owner_or_admin(self, record: Record) -> bool:
-        """Tell whether a record is by the owner, or has admin right in the item's circle."""
+        """Tell whether a record is by the item's owner, or was written as an admin of the item's circle."""
         return record.author == self.owner or self.is_by_admin(record)
 
     def is_by_admin(self, record: Record) -> bool:
-        """Tell whether a record has admin right in the item's circle."""
+        """Tell whether a record was written with the rights of an admin of the item's circle."""
         return self.in_circle and record.audience == self.audience and self.context.has_admin_right(record)
 
     def may_change(self, record: Record) -> bool:
@@ -61,15 +62,15 @@ class Rights:
         return self.is_open_to_edits and is_writer and (record.kind == PAGE or not record.is_item)
 
     def may_extend_ancestry(self, drop: Record, survivor_author: AuthorId | None) -> bool:
-        """Tell whether a drop may link its surviving version to earlier versions.
+        """Tell whether a drop (a deletion record) may name further ancestors of the version that stays.
 
-        A stranger's drop may do so only if the stranger wrote the surviving version.
+        A stranger's drop may do so only if the stranger also wrote the version that stays.
         """
         is_known = self.in_circle or drop.author == self.owner or self.context.is_near(drop.author)
         return self.may_change(drop) and (is_known or drop.author == survivor_author)
 
     def replacement_group(self, later: Record) -> tuple[AuthorId, bool] | None:
-        """Return a key that is equal for versions that may replace the same earlier versions.
+        """Return a key for grouping versions by which earlier versions they are allowed to replace.
 
         None means that `later` may replace any version.
         """
@@ -113,7 +114,10 @@ def rights_of(versions: Sequence[Record], drops: Sequence[Drop], context: ItemCo
 def _claimed_owners_in_circle(
     circle: str | None, versions: Sequence[Record], drops: Sequence[Drop]
 ) -> set[AuthorId]:
-    """Collect the owners that the versions and drops for a circle claim for their item."""
+    """Collect the people whom an item's versions and drops name as its owner.
+
+    Only the records whose audience is `circle` count.
+    """
     claims = [(version, version.body.owner) for version in versions if isinstance(version.body, Item)]
     claims += [(drop.record, drop.claimed_owner) for drop in drops]
     return {owner for record, owner in claims if owner and record.understood and record.audience == circle}
@@ -122,9 +126,9 @@ def _claimed_owners_in_circle(
 def _claimed_owners_elsewhere(
     versions: Sequence[Record], drops: Sequence[Drop], context: ItemContext
 ) -> set[AuthorId]:
-    """Collect the claimed owners of an item outside circles, where anybody can write.
+    """Collect the people who claim to own an item that belongs to no circle.
 
-    A claim by the user overrides all others.
+    Anybody can write records for such an item. A claim by the user overrides all others.
     """
     claims = {drop.record.author for drop in drops if drop.record.item in drop.record.replaces}
     if any(context.is_near(version.author) for version in versions):

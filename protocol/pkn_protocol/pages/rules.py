@@ -32,12 +32,17 @@ from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.targets import hash_former_name, name_key, split_former_names
 
 ATTACHED_FIELD = "attached"
-"""Field of a file's first version: it was published because a note shows it (SPEC, Records, Links)."""
+"""The field that marks a file as published only because a note shows it (SPEC, Records, Links).
+
+The file's first version has this field.
+"""
 MOVED_FIELD = "moved"
-"""Field that marks an old item's last version as a redirect notice. Its retraction has it too if the new item
-is private."""
+"""The field that marks the last version of a moved item as a redirect notice.
+
+If the new item is private, the old item's retraction has this field too.
+"""
 _MAX_NAMES = MAX_FORMER_NAMES + 2
-"""Room for the former names, the title and the file name."""
+"""Limit on an item's name hashes: those of its former names, its title and its file name."""
 
 
 def is_move_notice(record: Record) -> bool:
@@ -48,9 +53,9 @@ def is_move_notice(record: Record) -> bool:
 def compute_item_state(
     item: Cid, records: Iterable[Record], context: ItemContext
 ) -> tuple[ItemState, set[Cid]]:
-    """Compute an item's state, and the ids of the versions that count for it.
+    """Compute an item's state, and the ids of the versions that count for that state.
 
-    The caller passes a withheld record with `understood` set to False.
+    A withheld record (one that awaits an admin's acceptance) must be passed with `understood` set to False.
     """
     ordered = sorted(records, key=lambda record: (record.time, record.id))
     rights, valid_drops, history = _build_history(ordered, context)
@@ -118,7 +123,7 @@ def inherited_erasure_level(bases: Iterable[Cid], records: Iterable[Record], con
 def initial_state(version: Record, *, with_names: bool = True) -> ItemState:
     """Return the state of an item that has only its first version.
 
-    Hashing its names takes most of the time, so `with_names` can turn that off.
+    Hashing the item's names takes most of the time. `with_names=False` skips the hashing.
     """
     body = body_of(version)
     return ItemState(
@@ -141,10 +146,10 @@ def initial_state(version: Record, *, with_names: bool = True) -> ItemState:
 def state_after_version(
     state: ItemState, version: Record, current: Mapping[Cid, Record], context: ItemContext
 ) -> ItemState | None:
-    """Update a state for a new version that no stored version follows.
+    """Update an item's state for a new version, which must have no stored descendant.
 
-    `current` has the records of the heads and the merged versions. None means that `compute_item_state` is
-    needed.
+    `current` has the records of the heads and of the merged versions. Return None if the state has to be
+    recomputed with `compute_item_state`.
     """
     rights = Rights(state.owner, state.audience, state.kind == PAGE, context)
     body = body_of(version)
@@ -175,7 +180,8 @@ def state_after_fork(
 ) -> ItemState | None:
     """Update the state of a circle's page for a new version that may be concurrent with other heads.
 
-    No stored version may follow the new one. None means that `compute_item_state` is needed.
+    The new version must have no stored descendant. Return None if the state has to be recomputed with
+    `compute_item_state`.
     """
     rights = Rights(state.owner, state.audience, True, context)
     body = body_of(version)
@@ -207,9 +213,10 @@ def state_after_fork(
 def state_after_fork_texts(
     state: ItemState, history: RecentHistory, context: ItemContext
 ) -> ItemState | None:
-    """Update a state with any number of heads after texts of its versions were stored or removed.
+    """Update an item's state after the texts of some of its versions were stored or removed.
 
-    None means that `compute_item_state` is needed.
+    The item may have any number of heads. Return None if the state has to be recomputed with
+    `compute_item_state`.
     """
     if state.circle is None or state.has_move_notice or not state.heads:
         return None
@@ -218,9 +225,9 @@ def state_after_fork_texts(
 
 
 def state_after_text(state: ItemState, head: Record, context: ItemContext) -> ItemState | None:
-    """Update a state with a single head after texts of its versions were stored or removed.
+    """Update the state of an item with a single head, after texts of its versions were stored or removed.
 
-    None means that `compute_item_state` is needed.
+    Return None if the state has to be recomputed with `compute_item_state`.
     """
     is_plain = state.heads == (head.id,) and (state.circle is None or context.has_text(head))
     return state._replace(text_merge=wording_of(head)) if is_plain else None
@@ -265,7 +272,10 @@ def _apply_erasures(
     admin_drops: Sequence[Drop],
     rights: Rights,
 ) -> tuple[ItemState, dict[Cid, Record]]:
-    """Set `ended` or the erasure level in a circle item's state, and select the versions that still count."""
+    """Apply the admins' erasures to the state of a circle's item.
+
+    Return the state, with either `ended` or the erasure level set, and the versions that still count.
+    """
     placeholders = {
         cid: version
         for cid, version in valid_versions.items()
@@ -291,7 +301,10 @@ def _is_readable(history: RecentHistory, context: ItemContext, cid: Cid) -> bool
 def _with_text_merge(
     state: ItemState, history: RecentHistory, readable: list[Cid], context: ItemContext
 ) -> ItemState:
-    """Return the state with the `readable` versions merged as its text, or the heads if there are none."""
+    """Return the state with its text merged from the `readable` versions.
+
+    If no version is readable, the heads are merged instead.
+    """
     versions = sorted(readable or state.heads, key=history.sort_key, reverse=True)
     missing = set(state.heads).difference(readable)
     return state._replace(
@@ -395,7 +408,8 @@ def _compute_positions(
 def _position_of(version: Record, inherited_position: Position, *, is_first: bool) -> Position:
     """Return the folder position that a version sets or inherits.
 
-    `is_first` means that it replaces no stored version, so its path may not be a move.
+    `is_first` means that the version replaces no stored version. Its path may then merely repeat an earlier
+    one, so it does not count as a recent move.
     """
     body = body_of(version)
     if body.path is None or (body.placed is None and body.path == inherited_position.path):

@@ -1,4 +1,7 @@
-"""The state of an item, which all code that reads or writes items uses. The module `rules` computes it."""
+"""The types that describe an item's state, for all code that reads or writes items.
+
+The module `rules` computes the state.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ PAGE = "page"
 
 
 class Position(NamedTuple):
-    """An item's folder and rank, with the time and id of the record that set them. The greatest wins."""
+    """An item's folder (`path`) and its sort key in that folder (`rank`).
+
+    `time` and `id` come from the record that set the position. Of two positions, the greater tuple wins.
+    """
 
     time: int = -1
     id: bytes = b""
@@ -22,15 +28,13 @@ class Position(NamedTuple):
 
 
 class TrashSetting(NamedTuple):
-    """A record's decision to trash or restore an item. The greatest (time, id) wins.
-
-    `heads` are the heads that its author saw and trashed. They are empty for a restore.
-    """
+    """A record's decision to trash or restore an item. The greatest (time, id) wins."""
 
     time: int = -1
     id: bytes = b""
     author: AuthorId | None = None
     heads: tuple[Cid, ...] = ()
+    """The item's newest versions as the author saw them when trashing it. Empty for a restore."""
 
 
 class TextMerge(NamedTuple):
@@ -42,7 +46,7 @@ class TextMerge(NamedTuple):
     unmerged: tuple[Cid, ...] = ()
     """The current versions that cannot be merged into the text, newest first."""
     awaited: tuple[Cid, ...] = ()
-    """The versions whose missing texts would change the text."""
+    """The versions whose texts have not arrived yet, and would change the merged text."""
 
     @property
     def merged(self) -> tuple[Cid, ...]:
@@ -56,13 +60,16 @@ class ItemState(NamedTuple):
     item: Cid
     owner: AuthorId | None = None
     creator: AuthorId | None = None
-    """The owner, or else the author of the oldest version that counts. It gives no right."""
+    """The owner, or else the author of the oldest version that counts. Being the creator gives no rights."""
     created_at: int = 0
     """The time of the oldest version that counts."""
     audience: str | None = None
     kind: str = ""
     heads: tuple[Cid, ...] = ()
-    """The versions that no other replaces, newest first. An item that another item superseded has none."""
+    """The versions that no other version replaces, newest first.
+
+    An item has no heads once another item has superseded it.
+    """
     text_merge: TextMerge = TextMerge()
     head_position: Position = Position()
     """The latest position that the heads set or inherit."""
@@ -72,21 +79,35 @@ class ItemState(NamedTuple):
     earlier_items: tuple[Cid, ...] = ()
     """The earlier items that this item supersedes."""
     editors: str | None = None
+    """The people whose changes the author accepts without being asked; see `Item.editors`."""
     name_hashes: tuple[bytes, ...] = ()
     """Hashes of its titles and file names, the latest first."""
     is_attached: bool = False
+    """Whether the item is a file that was published because a note shows it."""
     missing_replaced: tuple[Cid, ...] = ()
-    """The missing versions that a drop says were replaced."""
+    """The versions that are not stored, but that a drop (a deletion record) lists as replaced."""
     has_move_notice: bool = False
-    """True if the owner has written a move notice. The heads need not follow it or all its ancestors."""
+    """True if the owner has written a version that redirects to the item's successor.
+
+    Such a notice is not a head. So the notice, and some of its ancestors, may not be ancestors of any head.
+    """
     ended: str | None = None
-    """Set to "erased" or "moved" if an admin did so. The heads are then placeholders, and in the trash."""
+    """Either "erased" or "moved", if an admin has erased the item or moved it away.
+
+    The item is then in the trash, and its heads are placeholder versions.
+    """
     level: int = 0
-    """The erasure level of the heads. Each erasure of words raises it."""
+    """The erasure level of the heads: a number that rises whenever words are erased from the item."""
     max_level: int = 0
-    """The highest erasure level in any record. It exceeds `level` while a version has yet to arrive."""
+    """The highest erasure level that any record states.
+
+    It exceeds `level` until the version with that level has arrived.
+    """
     late_versions: tuple[Cid, ...] = ()
-    """The versions that missed an erasure of words, newest first. They do not count."""
+    """The versions that were written without knowledge of an erasure of words, newest first.
+
+    They have no effect on the rest of the state.
+    """
 
     @property
     def circle(self) -> str | None:
@@ -103,9 +124,9 @@ class ItemState(NamedTuple):
 
     @property
     def is_trashed(self) -> bool:
-        """Whether the item is in the trash. An edit that the trash setting does not list restores it.
+        """Whether the item is in the trash.
 
-        That is so even for a concurrent edit.
+        Any edit that the trashing person had not seen restores the item, even a concurrent edit.
         """
         return bool(self.heads) and (self.ended is not None or set(self.heads) <= set(self.trash.heads))
 
@@ -124,9 +145,9 @@ class ItemState(NamedTuple):
 
     @property
     def lineage(self) -> tuple[Cid, ...]:
-        """The ids of this item and its predecessors, for `Item.was` in an item that supersedes it.
+        """The ids of this item and of the items that it superseded, as the value of a successor's `was`.
 
-        If there are too many, the original item and the latest ones are kept.
+        If there are too many ids, the oldest one and the latest ones are kept.
         """
         ids = tuple(dict.fromkeys((self.item, *self.earlier_items)))
         return ids if len(ids) <= EARLIER_ITEMS else (*ids[: EARLIER_ITEMS - 1], ids[-1])

@@ -1,4 +1,8 @@
-"""Rules for whether a go-between can still forward a comment (SPEC, Questions, Crossing)."""
+"""Rules for whether a comment on a passed-on question can still be forwarded (SPEC, Questions, Crossing).
+
+The go-between, or *carrier*, is the person who passed the question on. The forwarded question is called a
+*referral*. The go-between's computer copies comments between the question and the referral.
+"""
 
 from __future__ import annotations
 
@@ -17,38 +21,47 @@ class ForwardingObstacle(Enum):
     """The reason why a comment cannot be forwarded to the other side of a conversation."""
 
     OLD_CARRIER = auto()
-    """The go-between's program copies no replies."""
+    """The go-between, who passed the question on, runs an old release that does not forward replies."""
     NOT_ASKER = auto()
-    """Only the asker's replies are copied."""
+    """The user did not ask the question, and only the asker's replies are forwarded."""
     ENDED = auto()
+    """The question has ended, or the go-between has reported the end of the forwarding."""
     CARRIER_LEFT = auto()
-    """The go-between and the user are no longer both in the team."""
+    """The user or the go-between, who passed the question on, is no longer in the item's team."""
     LIMIT = auto()
-    """The user has written the maximum number of onward comments on this item."""
+    """The user has already written as many comments for forwarding as one item allows."""
 
 
 class ForwardingRoute(NamedTuple):
-    """The route of a comment through a go-between, the `carrier`, as far as the user's records show it."""
+    """The way in which a comment would be forwarded, as far as the user's records show."""
 
     carrier: AuthorId
+    """The go-between, who passed the question on and forwards the comments."""
     name: str | None
-    """The person on the other side, as the carrier calls them. Releases up to 0.6 do not say."""
+    """The name that the go-between gives for the person on the other side.
+
+    Releases up to 0.6 give no name.
+    """
     relays: bool
-    """The carrier's program copies enclosures."""
+    """Whether the go-between's program also forwards enclosures (notes attached to comments)."""
     obstacle: ForwardingObstacle | None
 
     @property
     def accepts_onward(self) -> bool:
-        """Whether the flag `onward` has an effect on such a comment, now or once the obstacle is gone."""
+        """Whether it is of any use to mark a comment on this route for forwarding (`onward`).
+
+        This is also true if the mark would take effect only once the obstacle is gone.
+        """
         return self.obstacle not in (ForwardingObstacle.OLD_CARRIER, ForwardingObstacle.NOT_ASKER)
 
 
 def find_forwarding_route(
     side: Side, people: KnownPeople, about: Cid, comment_id: Cid | None = None
 ) -> ForwardingRoute | None:
-    """Find how the user's comment would be forwarded. Return None if there is no other side to reach.
+    """Find how a comment by the user would be forwarded. Return None if there is nobody to forward it to.
 
-    `about` is the version or comment that it replies to. `comment_id` is its id, if it exists already.
+    `about` is the version or comment that the user replies to. `comment_id` is the id of the user's comment,
+    if that comment exists already.
     """
     if (referral := side.referral) is not None:
         if side.owner is None or side.owner == people.me:
@@ -70,13 +83,19 @@ def find_forwarding_route(
 
 
 def onward_posts(side: Side, writer: AuthorId) -> dict[Cid, Post]:
-    """Select a writer's first `MAX_ANSWERS` comments that are marked `onward`. Later ones are not copied."""
+    """Select a writer's first `MAX_ANSWERS` comments that are marked for forwarding (`onward`).
+
+    The writer's later comments are not forwarded.
+    """
     posts = [post for post in side.posts.values() if post.author == writer and post.comment.onward]
     return {post.comment_id: post for post in posts[:MAX_ANSWERS]}
 
 
 def addressee_of(side: Side, copy: Post) -> AuthorId | None:
-    """Find the person whom a copied comment is for: the asker, or the writer of the answer above it."""
+    """Find the person for whom a forwarded comment is meant.
+
+    A forwarded answer is for the asker. A forwarded reply is for the writer of the answer above it.
+    """
     if side.referral is None:
         return side.owner
     answer = find_up_thread(side, copy.comment_id, lambda post: post.comment.mark != PASSED_ON)
@@ -113,7 +132,7 @@ def _find_obstacle(
 
 
 def _has_referral_ended(question: Side, copy: Post) -> bool:
-    """Tell whether the carrier has reported the end of the referral that a copy came through."""
+    """Tell whether the go-between has reported the end of the forwarded question that `copy` came from."""
     ended = {
         report.referral
         for report in forwarding_reports(question)

@@ -1,6 +1,10 @@
-"""The records that a go-between should have written for one question (SPEC, Questions, Duties).
+"""The records that the user must write after passing a question on (SPEC, Questions, Duties).
 
-A record that is only missing ends nothing: after a restore, or on a new device, it may still come.
+The user is the *go-between*, and the forwarded question is a *referral*. A *copy* is the go-between's
+repetition of a comment on the other item. A *status* is a comment that reports progress. A *duty* is one
+record that is still to be written.
+
+A missing record is never taken as deleted. After a restore, or on a new device, it may still arrive.
 """
 
 from __future__ import annotations
@@ -22,59 +26,68 @@ from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS, REFERRED, origina
 from pkn_protocol.values import value_class
 
 MAX_COPIES = 6 * MAX_ANSWERS
-"""The most copied comments for one referral, replies and edits included. Each is news to its readers."""
+"""Limit on the comments that are copied for one forwarded question, replies and edits included.
+
+Each copy shows up in its readers' news.
+"""
 PRIVATE = "private"
 
 
 class ReferralBinding(NamedTuple):
-    """The link from a referral to the question version that it passes on, by the go-between's own records.
+    """The link from a referral (a forwarded question) to the original question.
 
-    The device `signer` copies the referral's comments. `report` is the go-between's status `referred`.
+    It rests only on the records of the user, who forwarded the question.
     """
 
     quoted_version: Cid
+    """The version of the question that was forwarded."""
     signer: DeviceId
+    """The user's device that has to copy the referral's comments."""
     report: Post | None
+    """The user's status comment `referred`, which says that the question was forwarded."""
 
 
 @value_class
 class ReferralCandidate:
-    """An item of the user that may be a referral of the question."""
+    """An item of the user that may be a referral, that is, a forwarded copy of the question."""
 
     side: Side
     own_versions: tuple[Record, ...] = ()
     copied_versions: frozenset[Cid] = frozenset()
-    """The versions of comments that this device has copied for it."""
+    """The versions of comments that this device has already copied for this referral."""
 
 
 @value_class
 class CarriedQuestion:
-    """A question together with the referrals by which the user, as go-between, passed it on."""
+    """A question that the user has passed on, together with its forwarded copies (referrals)."""
 
     question: Side
     referrals: tuple[ReferralCandidate, ...]
     retracted: frozenset[Cid] = frozenset()
-    """The originals of the user's copies that their writers have retracted."""
+    """The ids of the comments that the user has copied, and that their writers have since retracted."""
     forbidden: frozenset[Cid] = frozenset()
-    """The originals whose copies a person has deleted."""
+    """The ids of the comments that must not be copied again, because a person has deleted their copy."""
     last_copy_ids: Mapping[Cid, Cid] = field(default_factory=dict)
     """For each original comment, the id of the user's copy that was stored last."""
 
 
 class CopyDuty(NamedTuple):
-    """The duty to copy a comment from `source` to `target`. Its enclosure is for `reader`."""
+    """The duty to copy a comment from the item `source` to the item `target`."""
 
     original: Post
     source: Side
     target: Side
     about: Cid
+    """The version or comment in `target` that the copy replies to."""
     reader: AuthorId
+    """The person who gets the comment's attached note (enclosure), if it has one."""
     via: Cid
+    """The id of the referral (the forwarded question) that the comment passes through."""
     existing_copy: Post | None
 
 
 class ReportDuty(NamedTuple):
-    """The duty to write a status on `side`."""
+    """The duty to write a status comment, which reports progress, on the item `side`."""
 
     side: Side
     status: str
@@ -83,14 +96,17 @@ class ReportDuty(NamedTuple):
 
 
 class RetractDuty(NamedTuple):
-    """The duty to retract a referral, a copy or a status."""
+    """The duty to retract a forwarded question, a copied comment or a status comment."""
 
     record_id: Cid
     audience: str | None
 
 
 class ForbidDuty(NamedTuple):
-    """The duty to retract a copy that a person has deleted, so that no device copies its original again."""
+    """The duty to retract a copied comment that a person has deleted.
+
+    The retraction tells all the user's devices never to copy the original comment again.
+    """
 
     copy_id: Cid
     side: Side
@@ -101,9 +117,9 @@ Duty = CopyDuty | ReportDuty | RetractDuty | ForbidDuty
 
 
 def find_binding(question: Side, candidate: ReferralCandidate, me: AuthorId) -> ReferralBinding | None:
-    """Find the link from a referral to its question, or None if the user's records show no such link.
+    """Find the link from a referral (a forwarded question) to its original. Return None if there is none.
 
-    A team's admin can edit a referral, so only the user's own records count.
+    Only the user's own records count as evidence, since a team's admin can edit a referral.
     """
     reports = (post for post in _own_statuses(question, me, candidate) if post.comment.status == REFERRED)
     # A private status only stands in for the status that the asker received.
@@ -126,7 +142,10 @@ def plan_duties(carried: CarriedQuestion, people: KnownPeople, device: DeviceId)
 
 
 class _DutyPlanner:
-    """Planner that compares a go-between's stored records for one question with those that should exist."""
+    """A planner that works out which records the user has yet to write for one passed-on question.
+
+    It compares the stored records with the records that should exist.
+    """
 
     def __init__(self, carried: CarriedQuestion, people: KnownPeople, device: DeviceId) -> None:
         self._carried = carried
@@ -172,7 +191,10 @@ class _DutyPlanner:
                 yield from self._plan_retraction(original, copy)
 
     def _acts_for(self, signer: DeviceId) -> bool:
-        """Tell whether this device does the work of `signer`: it is that device, or that one was removed."""
+        """Tell whether this device has to do the work of the device `signer`.
+
+        It has to if it is `signer` itself, or if `signer` has been removed.
+        """
         return signer == self._device or (self._people.me, signer) in self._people.removed_devices
 
     def _must_retract(self, candidate: ReferralCandidate, binding: ReferralBinding | None) -> bool:
@@ -191,7 +213,10 @@ class _DutyPlanner:
         )
 
     def _has_brought_notes(self, referral: Side) -> bool:
-        """Tell whether an enclosed note came through a referral. A missing original may have done so."""
+        """Tell whether the asker got an answer with an attached note through this referral.
+
+        If it is unknown which referral an answer came through, it counts for this one.
+        """
         for original, copy in self._own_copies:
             comment = copy.comment
             if copy.record.item != self._question.item or not comment.encloses or comment.introduces:
@@ -254,9 +279,10 @@ class _DutyPlanner:
     def _reconcile_status(
         self, desired: ReportDuty | None, reports: Sequence[Post], binding: ReferralBinding
     ) -> Iterator[Duty]:
-        """Retract outdated statuses, and write the `desired` status if it is missing.
+        """Retract outdated status comments, and write the `desired` one if it is missing.
 
-        Each device retracts only its own, so two devices that disagree do not undo each other's work.
+        Each device retracts only the statuses that it wrote itself. So two devices that disagree do not undo
+        each other's work.
         """
         stale = [post for post in reports if desired is None or post.comment.status != desired.status]
         yield from (
@@ -268,7 +294,7 @@ class _DutyPlanner:
             yield desired
 
     def _plan_copies(self, candidate: ReferralCandidate) -> list[CopyDuty | ForbidDuty]:
-        """Plan the copies of one referral, in both directions."""
+        """Plan the copying of answers from a referral to the question, and of replies back."""
         question = self._question
         referral = candidate.side
         asker = self._question.owner
@@ -318,14 +344,21 @@ class _DutyPlanner:
         return max(len(candidate.copied_versions), copies_by_referral[candidate.side.item])
 
     def _find_deleted_copy(self, original: Post, target: Side, candidate: ReferralCandidate) -> Cid | None:
-        """Return the id of a comment's earlier copy, if it was deleted but not by a rule of the relay."""
+        """Return the id of a comment's earlier copy, if a person has deleted that copy.
+
+        A copy that the forwarding rules retracted automatically does not count.
+        """
         copy_id = self._carried.last_copy_ids.get(original.comment_id)
         return (
             copy_id if copy_id in target.dropped or original.record.id in candidate.copied_versions else None
         )
 
     def _is_outdated(self, copy: Post, original: Post) -> bool:
-        """Tell whether a copy has an earlier version of a comment. A missing version may be a later one."""
+        """Tell whether `copy` repeats an earlier version of the comment than `original`.
+
+        A copied version that is not stored here need not be earlier: it may be a later one that has yet to
+        arrive.
+        """
         copied = copy.comment.base[-1]
         current = original.record
         is_earlier = copied in self._versions or copied in current.replaces or current.time > copy.record.time

@@ -21,7 +21,7 @@ class KnownPeople(Protocol):
 
     @property
     def search_distances(self) -> Mapping[AuthorId, int]:
-        """Each person's distance. Friends and colleagues have 1."""
+        """Each person's distance from the user in the trust network. Friends and colleagues are at 1."""
 
     @property
     def known_people(self) -> Collection[AuthorId]: ...
@@ -45,7 +45,10 @@ class KnownPeople(Protocol):
 
 
 class Post(NamedTuple):
-    """A comment in its current version. `comment_id` and `time` are those of its first version."""
+    """A comment in its current version.
+
+    `comment_id` and `time` come from the comment's first version.
+    """
 
     comment_id: Cid
     time: int
@@ -59,7 +62,10 @@ class Post(NamedTuple):
 
 @dataclass(frozen=True)
 class Side:
-    """One side of a forwarded conversation: the question or one referral, with its stored comments."""
+    """One side of a forwarded conversation: an item with its stored comments.
+
+    The item is either the original question, or a referral (a forwarded copy of the question).
+    """
 
     item: Cid
     version: Record | None = None
@@ -68,9 +74,12 @@ class Side:
     comments: tuple[Record, ...] = ()
     """All comment versions that have effect, in any order."""
     arrival_times: Mapping[Cid, int] = field(default_factory=dict)
-    """The time at which each comment arrived. It caps the time that a marked comment claims."""
+    """The time at which each comment arrived on this machine.
+
+    A comment with a mark, such as `solved`, cannot claim a later time than its arrival.
+    """
     dropped: frozenset[Cid] = frozenset()
-    """The versions and comments that a drop has deleted."""
+    """The ids of the item's versions and comments that have been deleted by `drop` records."""
     has_ended: bool = False
     """True if the item was retracted, erased or moved. An item that is only missing has not ended."""
     is_trashed: bool = False
@@ -85,7 +94,10 @@ class Side:
 
     @property
     def relays(self) -> bool:
-        """Whether the current version has the flag `relays`; see `Item.relays`."""
+        """Whether the question may be passed on to teams too; see the flag `Item.relays`.
+
+        On a referral, the flag says that the person who forwarded the question also forwards attached notes.
+        """
         return self.version is not None and isinstance(self.version.body, Item) and self.version.body.relays
 
     @cached_property
@@ -99,7 +111,7 @@ class Side:
 
     @cached_property
     def statuses(self) -> tuple[Post, ...]:
-        """The status comments in which go-betweens report progress, oldest first."""
+        """The comments in which people who passed the question on report its progress, oldest first."""
         return tuple(post for post in self._current_posts if post.comment.status is not None)
 
     @cached_property

@@ -1,4 +1,7 @@
-"""The state of a question, and the progress that its go-betweens report (SPEC, Questions, State)."""
+"""The state of a question, and the progress reports of those who passed it on (SPEC, Questions, State).
+
+A *go-between* is a person who passed the question on. A *referral* is the forwarded question.
+"""
 
 from __future__ import annotations
 
@@ -22,29 +25,34 @@ class QuestionStatus(StrEnum):
 
 
 class SolutionChoice(NamedTuple):
-    """The asker's newest `solved` mark, with the current version of the answer that it points to."""
+    """The asker's newest comment with the mark `solved`, and the current version of the chosen answer."""
 
     mark: Post
     answer: Post | None
 
     @property
     def is_valid(self) -> bool:
-        """Whether the mark still applies. Editing or deleting the answer voids it."""
+        """Whether the choice still applies. It lapses when the answer is edited or deleted."""
         return self.answer is not None and self.mark.comment.base == (self.answer.record.id,)
 
 
 class ForwardingReport(NamedTuple):
-    """A go-between's report that they passed the question on."""
+    """A person's report that they have passed the question on."""
 
     carrier: AuthorId
+    """The go-between: the person who passed the question on."""
     referral: Cid
+    """The id of the forwarded question."""
     quoted_version: Cid
     time: int
     has_ended: bool
 
 
 def question_status_of(side: Side, people: KnownPeople) -> QuestionStatus:
-    """Compute a question's status. A referral has its question's status, as the go-between reports it."""
+    """Compute a question's status.
+
+    A forwarded question is solved or closed if the person who forwarded it reports that of the original.
+    """
     reported = reported_statuses(side)
     if closing_marks(side) or CLOSED in reported:
         return QuestionStatus.CLOSED
@@ -73,7 +81,10 @@ def closing_marks(side: Side) -> list[Post]:
 
 
 def solution_choice_of(side: Side) -> SolutionChoice | None:
-    """Find the asker's newest choice of a solution. Earlier choices stay void even if the newest is void."""
+    """Find the asker's newest choice of an answer as the solution.
+
+    An earlier choice never comes back into force, even if the newest choice has lapsed.
+    """
     marks = _asker_marks(side, SOLVED)
     if not marks:
         return None
@@ -90,19 +101,22 @@ def solution_of(side: Side) -> Post | None:
 
 
 def effective_time_of(side: Side, post: Post) -> int:
-    """Return a mark's time, capped at its arrival, so that a fast clock cannot outrank later marks."""
+    """Return a comment's time, capped at the time when the comment arrived.
+
+    So a `solved` mark from a device with a fast clock cannot outrank later marks.
+    """
     return min(post.time, side.arrival_times.get(post.comment_id, post.time))
 
 
 def reported_statuses(referral: Side) -> set[str]:
-    """Collect the statuses that a referral's own go-between has put on it."""
+    """Collect the statuses that the author of a referral (a forwarded question) has reported on it."""
     if referral.referral is None:
         return set()
     return {post.comment.status or "" for post in referral.statuses if post.author == referral.owner}
 
 
 def forwarding_reports(question: Side) -> list[ForwardingReport]:
-    """List the referrals that the statuses on a question report, oldest first."""
+    """List who has passed a question on, according to its status comments, oldest first."""
     reports: dict[tuple[AuthorId, Cid], ForwardingReport] = {}
     for post in question.statuses:
         status = post.comment.status

@@ -1,4 +1,7 @@
-"""A question's thread, with each comment once and under its real writer (SPEC, Questions, The thread)."""
+"""The thread of a question's comments (SPEC, Questions, The thread).
+
+A forwarded comment appears only once, and under the name of its original writer.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +18,16 @@ _LAST_LINK = re.compile(r"\[[^\[\]\n]*\](\(pkn:\w+\))\Z")
 
 
 class ThreadEntry(NamedTuple):
-    """A comment in a thread. For a copy, `carrier` is the go-between and `speaker` the claimed writer."""
+    """A comment in a question's thread."""
 
     post: Post
     parent: Cid | None
     speaker: str | None
+    """For a forwarded comment, the name of its original writer, as the `carrier` states it."""
     carrier: AuthorId | None
+    """For a forwarded comment, the person who forwarded it."""
     enclosure: Cid | None
+    """The id of the note that is attached to the comment. An introduction does not count."""
 
 
 def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
@@ -48,7 +54,10 @@ def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
 
 
 def duplicate_copies(side: Side) -> dict[Cid, Cid]:
-    """Map each duplicate copy of a comment to the oldest copy by the same go-between, which is kept."""
+    """Find the comments that one person has forwarded more than once.
+
+    Map the id of each later copy to the id of the oldest copy, which is the one that is kept.
+    """
     oldest: dict[tuple[AuthorId, Cid], Cid] = {}
     duplicates = {}
     for post_id, post in side.posts.items():
@@ -60,7 +69,10 @@ def duplicate_copies(side: Side) -> dict[Cid, Cid]:
 
 
 def strip_fallback_text(comment: Comment, text: str) -> str:
-    """Remove the speaker's name and the enclosure's link from a comment's text. Older programs need them."""
+    """Remove the parts of a comment's text that are there only for older releases.
+
+    These are the original writer's name at the start, and the link to the attached note at the end.
+    """
     prefixes: Iterable[str] = (
         (comment.speaker + verb for verb in (ANSWER_SEPARATOR, REPLY_SEPARATOR)) if comment.speaker else ()
     )

@@ -11,7 +11,10 @@ from ipaddress import IPv4Address, IPv4Interface, IPv6Address, ip_address, ip_ne
 from pkn_protocol.channel.messages import Endpoint, Offer
 
 _MIN_PORT = 1024
-"""Lower ports belong to other services, which a false address must not disturb."""
+"""The lowest port that a peer may ask this machine to dial, apart from `_TLS_PORT`.
+
+Lower ports belong to other services, which a false address must not disturb.
+"""
 _TLS_PORT = 443
 _GLOBAL_UNICAST = ip_network("2000::/3")
 _PRIVATE_RANGES = (
@@ -26,7 +29,10 @@ _PRIVATE_RANGES = (
 _DOCUMENTATION_RANGES = tuple(
     map(ip_network, ("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32"))
 )
-"""Ranges that stand for public addresses in manuals and test networks, and lead nowhere else."""
+"""Address ranges that are reserved for documentation, and that count as public here.
+
+Test networks use them in place of public addresses. Outside such networks they lead nowhere.
+"""
 
 
 def is_public(host: str) -> bool:
@@ -47,7 +53,10 @@ def is_loopback(host: str) -> bool:
 
 
 def is_beside(listener: Endpoint, peer: str) -> bool:
-    """Tell whether a listener lies in the same private range as a peer, who could therefore dial it too."""
+    """Tell whether a listening address lies in the same private address range as the address `peer`.
+
+    That peer could then dial the listening address too.
+    """
     peer_range = _private_range(peer)
     return peer_range is not None and listener[1] >= _MIN_PORT and _private_range(listener[0]) == peer_range
 
@@ -65,7 +74,10 @@ def is_ipv6(host: str) -> bool:
 
 
 def as_observed(offer: Offer, seen: str) -> Offer:
-    """Return an offer with its sender's guessed IPv4 address replaced by `seen`, the address it came from."""
+    """Return a connection offer with its IPv4 address corrected to `seen`.
+
+    The sender can only guess its public address. `seen` is the address that the offer really came from.
+    """
     if not offer.port or is_ipv6(seen) or not is_public(seen):
         return offer
     return replace(offer, hosts=(seen, *filter(is_ipv6, offer.hosts))[:2])
@@ -83,10 +95,10 @@ def punch_targets(mine: Offer, theirs: Offer) -> list[Endpoint]:
 
 
 def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interface]) -> list[Endpoint]:
-    """List the listeners of an offer that may be dialled.
+    """List the listening addresses in the peer's offer, `theirs`, that may be dialled.
 
-    A private address counts only in the network of one of `interfaces`, and not if the two sides are behind
-    different routers: many homes use the same private addresses.
+    A private address must lie in the network of one of the local `interfaces`. No private address is dialled
+    if the two sides are behind different routers, since many homes use the same private addresses.
     """
     own_ipv4 = _ipv4_hosts(mine.hosts)
     peer_ipv4 = _ipv4_hosts(theirs.hosts)
@@ -108,9 +120,10 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
 
 
 def may_follow(host: str, port: int, *, named_at: str) -> bool:
-    """Tell whether an IP address may be dialled that the peer at the address `named_at` supplied.
+    """Tell whether it is safe to dial an IP address that a peer has supplied.
 
-    It must not be more local than the peer's own address: a public peer cannot point to a private one.
+    `named_at` is the peer's own address. The supplied address must not be more local than that. For example,
+    a peer at a public address cannot point to a private address.
     """
     ip = _parse_ip(host)
     source = _parse_ip(named_at)
@@ -124,7 +137,7 @@ def may_follow(host: str, port: int, *, named_at: str) -> bool:
 
 
 def may_dial_public_address(host: str, port: int, *, peer_host: str) -> bool:
-    """Tell whether the public address that a peer announces may be dialled. Its host may be a DNS name."""
+    """Tell whether it is safe to dial the public address that a peer announces. `host` may be a DNS name."""
     if _parse_ip(host) is not None:
         return "%" not in host and may_follow(host, port, named_at=peer_host)
     # The last label begins with a letter, since resolvers read 127.1 and 0x7f000001 as addresses.

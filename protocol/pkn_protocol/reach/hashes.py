@@ -1,4 +1,7 @@
-"""Hashes that identify people and invitations, and reveal little to an introducer (SPEC, Reach)."""
+"""Hashes that identify people and invitations, and reveal little to an introducer (SPEC, Reach).
+
+An *introducer* is a device that helps two devices behind routers to connect.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,10 @@ from pkn_protocol.records.ids import AuthorId
 HANDLE_BYTES = 16
 TICKET_BYTES = 32
 TICKET_PREFIX = b"pkn1"
-"""The first bytes of a connection that presents a ticket. TLS begins with the byte 22."""
+"""The first bytes of a connection that presents a ticket (a random token that is valid once).
+
+They cannot be mistaken for TLS, which begins with the byte 22.
+"""
 
 
 def lookup_hash(author: AuthorId, transcript: bytes) -> bytes:
@@ -19,12 +25,18 @@ def lookup_hash(author: AuthorId, transcript: bytes) -> bytes:
 
 
 def invitation_handle(secret: bytes) -> bytes:
-    """Derive the id by which an introducer knows an invitation. The introducer cannot join with it."""
+    """Derive an invitation's *handle*: its id at the device that connects the guest with the inviter.
+
+    Unlike the invitation's secret, the handle is not enough to join.
+    """
     return blake2b(key=secret, digest_size=HANDLE_BYTES, person=b"pkn introducer 1").digest()
 
 
 def handle_proof(handle: bytes, transcript: bytes) -> bytes:
-    """Compute a proof, valid on one connection, that the sender knows an invitation's handle."""
+    """Compute a proof that the sender knows an invitation's id from `invitation_handle`.
+
+    The proof is valid only on the connection whose handshake has this `transcript`.
+    """
     return blake2b(transcript, key=handle, digest_size=HANDLE_BYTES, person=b"pkn guest pass 1").digest()
 
 

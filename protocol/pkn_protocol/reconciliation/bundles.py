@@ -1,4 +1,7 @@
-"""Splitting of a comparison's second level, the ids of differing rows, into messages of bounded size."""
+"""Splitting of the record ids that two peers compare into messages of bounded size.
+
+This serves the second level of a comparison, which looks at the ids in the rows that differ.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +25,15 @@ from pkn_protocol.reconciliation.short_ids import cut
 
 _T = TypeVar("_T", bound=Group | Part | RowIds)
 _ENVELOPE_BYTES, _PERIOD_BYTES = 48, 5
-"""The maximum overhead of a part besides its data, and of each period in a group."""
+"""The most bytes that a part takes besides its data, and that each period of a group takes."""
 _NAMES_PER_MESSAGE = 16_384
-"""So many row names take 64 KiB, which fit into a message beside the groups."""
+"""Limit on the row names (hash prefixes) in one message. They take 64 KiB, and leave room for groups."""
 
 
 def groups_messages(
     number: int, names: bytes, groups: Sequence[Group], rest: Sequence[Part]
 ) -> Iterator[Groups | Parts]:
-    """Yield `Groups` messages with the row names and groups, then `Parts` messages with the `rest`."""
+    """Yield the `Groups` messages with `names` and `groups`, then `Parts` messages with `rest`."""
     *full_chunks, last_chunk = cut(names, _NAMES_PER_MESSAGE * NAME_BYTES) or [b""]
     for chunk in full_chunks:
         yield Groups(number, chunk, (), more=True)
@@ -65,7 +68,10 @@ def lacks_messages(number: int, groups: Sequence[Part], rows: Sequence[RowIds]) 
 
 
 def _split_into_bundles(parts: Iterable[_T]) -> Iterator[tuple[list[_T], bool]]:
-    """Yield the parts for each message, and whether more follow. Yield at least one list, even if empty."""
+    """Split `parts` into lists that each fit into one message.
+
+    Yield each list with a flag that says whether more lists follow. Without parts, yield one empty list.
+    """
     bundle: list[_T] = []
     bytes_left = MAX_DATA_BYTES
     for part in parts:

@@ -53,7 +53,10 @@ from pkn_protocol.records.ids import Cid, ShortId, record_cid
 from pkn_protocol.values import value_class
 
 MAX_LISTED_IDS = 1_000_000
-"""The limit for one comparison and direction. Rows that would exceed it wait for the next comparison."""
+"""Limit on the ids that one comparison lists in each direction.
+
+Rows that would exceed the limit wait for the next comparison.
+"""
 
 
 class NeedRows(Enum):
@@ -71,15 +74,14 @@ class NeedIds:
 
 @value_class
 class LackingRow:
-    """The ids, short or full, of one author's records in one scope that only the peer has.
-
-    `period` is the newest of the periods that they may lie in.
-    """
+    """Records of one author in one scope that the peer has and this side lacks."""
 
     scope: bytes
     author: bytes
     period: int
+    """The newest period (month) in which any of these records may lie."""
     ids: tuple[ShortId | Cid, ...]
+    """The ids of the records, in short or full form."""
 
 
 @value_class
@@ -94,10 +96,12 @@ class Lacking:
 
 
 class Ended(Enum):
-    """The result of a comparison that ended before rows were compared: equal roots, or outdated wants."""
+    """The result of a comparison that ended early, before any rows were compared."""
 
     SAME = auto()
+    """The root hashes are equal, so both peers have the same records."""
     STALE = auto()
+    """The comparison was based on an outdated list of the authors that a peer wants."""
 
 
 Effect: TypeAlias = Message | NeedRows | NeedIds | Lacking | Ended
@@ -117,9 +121,11 @@ class _Phase(Enum):
 class Initiator:
     """The state machine of the peer that begins a comparison.
 
-    `session` is the connection's transcript, which includes both nonces. `root` covers the rows of the
-    authors that both peers want, at the instant `at`. `mine` and `yours` are the versions of the two peers'
-    wants.
+    `session` is the transcript of the connection's handshake, which includes both nonces.
+
+    Each peer has a *want*, the list of authors that it subscribes to. `mine` and `yours` are the version
+    numbers of the two wants. `root` is the hash over the rows of the authors in both wants, at the instant
+    `at`.
     """
 
     def __init__(
@@ -255,7 +261,8 @@ class Initiator:
 class Responder:
     """The state machine of the peer that answers a comparison.
 
-    It is created when `compare` arrives and names the current versions of both wants.
+    It is created when a `Compare` message arrives. The caller first checks that the message is based on the
+    current versions of both peers' wants (their lists of subscribed authors).
     """
 
     def __init__(self, compare: Compare, *, session: bytes, root: ConnectionRoot) -> None:
@@ -365,7 +372,10 @@ class Responder:
 
 
 def within_limit(rows: Iterable[Key], counts: SumTable) -> tuple[tuple[Key, ...], bool]:
-    """Return the newest rows with at most `MAX_LISTED_IDS` ids in total, and whether rows were left out."""
+    """Select the newest rows that have at most `MAX_LISTED_IDS` ids in total.
+
+    Return these rows, and whether any row was left out.
+    """
     selected: list[Key] = []
     id_budget = MAX_LISTED_IDS
     for row in sorted(rows, key=newest_first):

@@ -23,11 +23,12 @@ from pkn_protocol.values import dataclass
 
 @dataclass(slots=True)
 class _GroupState:
-    """The responder's state of one group: the data from the initiator, the open request, and the result."""
+    """The responder's state for one group of rows: the data received, the open request, and the result."""
 
     rows: tuple[Key, ...]
     peer_id_count: int
     form: Form
+    """The encoding in which the initiator sends the group's ids, such as coded symbols or a list."""
     expected_bytes: int
     """The number of bytes that the initiator is to send in the current `form`."""
     data: bytearray
@@ -57,7 +58,10 @@ class _GroupState:
 
 
 class GroupSolver:
-    """Collector of the initiator's groups, which requests more data until it knows all their differences."""
+    """The responder's decoder, which finds the ids that differ in each of the initiator's groups of rows.
+
+    It requests more data until all differences are known.
+    """
 
     def __init__(self, key: bytes, most_ids: int) -> None:
         self._key = key
@@ -67,7 +71,7 @@ class GroupSolver:
         self._rows: set[Key] = set()
         self._decoder: Decoder | None = None
         self._decoder_indices: dict[int, int] = {}
-        """The index of each coded group's set in the decoder, by group number."""
+        """A map from the number of each group that arrives as symbols to its index in the decoder."""
         self._unsolved: set[int] = set()
 
     @property
@@ -76,9 +80,10 @@ class GroupSolver:
         return tuple(row for group in self._groups for row in group.rows)
 
     def take_group(self, group: Group) -> None:
-        """Add a group that the initiator sent.
+        """Add a group of rows that the initiator has sent.
 
-        Raises ChannelError for too many rows or ids, or for data that cannot be the start of its form.
+        Raises ChannelError if there are too many rows or ids, or if the group's data does not fit the
+        encoding that the group states.
         """
         rows = tuple((group.scope, group.author, period) for period in group.periods)
         self._total_ids += group.total
@@ -117,7 +122,10 @@ class GroupSolver:
             raise ChannelError(CloseCode.BAD_MESSAGE, "fewer ids came than were asked for")
 
     def own_ids(self, ids: IdTable) -> list[IdsAsk]:
-        """Take the local ids of the groups' rows, and return the next requests; none if all are solved."""
+        """Accept the local ids of the groups' rows, and return the requests for more data.
+
+        The list is empty if the differences of all groups are known.
+        """
         for number, group in enumerate(self._groups):
             group.own_ids = [cid for row in group.rows for cid in ids.get(row, ())]
             group.own_short_ids = shorts_of(group.own_ids)
@@ -153,7 +161,7 @@ class GroupSolver:
         return requests
 
     def lacked_here(self) -> Iterator[tuple[tuple[Key, ...], tuple[ShortId | Cid, ...]]]:
-        """Yield each group's rows with the ids that only the peer has, if there are any."""
+        """Yield the rows of each group in which this side lacks records, with the ids of those records."""
         for group in self._groups:
             if group.missing_here:
                 yield group.rows, group.missing_here

@@ -1,8 +1,10 @@
 """The initiator's side of a comparison's second level: ids of the differing rows (SPEC, Reconciliation).
 
-A group consists of the rows of one author in one scope. Standing records, such as profiles and devices, form
-separate groups, since they are needed first. Each group is encoded separately, so that an author can spoil
-only their own rows.
+A *group* consists of the rows of one author in one scope. Records that belong to no month, such as profiles
+and devices, are called *standing*. They form separate groups, since they are needed first.
+
+Each group is encoded separately, so that a malicious author can disturb the comparison of only their own
+rows.
 """
 
 from __future__ import annotations
@@ -23,9 +25,16 @@ from pkn_protocol.records.ids import SHORT_BYTES, Cid, cid_digest
 
 IdTable: TypeAlias = Mapping[Key, Sequence[Cid]]
 LISTED_AT_ONCE = 30
-"""If few groups differ, a group of up to so many ids is sent as a list. That saves a round trip or bytes."""
+"""The most ids for which a group is sent as a plain list instead of coded symbols.
+
+The list saves a round trip or bytes. The threshold is lower if many groups differ.
+"""
 _MOSTLY_NEW_RATIO, _MAX_LISTED_IF_NEW = 4, 1024
-"""If the peer can have at most a quarter of the rows, groups of up to so many ids are sent as lists."""
+"""The rule for rows that are mostly new to the peer.
+
+If the peer can have at most one in `_MOSTLY_NEW_RATIO` of the differing rows, groups of up to
+`_MAX_LISTED_IF_NEW` ids are sent as plain lists.
+"""
 UNIT_BYTES: Mapping[Form, int] = {
     Form.CODE: SYMBOL_BYTES,
     Form.SHORT: SHORT_BYTES,
@@ -35,15 +44,18 @@ UNIT_BYTES: Mapping[Form, int] = {
 
 
 def newest_first(key: Key) -> tuple[bool, int, bytes, bytes]:
-    """Return a sort key for rows: newest period first, but standing records (period 0) before all.
+    """Return a sort key for rows that puts period 0 first, and then the newest periods.
 
-    Standing records say which devices belong to whom.
+    Period 0 has the records that belong to no month. These say which devices belong to whom.
     """
     return (key[2] != 0, -key[2], key[0], key[1])
 
 
 def grouped(rows: Iterable[Key]) -> list[list[Key]]:
-    """Group rows by author, scope and whether they are standing, in order of first appearance."""
+    """Group rows by author and scope, in order of first appearance.
+
+    A row of period 0, whose records belong to no month, forms a group of its own.
+    """
     groups: dict[tuple[bytes, bytes, bool, int], list[Key]] = {}
     sizes: dict[tuple[bytes, bytes, bool], int] = {}
     for row in rows:
@@ -75,9 +87,9 @@ def in_parts(group: int, form: Form, data: bytes) -> Iterator[Part]:
 
 
 class GroupSource:
-    """The initiator's encoder for the ids of the differing rows, which it sends in groups.
+    """The initiator's encoder, which sends the ids of the differing rows in groups.
 
-    The peer has its own version of at most `rows_there` of these rows.
+    `rows_there` is an upper bound on how many of these rows the peer has too, with different contents.
     """
 
     def __init__(self, key: bytes, rows: Sequence[Key], ids: IdTable, *, rows_there: int) -> None:
@@ -113,7 +125,10 @@ class GroupSource:
         return self._rows[number]
 
     def first(self) -> tuple[list[Group], list[Part]]:
-        """Return all groups with the start of their data, and the parts with the data that did not fit."""
+        """Return the data that is sent before any request: all groups, and the parts that continue them.
+
+        Each group carries as much of its data as fits into one message.
+        """
         codes = self._encode_symbols(dict.fromkeys(self._coded_groups, self._first_symbol_count))
         groups = []
         rest = []
@@ -126,9 +141,10 @@ class GroupSource:
         return groups, rest
 
     def answer(self, asks: Sequence[IdsAsk]) -> Iterator[Part]:
-        """Yield the symbols or id lists that the responder requested.
+        """Yield the symbols or id lists that the responder has requested.
 
-        Raises ChannelError if a group is unknown, or is requested too often, for too much, or twice.
+        Raises ChannelError if a request names an unknown group, asks for too many symbols, or repeats another
+        request. It does so too if one group is requested too often.
         """
         codes = self._encode_symbols(self._accept_requests(asks))
         for request in asks:
@@ -179,5 +195,5 @@ class GroupSource:
 
 
 def _list_threshold(symbol_count: int) -> int:
-    """Return the most ids that are sent as a list instead of `symbol_count` first symbols."""
+    """Return the most ids for which a group is sent as a list, instead of as `symbol_count` symbols."""
     return min(LISTED_AT_ONCE, symbol_count * SYMBOL_BYTES // SHORT_BYTES)

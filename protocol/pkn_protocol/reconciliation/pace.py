@@ -1,7 +1,7 @@
 """Heuristics for the number of coded symbols to request in a comparison.
 
-They aim at few round trips and few wasted symbols, and at no more cost than a plain list. Each program may
-choose its own, since the peer sends what is requested, within bounds.
+The aims are few round trips, few wasted symbols, and no more cost than a plain list of the items. Another
+implementation may use other heuristics, since the peer sends what is requested, within bounds.
 """
 
 from __future__ import annotations
@@ -11,26 +11,45 @@ from pkn_protocol.reconciliation.symbols import MAX_SYMBOLS, SYMBOL_BYTES
 from pkn_protocol.records.ids import SHORT_BYTES
 
 FIRST_SYMBOLS = 16
-"""272 bytes: enough for some 8 differences, which is the ordinary case."""
+"""The most symbols of one set that are sent before any request.
+
+They take 272 bytes, and are enough for some 8 differences, which is the ordinary case.
+"""
 MIN_FIRST_SYMBOLS = 2
 FIRST_IN_ALL = 64
-"""The budget of first symbols that all sets share. Where many sets differ, each differs little."""
-MAX_REQUESTS_PER_SET = 48
-"""After so many requests for symbols, a set's list is requested. Honest symbols need fewer than 12."""
-_ROUGH_ESTIMATE_SYMBOLS = 64
-"""With fewer symbols, the estimate of the differences is only accurate to about a third.
+"""The number of symbols that all sets together get before any request.
 
-Only one symbol for each estimated difference is then requested. That is surely too few, but it improves the
-estimate.
+The sets can share this budget: when many sets differ, each usually differs little.
+"""
+MAX_REQUESTS_PER_SET = 48
+"""Limit on the requests for symbols of one set. After that, the set is requested as a plain list.
+
+With an honest peer, fewer than 12 requests are needed.
+"""
+_ROUGH_ESTIMATE_SYMBOLS = 64
+"""The number of received symbols below which the estimate of the differences counts as rough.
+
+A rough estimate may be off by about a third. So only one symbol is requested for each estimated difference.
+That is surely too few to decode, but it improves the estimate.
 """
 _SYMBOLS_PER_DIFFERENCE = 1.36
 """The number of symbols per difference that suffices in nearly half of the cases."""
 _SAFETY_MARGIN, _ROUGH_SAFETY_MARGIN = 1.15, 1.6
-"""Factors on the expected cost of symbols when it is compared with a list's. Too few symbols are wasted."""
+"""Factors by which the expected cost of symbols is raised before it is compared with the cost of a list.
+
+They favour the list, since symbols that turn out to be too few are wasted. `_ROUGH_SAFETY_MARGIN` applies
+while the estimate of the differences is rough.
+"""
 _STEP_FRACTION, _MIN_STEP_SYMBOLS = 0.08, 8
-"""The size of a follow-up request: a fraction of the symbols received so far, and its minimum."""
+"""The size of a follow-up request.
+
+It is `_STEP_FRACTION` of the symbols received so far, but at least `_MIN_STEP_SYMBOLS`.
+"""
 _REQUESTS_BEFORE_DOUBLING = 4
-"""After so many requests the step doubles each time. That wastes a few symbols, but limits round trips."""
+"""The number of requests after which each further request doubles in size.
+
+Doubling wastes a few symbols, but limits the round trips.
+"""
 
 
 def first_symbols(sets: int) -> int:
@@ -39,14 +58,18 @@ def first_symbols(sets: int) -> int:
 
 
 def most_symbols(total: int) -> int:
-    """Return the most symbols that are sent for a set of `total` items: twice the cost of its list."""
+    """Return the most symbols that are sent for a set of `total` items.
+
+    That many symbols take about twice the bytes of a plain list of the items.
+    """
     return min(MAX_SYMBOLS, FIRST_SYMBOLS + 2 * total * SHORT_BYTES // SYMBOL_BYTES)
 
 
 def next_symbols(made: int, differences: float, total: int, asks: int) -> int:
-    """Return how many more symbols to request for a set of `total` items, or 0 to request its list.
+    """Return how many more symbols to request for a set of `total` items, or 0 to request a plain list.
 
-    `made` symbols have arrived after `asks` requests. `differences` is the estimated number of differences.
+    `made` is the number of symbols received so far, and `asks` the number of requests so far. `differences`
+    is the estimated number of differences.
     """
     is_rough = made < _ROUGH_ESTIMATE_SYMBOLS and made < differences
     step = (

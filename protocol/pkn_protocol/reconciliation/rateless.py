@@ -1,10 +1,11 @@
 """Rateless set reconciliation: encoding many sets as coded symbols, and decoding their differences.
 
-One side encodes its sets. The other subtracts the symbols of its own sets and then peels: a symbol with a
-single item reveals that item, and removing the item from the other symbols leaves new symbols with a single
-item (Yang, Gilad, Alizadeh, SIGCOMM 2024; SPEC, Reconciliation). The sets are independent, so one set's
-content costs the others nothing. All sets are processed together, since many small sets are as common as one
-large set.
+One side encodes its sets. The other side subtracts the symbols of its own sets, and then *peels*. A symbol
+with a single item reveals that item. Removing the item from the other symbols leaves new symbols with a
+single item (Yang, Gilad, Alizadeh, SIGCOMM 2024; SPEC, Reconciliation).
+
+The sets are independent, so the content of one set cannot make another set costlier to decode. All sets are
+processed in the same arrays, since many small sets are as common as one large set.
 """
 
 from __future__ import annotations
@@ -22,12 +23,16 @@ from pkn_protocol.reconciliation.symbols import MAX_SYMBOLS, Symbols, advance, s
 
 Numbers: TypeAlias = NDArray[np.int64]
 MAX_PEELING_ROUNDS = 512
-"""The limit for each batch of received symbols. Any remaining work waits for the next batch.
+"""Limit on the rounds of decoding for each batch of received symbols.
 
-Honest symbols need some tens of rounds. Forged symbols could make each round find a single item.
+Any remaining work waits for the next batch. An honest peer's symbols need some tens of rounds. Forged symbols
+could make each round find only a single item.
 """
 _ONLY_THERE, _ONLY_HERE = np.uint8(1), np.uint8(255)
-"""The count of a symbol whose single item only the peer has, or only this side has (-1 modulo 256)."""
+"""The two counts that a symbol with a single item can have.
+
+The count is 1 if only the peer has the item. It is 255 (-1 modulo 256) if only this side has the item.
+"""
 
 
 class Encoder:
@@ -79,7 +84,7 @@ class Encoder:
         indices: Words,
         states: Words,
     ) -> None:
-        """Add items that go into the symbols from their current `indices` onwards."""
+        """Add further items to the sets. Each item enters the symbols from its entry in `indices` onwards."""
         self._item_sets = np.concatenate([self._item_sets, sets])
         self._items = np.concatenate([self._items, items])
         self._checksums = np.concatenate([self._checksums, checks])
@@ -134,14 +139,20 @@ class Decoder:
         self._peel()
 
     def complete(self) -> NDArray[np.bool_]:
-        """Tell for each set whether all its differences are known, which leaves all its symbols empty."""
+        """Tell for each set whether all its differences are known.
+
+        That is the case once nothing remains in any of the set's symbols.
+        """
         non_empty = (self._residual.items != 0) | (self._residual.checks != 0) | (self._residual.counts != 0)
         remaining = np.bincount(self._set_of_each_slot()[non_empty], minlength=len(self.lengths))
         done: NDArray[np.bool_] = (remaining == 0) & (self.lengths > 0)
         return done
 
     def differences(self) -> tuple[list[Words], list[Words]]:
-        """Return for each set the items found so far that only the peer has, and that only this side has."""
+        """Return the differences found so far, as two lists with one array for each set.
+
+        The first list has the items that only the peer has. The second has the items that only this side has.
+        """
         sets = np.concatenate([np.empty(0, np.int64), *(part[0] for part in self._peeled)])
         items = np.concatenate([np.empty(0, np.uint64), *(part[1] for part in self._peeled)])
         sides = np.concatenate([np.empty(0, np.uint8), *(part[2] for part in self._peeled)])
@@ -155,9 +166,11 @@ class Decoder:
     def estimates(self) -> NDArray[np.float64]:
         """Estimate the number of differences in each set from the variance of its symbols' counts.
 
-        Given the surplus of one side, the count of symbol i has the mean s x surplus and the variance s (1 -
-        s) x differences, where s is the share of items in that symbol. For a set with no second symbol only
-        the surplus is known, which is a lower bound.
+        Let s be the fraction of all items that a symbol contains. Let `surplus` be how many more items the
+        peer has than this side. The symbol's count then has the mean `s * surplus`, and the variance `s * (1
+        - s) * differences`.
+
+        With only one symbol of a set, only the surplus is known. It is a lower bound on the differences.
         """
         sets = self._set_of_each_slot()
         index = (np.arange(len(sets)) - _start_offsets(self.lengths)[sets]).astype(np.float64)

@@ -22,14 +22,12 @@ from pkn_protocol.values import value_class
 
 @value_class
 class RowDifference:
-    """The rows in which two peers differ.
-
-    `here` has the local rows that are missing or different at the peer. `there` has the names of the peer's
-    differing rows, 4 bytes each.
-    """
+    """The rows in which two peers differ."""
 
     here: tuple[Key, ...]
+    """The keys of the local rows that the peer lacks, or has with different contents."""
     there: bytes
+    """The first 4 bytes of the hash of each differing row of the peer, concatenated."""
 
 
 class RowSource:
@@ -50,7 +48,7 @@ class RowSource:
         return self._symbol_messages(FIRST_SYMBOLS)
 
     def more(self, ask: MoreRows) -> Iterator[Rows]:
-        """Return the messages with the requested symbols, or with the list for a count of 0.
+        """Return the messages with the requested symbols. A count of 0 requests the list of all rows.
 
         Raises ChannelError for too many requests or symbols, or for a request after the list was sent.
         """
@@ -100,13 +98,14 @@ class RowSolver:
         self._request_count = 0
 
     def take(self, rows: Rows) -> RowDifference | int | None:
-        """Process a `Rows` message, and return the difference if it is now known.
+        """Process a `Rows` message, and return the `RowDifference` if it is now known.
 
-        Otherwise return the number of further symbols to request, 0 to request the list, or None if more
-        messages follow.
+        None means that more messages follow. A positive number is the number of further symbols to request. 0
+        means that the list of all rows should be requested.
 
         Raises:
-            ChannelError: too many rows, another form or amount than was asked for, totals that do not agree.
+            ChannelError: the peer has too many rows, sends another encoding or amount than was requested, or
+                changes its total.
         """
         if self._peer_row_count is None:
             if rows.total > MAX_COMPARED_ROWS:

@@ -1,8 +1,10 @@
 """Rows, the summaries that two peers compare first, and an incremental hash over them (SPEC, Sync).
 
-A row is a period of one author in one scope, with the count and the digest of its sum. The root of a
-connection is the sum modulo 2^2048 of SHAKE-256 over its rows: like the sums of periods it changes by one
-subtraction and one addition when a row changes, and does not depend on the order.
+A *row* summarises one author's records in one scope and one period (month). It has the number of these
+records, and a checksum of their ids. A scope is either the public or a circle.
+
+The *root* of a connection is the sum, modulo 2^2048, of the SHAKE-256 hashes of its rows. The order of the
+rows does not matter. When a row changes, one subtraction and one addition update the root.
 """
 
 from __future__ import annotations
@@ -20,17 +22,21 @@ from pkn_protocol.reconciliation.sums import SUM_BYTES
 Key: TypeAlias = tuple[bytes, bytes, int]
 """The key of a row: scope, author's hash, period."""
 RowSum: TypeAlias = tuple[int, bytes]
-"""The value of a row: the number of its records, and the SHA-256 of their sum."""
+"""The value of a row: the number of its records, and the SHA-256 of the `PeriodSum` of their ids."""
 SumTable: TypeAlias = Mapping[Key, RowSum]
 """Rows by their keys. Rows without records are absent."""
 MAX_COMPARED_ROWS = 1_000_000
-"""A list of so many row hashes takes 8 MB."""
+"""Limit on the rows in one comparison. A list of that many row hashes takes 8 MB."""
 ROOT_BYTES = 16
-"""This length suffices because the digest is keyed, so no collision can be searched for in advance."""
-NAME_BYTES = 4
-"""The length of a row's name: the prefix of its hash, by which the initiator refers to a peer's row.
+"""The length of the root's digest.
 
-Among 100,000 rows, one name in 40,000 also matches another row, whose ids are then sent needlessly.
+This length suffices because the digest is keyed, so nobody can search for a collision in advance.
+"""
+NAME_BYTES = 4
+"""The length of a row's *name*, which is a prefix of the row's hash.
+
+The initiator refers to the peer's rows by their names. Among 100,000 rows, one name in 40,000 also matches
+another row, whose ids are then sent needlessly.
 """
 _MODULUS = 1 << (8 * SUM_BYTES)
 _KEY_DOMAIN = b"pkn compare key1"
@@ -61,11 +67,13 @@ def row_items(key: bytes, rows: SumTable) -> Words:
 
 
 class ConnectionRoot:
-    """An incremental hash over all rows that a connection compares, at the instant `at` in ms.
+    """An incremental hash over all rows that a connection compares, as of the instant `at` (in ms).
 
-    The caller reports every change of a record, a floor, a want or the instant. When the instant advances, a
-    row changes if it has a record whose time or expiry lies between the two instants. `moved` takes the old
-    and new values of these rows.
+    The caller must report every change to a row. Rows change with the stored records, with the authors that
+    the peers subscribe to, and with the cut-off for an author's old records (the floor).
+
+    Rows also change when the instant advances past a record's time or expiry. The caller passes the old and
+    new values of these rows to `moved`.
     """
 
     __slots__ = ("_hash_sum", "_row_count", "at")
@@ -101,7 +109,7 @@ class ConnectionRoot:
         self._hash_sum = (self._hash_sum + other._hash_sum) % _MODULUS
 
     def take(self, other: ConnectionRoot) -> None:
-        """Subtract the rows of another root, which were added before."""
+        """Subtract the rows of another root. These rows must have been added to this root before."""
         self._row_count -= other._row_count
         self._hash_sum = (self._hash_sum - other._hash_sum) % _MODULUS
 

@@ -1,7 +1,7 @@
 """Arrays of short ids, and the fallbacks for short ids that collide (SPEC, Reconciliation).
 
-An author can make two of their ids share a short id, with some 2^32 tries. That affects only this author's
-rows, for which full digests are then sent.
+With some 2^32 tries, an author can make two records that have the same short id. Such a collision affects
+only this author's rows, for which full digests are then sent.
 """
 
 from __future__ import annotations

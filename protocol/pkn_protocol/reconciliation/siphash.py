@@ -27,7 +27,7 @@ def siphash(key: bytes, items: Words) -> Words:
     """Return the hash of each item. Items and hashes are 8 bytes each, read as little-endian integers.
 
     Raises:
-        ValueError: the key has not 16 bytes.
+        ValueError: the key is not 16 bytes long.
     """
     if len(key) != KEY_BYTES:
         raise ValueError(f"a key of {len(key)} bytes")

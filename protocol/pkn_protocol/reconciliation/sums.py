@@ -1,8 +1,10 @@
 """Checksums over the record ids of each period, which peers compare before they compare ids (SPEC, Sync).
 
-A period's sum is the sum modulo 2^2048 of SHAKE-256 over the ids of its records: adding and removing are
-constant work, the order does not matter, and at this width no set can be found that collides (a sum modulo
-2^256 falls to the generalised birthday attack).
+A *period* is a calendar month. Its checksum is the sum, modulo 2^2048, of the SHAKE-256 hashes of its
+records' ids. Adding or removing a record takes constant time, and the order does not matter.
+
+At this width nobody can find two sets with the same sum. Modulo 2^256, the generalised birthday attack would
+find them.
 """
 
 from __future__ import annotations
@@ -23,13 +25,19 @@ STANDING_PERIOD = 0
 HOUR_MS = 3_600_000
 _DAY_MS = 24 * HOUR_MS
 MAX_AHEAD_MS = 600_000
-"""A record dated further in the future is hidden until then. Clocks of honest peers differ by less."""
+"""How far in the future a record may be dated and still be shown at once.
+
+A record that is dated later stays hidden for the time being. The clocks of honest peers differ by less.
+"""
 REFUSED_AHEAD_MS = 24 * HOUR_MS
-"""A record dated further in the future is refused."""
+"""How far in the future a record may be dated before it is refused."""
 
 
 def period_of(kind_is_standing: bool, time: int) -> int:
-    """Return a record's period: 0 for a standing kind, or else its UTC month, with January 1970 as 1."""
+    """Return a record's period, which is its UTC month, counted from 1 for January 1970.
+
+    The period is 0 for the *standing* kinds, such as profiles and devices, which belong to no month.
+    """
     if kind_is_standing:
         return STANDING_PERIOD
     return _month_of(time // _DAY_MS)
@@ -49,13 +57,16 @@ def record_period(record: Record) -> int:
 def comparison_instant(now_ms: int) -> int:
     """Return the instant at which a comparison that starts now evaluates the sums.
 
-    It is the next full hour after the tolerance for clocks.
+    It is the first full hour after `now_ms + MAX_AHEAD_MS`.
     """
     return ((now_ms + MAX_AHEAD_MS) // HOUR_MS + 1) * HOUR_MS
 
 
 def counts_at(time: int, expires: int | None, at: int) -> bool:
-    """Tell whether a valid record is in the sums at the instant `at`: neither dated later nor expired."""
+    """Tell whether a valid record counts in the sums at the instant `at`.
+
+    A record does not count if it is dated after `at`, or has expired by then.
+    """
     return time <= at and (expires is None or expires > at)
 
 
@@ -73,7 +84,10 @@ class PeriodSum:
         return PeriodSum(self.count - 1, (self.value - _hash_id(cid)) % _MODULUS)
 
     def changed_by(self, count: int, value: int) -> PeriodSum:
-        """Return this sum with `count` more records, or fewer if negative, whose hashes add up to `value`."""
+        """Return this sum with `count` more records, whose hashes add up to `value`.
+
+        A negative `count` removes records.
+        """
         return PeriodSum(self.count + count, (self.value + value) % _MODULUS)
 
     def digest(self) -> bytes:

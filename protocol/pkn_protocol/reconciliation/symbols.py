@@ -19,11 +19,14 @@ from pkn_protocol.values import value_class
 SYMBOL_BYTES = 17
 """8 bytes for the XOR of the items, 8 for the XOR of their checksums, and 1 for their count modulo 256."""
 MAX_SYMBOLS = 1 << 17
-"""The limit for one set: 2.2 MB, enough for some 90,000 differences. Beyond it the list is sent."""
+"""Limit on the symbols of one set. They take 2.2 MB, and are enough for some 90,000 differences.
+
+A set that needs more is sent as a plain list.
+"""
 _WIRE_DTYPE: Final = np.dtype([("item", "<u8"), ("check", "<u8"), ("count", "u1")])
 _MULTIPLIER = np.uint64(6364136223846793005)
 _INCREMENT = np.uint64(1442695040888963407)
-"""Knuth's generator for MMIX (The Art of Computer Programming, volume 2, 3.3.4)."""
+"""The constants of Knuth's random generator for MMIX (The Art of Computer Programming, volume 2, 3.3.4)."""
 _RANDOM_BITS = np.uint64(24)
 _RANDOM_SHIFT = np.uint64(64 - 24)
 _ONE = np.uint64(1)
@@ -72,12 +75,15 @@ class Symbols:
 
 
 def advance(indices: Words, states: Words) -> tuple[Words, Words]:
-    """Return for each item the index of the next symbol that contains it, and its new random state.
+    """Return for each item the index of the next symbol that contains it, and the item's new random state.
 
-    With u drawn from 1 to 2^24, the index after i is the least j with (j + 1)(j + 2) u > (i + 1)(i + 2) 2^24.
-    So an index j is skipped with probability (i + 1)(i + 2) / ((j + 1)(j + 2)), the product of 1 - 2 / (k +
-    2) over the indices between. Indices from `MAX_SYMBOLS` on are not exact, but come out as `MAX_SYMBOLS` or
-    more.
+    Let i be the current index, and u a random number from 1 to 2^24. The next index is the least j with
+    `(j+1) * (j+2) * u > (i+1) * (i+2) * 2^24`.
+
+    So the item skips all indices up to j with probability `(i+1) * (i+2) / ((j+1) * (j+2))`. That is the
+    product of `1 - 2/(k+2)` over the skipped indices k.
+
+    An index of `MAX_SYMBOLS` or more is not exact, but never comes out below `MAX_SYMBOLS`.
     """
     states = states * _MULTIPLIER + _INCREMENT
     random_values = (states >> _RANDOM_SHIFT) + _ONE

@@ -41,19 +41,29 @@ from pkn_protocol.records.targets import ENTRY_BYTES, HANDLE_BYTES
 
 KEY_BYTES = 32
 BOX_BYTES = 80
-"""A libsodium sealed box of 32 bytes: ephemeral key 32, tag 16, ciphertext 32."""
+"""The size of a libsodium sealed box around a key: 32 bytes of ephemeral key, 16 of tag, 32 of ciphertext."""
 TAG_BYTES = 16
 NONCE_BYTES = 24
 _GRANT_OWNER_FIELD = "!owner"
-"""Marked `!`, since programs that ignored it would take the key for that of a circle of the sender."""
+"""The field of a grant that names the circle's owner.
+
+The `!` makes older programs disregard the whole record. If they ignored only the field, they would assume
+that the granted key belongs to one of the sender's own circles.
+"""
 _STATUS_FIELD = "!status"
-"""Marked `!`, since programs that ignored it would show a progress report as an answer."""
+"""The field that makes a comment a progress report on a passed-on question.
+
+The `!` makes older programs disregard the whole record. If they ignored only the field, they would show the
+report as an answer.
+"""
 _FORMERLY_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.MAX_FORMER_NAMES + 1, HANDLE_BYTES)
 _MAX_EARLIER_KEYS_BYTES = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 
 
 def read_body(kind: str, fields: Fields) -> Body:
-    """Read the body of a record of `kind`, removing its fields from `fields`. An unknown kind removes none.
+    """Read the body of a record of `kind`, and remove the body's fields from `fields`.
+
+    For an unknown kind, `fields` stays unchanged.
 
     Raises:
         BadField: a field is missing or wrong.
@@ -340,7 +350,10 @@ _ITEM_FIELDS = {
     ),
     "speaker": _FieldCodec(_lenient_reader(Fields.text, limits.MAX_REFERRAL_NAME_BYTES), is_inherited=True),
 }
-"""The codec of each attribute of `Item` except the title. An attribute's default means an absent field."""
+"""The codec for each attribute of `Item` except the title.
+
+An attribute that has its default value is left out of the record.
+"""
 _item_values = attrgetter(*_ITEM_FIELDS)
 _ITEM_DEFAULTS = _item_values(Item(""))
 

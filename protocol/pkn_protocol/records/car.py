@@ -18,7 +18,7 @@ SECTION_BYTES = CID_BYTES + BLOCK_BYTES
 """The maximum size of a section: a CID, and the largest block of a record or payload."""
 _MAX_ROOTS = 1024
 _MAX_VARINT_BYTES = 9
-"""Each byte carries 7 bits (multiformats, unsigned varint)."""
+"""The longest unsigned varint that the multiformats specification allows. Each byte carries 7 bits."""
 _ROOTS_FIELD = b"\x65roots"
 _CAR_V2_PREFIX = b"\x0a\xa1\x67version\x02"
 """The beginning of every CARv2."""
@@ -67,10 +67,10 @@ class ArchiveReader:
     """Streaming reader of a CARv1. `read(n)` must return n bytes, and fewer only at the end."""
 
     def __init__(self, read: Callable[[int], bytes]) -> None:
-        """Read the header.
+        """Read the archive's header.
 
         Raises:
-            BadArchive: it is none.
+            BadArchive: the data does not begin with a CARv1 header.
         """
         self._read = read
         self.offset = 0
@@ -91,7 +91,8 @@ class ArchiveReader:
         """Yield the blocks in their order.
 
         Raises:
-            BadArchive: the rest cannot be read. All blocks before it were given.
+            BadArchive: the rest of the archive cannot be read. All blocks before the damage have been
+                yielded.
         """
         while True:
             start = self.offset

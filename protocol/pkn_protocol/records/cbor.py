@@ -1,8 +1,10 @@
 """Strict encoding and decoding of canonical DAG-CBOR (IPLD), in which each value has exactly one encoding.
 
-cbor2 reads and writes CBOR, but leaves two rules to its caller: the order of keys, and the shortest form of
-lengths and integers. Any longer form makes the block longer than its value needs. So the block's length
-reveals it, and nothing has to be encoded again.
+The library cbor2 reads and writes CBOR, but leaves two rules to its caller. Keys must be in order, and
+lengths and integers must have their shortest form.
+
+To check the second rule, this module compares a block's length with the length that its value needs. Any
+longer form makes the block too long. So the value does not have to be encoded again.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from pkn_protocol.values import value_class
 MAX_NESTING_DEPTH = 16
 """The limit for nested maps and lists. Deeper structures are refused before they cost anything."""
 LARGEST_INTEGER = 2**53
-"""Integers stay exact in languages whose numbers are doubles."""
+"""The greatest allowed integer. Up to here, integers stay exact in languages whose numbers are doubles."""
 
 
 @value_class
@@ -117,10 +119,10 @@ def _load_cbor(block: bytes) -> object:
 
 
 def decode_checked(block: bytes) -> Any:
-    """Decode, without validation, a block that `decode` has accepted before. Links remain CBOR tags.
+    """Decode a block that `decode` has accepted before, without validating it. Links remain CBOR tags.
 
     Raises:
-        BadEncoding: it has been damaged since.
+        BadEncoding: the block has been damaged since it was validated.
     """
     try:
         return cbor2.loads(block)
@@ -190,10 +192,12 @@ def _head_size(number: int) -> int:
 
 @lru_cache(maxsize=_KEY_CACHE_SIZE)
 def _measure_keys(keys: tuple[object, ...]) -> int:
-    """Return the encoded size of a map's keys. It is cached, since maps of one kind have the same keys.
+    """Return the encoded size of a map's keys.
+
+    The result is cached, since maps of one kind have the same keys.
 
     Raises:
-        BadEncoding: they are no texts, or not in canonical order.
+        BadEncoding: a key is not a string, or the keys are not in canonical order.
     """
     size = 0
     previous = (-1, "")

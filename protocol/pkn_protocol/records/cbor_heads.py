@@ -1,4 +1,7 @@
-"""The checks that cbor2 5 lacks. Intel Macs get that release, since no later one has a wheel for them."""
+"""Checks of CBOR data that version 5 of the library cbor2 lacks.
+
+Intel Macs get version 5, since no later version has a wheel for that platform.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +11,9 @@ _TAG_MAJOR_TYPE = 6
 
 
 def check_heads(block: bytes) -> None:
-    """Raise ValueError for an indefinite length, or a tag other than a link's.
+    """Raise ValueError if a CBOR block has an indefinite length, or any tag other than `LINK_TAG`.
 
-    cbor2 5 would act on such a tag, and for one it compiles a regular expression.
+    cbor2 5 would interpret other tags. One of those tags even makes it compile a regular expression.
     """
     offset = 0
     while offset < len(block):

@@ -1,6 +1,9 @@
 """Cryptography of circles: epoch keys, sealed records, grants and proofs of membership (SPEC, Circles).
 
-Randomness (nonces, epoch keys, seeds of sealed boxes) is passed in.
+An *epoch* is the period in which a circle uses one key. A *grant* is a record that gives this key to the
+members, with one encrypted *box* for each device.
+
+The caller passes in all randomness: nonces, epoch keys, and the seeds of boxes.
 """
 
 from __future__ import annotations
@@ -33,9 +36,12 @@ _OPEN_PROOF_DOMAIN = b"pkn membership 2"
 _BARE_PROOF_DOMAIN = b"pkn membership 3"
 PROOF_BYTES = 32
 CIRCLE_FIELD = "circle"
-"""The field of a grant that names its circle, unless that is `trusted`."""
+"""The field of a grant that names its circle. A grant for the circle `trusted` lacks the field."""
 MIN_GRANT_BOXES = 8
-"""A grant is padded to a power of two, so that it tells the circle's size only roughly."""
+"""The least number of key boxes in a grant.
+
+The number is padded to a power of two, so that it reveals the circle's size only roughly.
+"""
 
 
 class CannotOpen(ValueError):
@@ -52,7 +58,7 @@ class EpochKey:
 
     @property
     def epoch_id(self) -> bytes:
-        """The epoch's 32-byte id. It is the hash of the key, so two epochs cannot collide."""
+        """The epoch's 32-byte id. It is the hash of the key, so two epochs cannot have the same id."""
         return blake2b(self.secret, digest_size=32, person=_EPOCH_DOMAIN).digest()
 
     @cached_property
@@ -88,8 +94,8 @@ def circle_granted(grant: Record) -> str | None:
 def seal_record(inner: Record, *, epoch: EpochKey, key: SigningKey, nonce: bytes) -> Record:
     """Encrypt a record into a `sealed` record with the same author and time, signed by the device `key`.
 
-    The encryption key is derived from the epoch key and the nonce. The record commits to it, so that a
-    ciphertext cannot be opened under two keys.
+    The encryption key is derived from the epoch key and the nonce. The sealed record includes a hash of the
+    encryption key (a commitment), so that no ciphertext can be opened under two different keys.
 
     Raises:
         RecordError: the inner record has no audience, or is too large.
@@ -110,7 +116,8 @@ def open_sealed(outer: Record, epoch: EpochKey) -> Record:
     """Decrypt and verify the inner record. Its author, time and expiry must match the outer record's.
 
     Raises:
-        CannotOpen: another key, or what is inside is not a valid record of that author for this audience.
+        CannotOpen: the record was sealed with another key, or its content is not a valid record of the same
+            author for this audience.
     """
     inner = open_unverified(outer, epoch)
     try:
@@ -150,13 +157,15 @@ def grant_bodies(
     seeds: bytes,
     nonce: bytes,
 ) -> list[Grant]:
-    """Build the grants that give an epoch's key to the members' devices, padded and without naming them.
+    """Build the bodies of the grant records that give an epoch's key to the members' devices.
+
+    The grants do not name the devices, and are padded with dummy boxes.
 
     `seeds` has 32 random bytes for each box (see `grant_boxes`), for ephemeral keys and padding. `nonce` has
-    24 random bytes. `earlier` has the earlier keys that members may read too, newest first.
+    24 random bytes. `earlier` has the keys of the earlier epochs that members may read too, newest first.
 
     Raises:
-        ValueError: too few random bytes, or a member's key that is not valid.
+        ValueError: there are too few random bytes, or a member's key is not valid.
     """
     count = grant_boxes(len(members))
     if len(seeds) != count * KEY_BYTES or len(nonce) != NONCE_BYTES:
@@ -239,24 +248,26 @@ def _decrypt_earlier_keys(grant: Grant, epoch: EpochKey) -> list[EpochKey]:
 def membership_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
     """Compute a proof that the sender has the epoch's key, valid for one connection and one direction.
 
-    `transcript` is the handshake's hash, `role` b"client" or b"server" of the sender, so that a proof
-    cannot be sent back or used elsewhere. It names no circle: only members recognise it.
+    `transcript` is the hash of the handshake. `role` is the sender's role, b"client" or b"server". They keep
+    a proof from being sent back, or used on another connection.
+
+    The proof does not name the circle, so only members can recognise it.
     """
     return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _MEMBER_PROOF_DOMAIN)
 
 
 def open_circle_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
-    """Compute the proof that the sender compares all members' records, and not only the owner's.
+    """Compute a proof that says that the sender syncs the records of all members, and not only the owner's.
 
-    It is sent along with the proof of membership. Programs from before named circles do not send it.
+    This proof is sent along with the `membership_proof`. Releases that predate named circles do not send it.
     """
     return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _OPEN_PROOF_DOMAIN)
 
 
 def bare_key_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
-    """Compute a proof, for another of the user's devices, that the sender has only a named circle's key.
+    """Compute a proof that the sender has a named circle's key, but not the record that names the key.
 
-    The change or roster that names the key is missing.
+    That missing record is a membership change or a roster. The proof is for another of the user's devices.
     """
     return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _BARE_PROOF_DOMAIN)
 

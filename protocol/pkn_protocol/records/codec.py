@@ -53,7 +53,10 @@ _SIGNATURE_PREFIX = b"\x63sig\x58\x40"
 """The encoded key `sig`, and the CBOR head of its 64-byte value (RFC 8949, section 3)."""
 _ZERO_SIGNATURE = bytes(SIGNATURE_BYTES)
 _MAX_ONE_BYTE_MAP_HEAD = 0xB7
-"""The CBOR head of a map of 23 fields. Up to this size the head is one byte, which includes the count."""
+"""The first byte of a CBOR map of 23 fields.
+
+For maps of up to 23 fields, the number of fields is part of this first byte.
+"""
 
 
 def decode_record(block: bytes) -> Record:
@@ -104,7 +107,7 @@ def verify_record(record: Record) -> None:
     """Check a record's signature, and a `device` record's countersignature. This is slow, so use a thread.
 
     Raises:
-        BadSignature: one of them is not valid under the strict rules.
+        BadSignature: a signature is not valid under the strict rules of the module `signing`.
         InvalidKey: see `check_signatures`.
     """
     check_signatures(record, [verify(*signed) for signed in signatures_of(record)])
@@ -120,11 +123,13 @@ def signatures_of(record: Record) -> list[Signed]:
 
 
 def check_signatures(record: Record, valid: Sequence[bool]) -> None:
-    """Accept or reject a record, given in `valid` the result of verifying each of its `signatures_of`.
+    """Accept or reject a record whose signatures the caller has verified.
+
+    `valid` has the result for each entry of `signatures_of(record)`.
 
     Raises:
-        BadSignature: one of them was not.
-        InvalidKey: the record vouches for, or retracts, what is no key.
+        BadSignature: one of the signatures is not valid.
+        InvalidKey: the record vouches for an invalid public key, or retracts one.
     """
     if not valid[0]:
         raise BadSignature("the signature does not belong to this record and the key in `by`")
@@ -225,8 +230,8 @@ def _unsigned_block(record: Record) -> bytes:
 def _find_signature(block: bytes, signature: bytes) -> int | None:
     """Return the offset of the signature field in a block, or None if only decoding can tell.
 
-    Removing this field does not change the order of the others. So if its bytes occur only once, cutting them
-    out is much faster than encoding again.
+    With the offset, the caller can cut the field out, which is much faster than encoding the record again.
+    That works if the field's bytes occur only once, since removing a field keeps the other fields in order.
     """
     if block[0] > _MAX_ONE_BYTE_MAP_HEAD:
         return None

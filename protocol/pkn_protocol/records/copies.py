@@ -1,4 +1,6 @@
-"""Records that list the files on a device, and the rule for which member copies one (SPEC, Keeping, Copies).
+"""`copies` records, which list the files that a device stores (SPEC, Keeping, Copies).
+
+This module also has the rule for which members keep a copy of a file.
 
 Earlier programs store this kind without reading it, so it is decoded as an unknown kind here too.
 """
@@ -16,7 +18,7 @@ from pkn_protocol.records.model import Record
 
 KIND = "copies"
 HOLDERS = 3
-"""The number of members, besides its author, who keep a copy of each file."""
+"""The number of members who keep a copy of each file, not counting the file's author."""
 
 
 def copies_fields(versions: Iterable[Cid], *, held: bool) -> list[dict[str, Value]]:
@@ -47,7 +49,8 @@ def rank_among(people: Iterable[AuthorId], me: AuthorId, payload: Cid) -> int:
 def turns_to_wait(me: AuthorId, payload: Cid, members: Set[AuthorId], holders: Set[AuthorId]) -> int | None:
     """Return how many turns `me` waits before copying a file, or None if `me` need not copy it.
 
-    `members` are all members except the file's author.
+    A turn is a short wait, in which the members who rank earlier can copy the file. `members` are all members
+    except the file's author. `holders` are the members who have a copy already.
     """
     missing = HOLDERS - len(holders)
     if missing <= 0 or me in holders or me not in members:

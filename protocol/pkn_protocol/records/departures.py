@@ -1,6 +1,7 @@
-"""Departures, which list a former member's records that stay valid (SPEC, Keeping a circle's work).
+"""`departure` records, which say which records of a former member stay valid.
 
-Earlier programs store this kind without reading it, so it is decoded as an unknown kind here too.
+See SPEC, Keeping a circle's work. Earlier programs store this kind without reading it, so it is decoded as an
+unknown kind here too.
 """
 
 from __future__ import annotations
@@ -23,24 +24,27 @@ _MAX_PARTS = 65_535
 
 @value_class
 class DeparturePart:
-    """One of the `parts` records of a departure. `ids` lists records of `person` that stay valid.
-
-    The person's records up to the time `floor`, in ms since 1970, need not be listed.
-    """
+    """One record of a departure, which is the list of a former member's records that stay valid."""
 
     record: Record
     person: AuthorId
     ids: tuple[Cid, ...]
+    """The ids of records by `person` that stay valid."""
     parts: int
+    """The number of records over which the whole list is spread."""
     floor: int | None
+    """The time, in ms since 1970, up to which the person's records stay valid without being listed."""
     was_admin: bool = False
-    """The person was an admin before the circle was continued. The new log of changes does not tell that."""
+    """Whether the person was an admin before the team began anew under another admin (a continuation).
+
+    The team's new log of changes does not record that.
+    """
 
 
 def departure_fields(
     person: AuthorId, ids: Iterable[Cid], *, floor: int | None = None, was_admin: bool = False
 ) -> list[dict[str, Value]]:
-    """Make the fields of each record of a departure."""
+    """Make the fields of the `departure` records that keep a former member's records `ids` valid."""
     id_lists = packed_ids(ids) or [b""]
     optional: dict[str, Value] = {} if floor is None else {"floor": floor}
     if was_admin:
@@ -65,9 +69,9 @@ def departure_part(record: Record) -> DeparturePart | None:
 
 
 def listed_from(parts: Collection[DeparturePart]) -> int | None:
-    """Return the time from which a former member's records are valid only if a departure lists them.
+    """Return the time from which a former member's records are valid only if a `departure` lists them.
 
-    Return None if no departure has all its parts.
+    Return None until all parts of at least one departure have arrived.
     """
     part_counts = Counter((part.record.by, part.record.time, part.parts) for part in parts)
     if all(count < expected for (_, _, expected), count in part_counts.items()):

@@ -1,7 +1,9 @@
-"""Removal of a device: retractions of its key that list its valid records (SPEC, Removing a device).
+"""The records that remove a device from a person's identity (SPEC, Removing a device).
 
-Each retraction contains the bytes of its payload. So the list travels wherever records do: through programs
-that do not understand it, in bundles and in backups.
+They are retractions of the device's key. They list those of the device's records that stay valid.
+
+Each retraction carries its part of the list inline, and not as a separate payload block. So the list travels
+wherever records do: through programs that do not understand it, in bundles and in backups.
 """
 
 from __future__ import annotations
@@ -17,16 +19,18 @@ from pkn_protocol.values import value_class
 
 LIST_TYPE = "application/vnd.pkn.ids"
 IDS_PER_PART = 480
-"""The digests of so many ids leave 1,024 bytes of a record for its other fields."""
+"""Limit on the ids in one retraction. Their digests leave 1,024 bytes for the record's other fields."""
 _DIGEST_BYTES = 32
 
 
 @value_class
 class RemovalPart:
-    """One of the `parts` retractions that remove a device, with the ids of the records that stay valid."""
+    """The content of one of the retractions that together remove a device."""
 
     parts: int
+    """The total number of retractions in the removal."""
     remaining: tuple[Cid, ...]
+    """The ids of the device's records that this retraction lists as still valid."""
 
 
 def removal_records(
@@ -39,7 +43,7 @@ def removal_records(
 ) -> list[Record]:
     """Sign the retractions that remove a device, and that keep its `remaining` records valid.
 
-    The first lists no ids, so that it is small enough to be sent along with grants.
+    The first retraction lists no ids, so that it is small enough to be sent along with the grants of keys.
     """
     digests = sorted({cid_digest(cid) for cid in remaining})
     id_lists = [

@@ -24,23 +24,29 @@ KIND = "drop"
 class Drop:
     """A parsed `drop` record, which deletes the records in its `replaces`.
 
-    `about` is the version that survives. It follows the deleted versions, and their predecessors in `over`.
-    `cleaned` is the erasure level. These names are those of the record's fields.
+    The attributes are named after the record's fields.
     """
 
     record: Record
     about: Cid | None
+    """The version that survives.
+
+    It counts as a descendant of the deleted versions, and of those in `over`.
+    """
     over: tuple[Cid, ...]
+    """The parents of the deleted versions, except those that are deleted too."""
     owner: AuthorId | None
     cleaned: int | None = None
+    """The erasure level, a number that rises whenever words are erased from the item."""
     ended: str | None = None
+    """Either "erased" or "moved", if the drop ends the whole item."""
 
     @property
     def claimed_owner(self) -> AuthorId | None:
         """The item's owner according to this drop.
 
-        A drop without `owner` lists only its author's own versions. So its author is the owner if it lists
-        the first version.
+        A drop without the field `owner` deletes only its author's own versions. So if such a drop deletes the
+        item's first version, the drop's author is the owner.
         """
         return self.owner or (self.record.author if self.record.item in self.record.replaces else None)
 
@@ -62,7 +68,10 @@ def read_drop(record: Record) -> Drop:
 def drop_fields(
     dropped: Sequence[Record], survivor: Cid, owner: AuthorId | None
 ) -> list[tuple[tuple[Cid, ...], dict[str, Value]]]:
-    """Make `replaces` and the other fields of each record that drops some versions or remarks."""
+    """Plan the `drop` records that delete the versions or remarks `dropped`.
+
+    Return a pair for each record: the ids for its field `replaces`, and its other fields.
+    """
     ids = [record.id for record in dropped]
     replaced: Iterable[Cid] = (cid for record in dropped if record.is_item for cid in record.replaces)
     over = sorted(set(replaced).difference(ids))

@@ -1,4 +1,7 @@
-"""The field by which an author's other devices recognise a feed entry's bookmark (SPEC, Devices, Feeds)."""
+"""The field of a bookmark that says which feed entry it was made from (SPEC, Devices, Feeds).
+
+The author's other devices use this field to recognise the entry.
+"""
 
 from __future__ import annotations
 
@@ -8,24 +11,26 @@ from pkn_protocol.values import value_class
 
 ENTRY_FIELD = "entry"
 _MAX_ADDRESS_BYTES = 3 * 1024
-"""Room for all addresses in the field, beside a bookmark's other fields."""
+"""Limit on the total size of the addresses in the field, which leaves room for a bookmark's other fields."""
 
 
 @value_class
 class FeedEntryInfo:
-    """The identity of the feed entry that a private bookmark was created from.
-
-    `feed` is the feed's first address. Each enclosure has an address, a media type and a size.
-    """
+    """The identity of the feed entry that a private bookmark was created from."""
 
     feed: str
+    """The address that the feed had at first."""
     guid: bytes
     address: bytes | None
     digest: bytes
     enclosures: tuple[tuple[str, str, int], ...] = ()
+    """The address, media type and size of each file that is attached to the entry."""
 
     def to_field(self) -> list[Value]:
-        """Encode the field, without enclosures that do not fit. It is empty if `feed` is too long."""
+        """Encode this entry as the value of the record field `entry`.
+
+        Attached files that do not fit are left out. The result is empty if the feed's address is too long.
+        """
         fields: list[Value] = [self.feed, self.guid, self.address or b"", self.digest]
         if (bytes_left := _MAX_ADDRESS_BYTES - len(self.feed.encode())) < 0:
             return []

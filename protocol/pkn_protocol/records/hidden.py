@@ -15,7 +15,7 @@ from pkn_protocol.records.model import Record
 
 KIND = "hidden"
 PART_BYTES = 14 * 1024
-"""Leaves room for the other fields in a record that is to be sealed."""
+"""Limit on the data in one record. It leaves room for the other fields of a record that is to be sealed."""
 Insertion = tuple[int, bytes]
 """An offset in the shared content, and the hidden bytes that belong there in the author's text."""
 _INSERTION_HEADER = struct.Struct(">QI")
@@ -32,7 +32,10 @@ def hidden_fields(about: Cid, insertions: Sequence[Insertion]) -> list[dict[str,
 
 
 def read_insertions(records: Iterable[Record]) -> list[Insertion]:
-    """Read one version's hidden comments from its records. Return none if a part is missing or malformed."""
+    """Read one version's hidden comments from its `hidden` records.
+
+    Return an empty list if one of the records is missing or malformed.
+    """
     fields_by_part = {
         part: record.extra for record in records if isinstance(part := record.extra.get("part"), int)
     }
@@ -54,7 +57,7 @@ def read_insertions(records: Iterable[Record]) -> list[Insertion]:
 
 
 def inserted(shared: bytes, insertions: Iterable[Insertion]) -> bytes:
-    """Return the shared content, or a prefix of it, with its hidden comments put back."""
+    """Put the hidden comments back into `shared`, which is the published content or a prefix of it."""
     parts = []
     copied_to = 0
     for offset, text in insertions:
@@ -65,7 +68,7 @@ def inserted(shared: bytes, insertions: Iterable[Insertion]) -> bytes:
 
 
 def about_of(record: Record) -> Cid | None:
-    """Read the field `about` of a kind that is decoded as an unknown one."""
+    """Read the id in the field `about` of a record whose kind the decoder treats as unknown."""
     try:
         return checked_link(record.extra.get("about"), "about")
     except BadField:

@@ -8,12 +8,15 @@ from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import Cid, cid_digest, record_cid
 
 IDS_PER_LIST = 440
-"""The digests of so many ids leave 1,280 bytes of an inner record for its other fields."""
+"""Limit on the ids in one record. Their digests leave 1,280 bytes for the record's other fields."""
 _DIGEST_BYTES = 32
 
 
 def packed_ids(ids: Iterable[Cid]) -> list[bytes]:
-    """Pack the sorted digests of record ids into as few byte strings as possible, one for each record."""
+    """Pack the sorted digests of record ids into as few byte strings as possible.
+
+    Each byte string fits into the field `ids` of one record.
+    """
     digests = sorted({cid_digest(cid) for cid in ids})
     return [
         b"".join(digests[offset : offset + IDS_PER_LIST]) for offset in range(0, len(digests), IDS_PER_LIST)

@@ -32,7 +32,7 @@ _CID_TEXT_CHARS = 59
 _BASE32 = "abcdefghijklmnopqrstuvwxyz234567"
 _BASE32_TO_INT_DIGITS = str.maketrans(_BASE32, "0123456789abcdefghijklmnopqrstuv")
 _PADDING_BITS = 2
-"""58 characters of 5 bits encode 36 bytes and so many zero bits (RFC 4648, section 3.5)."""
+"""The zero bits that pad a CID's 36 bytes to 58 base32 characters (RFC 4648, section 3.5)."""
 _DID_PREFIX = "did:key:z"
 _ED25519_MULTICODEC = b"\xed\x01"
 # 34 bytes never need more than 48 characters of base58; a longer text is no key and is not even decoded.
@@ -99,7 +99,8 @@ def parse_cid(text: str) -> Cid:
     """Parse the text form of a CID.
 
     Raises:
-        BadId: not base32 of a CIDv1 with codec dag-cbor or raw and sha2-256, or not in its one spelling.
+        BadId: the text is not the canonical base32 form of a CIDv1 that has sha2-256 and the codec dag-cbor
+            or raw.
     """
     if len(text) != _CID_TEXT_CHARS or not text.startswith("b"):
         raise BadId("a CID has 59 characters and begins with b")

@@ -20,10 +20,10 @@ def inherited(
     by: bytes | None = None,
     parents: Mapping[Cid, Sequence[Cid]] | None = None,
 ) -> T | None:
-    """Find the value that a field has at `heads`, whether they set it or inherit it from earlier versions.
+    """Find the value that a field has in the versions `heads`, whether they set it or inherit it.
 
-    Of concurrent values the one that was set last wins. With `by`, only that author's values count. `parents`
-    may give an ancestry that includes versions beyond `versions`.
+    If concurrent versions have different values, the value that was set last wins. With `by`, only the values
+    set by that author count. `parents` maps each version to its parents, and may cover more than `versions`.
     """
     explicit_values = {
         version.id: (version.time, value)

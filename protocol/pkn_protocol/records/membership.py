@@ -1,6 +1,7 @@
 """Merging of a named circle's members if its owner edits them on several devices (SPEC, Devices, Circles).
 
-Each roster says when its members joined and when others left. For each person the latest event wins.
+Each roster (member list) says when the members joined, and when former members left. For each person the
+latest event wins.
 """
 
 from __future__ import annotations
@@ -16,20 +17,21 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
 MAX_MEMBERS = 50
-"""The limit for members besides the owner. Their keys, and as many hashes of former ones, fit in a grant."""
+"""The limit for a circle's members, not counting the owner.
+
+One grant has room for the keys of this many members, and for the hashes of as many former members.
+"""
 _TIME_BYTES = 6
 _PERSON_HASH_BYTES = 8
 
 
 @value_class
 class Membership:
-    """The times, in ms since 1970, at which a circle's members joined and its former members left.
-
-    The keys of `left` are the hashes that `mark` returns.
-    """
+    """The times, in ms since 1970, at which a circle's members joined and its former members left."""
 
     joined: Mapping[AuthorId, int] = field(default_factory=dict)
     left: Mapping[bytes, int] = field(default_factory=dict)
+    """The time at which each former member left, by the hash of their key from the function `mark`."""
 
     def changed(self, before: Collection[AuthorId], after: Collection[AuthorId], time: int) -> Membership:
         """Return the membership after the owner changes the members from `before` to `after` at `time`."""
@@ -77,7 +79,11 @@ def read_membership(fields: Fields, members: Sequence[AuthorId]) -> Membership:
 def merged_members(
     rosters: Sequence[tuple[Mapping[AuthorId, int], Membership]],
 ) -> tuple[dict[AuthorId, int], Membership]:
-    """Merge rosters, given oldest first. Return each member's first readable epoch, and the merged times."""
+    """Merge the member lists of a circle's rosters, which are given oldest first.
+
+    Return a map from each member to the first epoch that they may read, and the merged times of joining and
+    leaving.
+    """
     last_members, last_membership = rosters[-1]
     # The last roster may have forgotten who left before the oldest departure that it has room for.
     forgotten_until = min(last_membership.left.values()) if len(last_membership.left) >= MAX_MEMBERS else 0

@@ -11,17 +11,20 @@ from pkn_protocol.records import limits
 
 TOP = "/"
 MAX_FOLDER_DEPTH = 32
-"""Bounds the nesting of trees that a peer can cause."""
+"""Limit on the levels of a path, so that a peer cannot create arbitrarily deep folder trees."""
 # Backslashes, control characters, line ends, surrogates, and marks that reverse the text's direction.
 UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 """Matches the characters that a path must not contain."""
 FRONT_PAGE_RANK = "00000front"
-"""The rank that makes an item the front page of its folder, whatever its name."""
+"""The sort key (rank) that makes an item the front page of its folder, whatever the item's name."""
 _RANK_PATTERN = re.compile("[0-9a-z]*[1-9a-z]")
 
 
 def is_rank(text: str) -> bool:
-    """Tell whether a text is a valid sort key in a folder. No key ends in 0, so there is room before each."""
+    """Tell whether a text is a valid rank, that is, a sort key within a folder.
+
+    A rank must not end in 0, so that another rank can always be put before it.
+    """
     return len(text) <= limits.MAX_RANK_BYTES and _RANK_PATTERN.fullmatch(text) is not None
 
 

@@ -1,7 +1,10 @@
-"""Payloads: raw blocks, manifests over them, chunks encrypted for circles (SPEC, Payloads).
+"""The splitting of payloads into blocks, and their encryption for circles (SPEC, Payloads).
 
-Up to 1 MiB a payload is one raw block. Above, it is cut into chunks of 1 MiB (the last one shorter) under
-the lowest tree of manifests with a fan-out of 1,024 that holds it. A size has one shape; no other is valid.
+A payload of up to 1 MiB is one raw block. A larger payload is cut into chunks of 1 MiB, of which the last may
+be shorter.
+
+The chunks are the leaves of a tree of *manifests*. A manifest is a block that lists up to 1,024 children. The
+tree has as few levels as possible, so each size of payload has exactly one valid shape.
 """
 
 from __future__ import annotations
@@ -18,11 +21,15 @@ BLOCK_BYTES = 1024 * 1024
 """The size of a chunk: large enough that headers do not matter, small enough to verify before storing."""
 FAN_OUT = 1024
 MANIFEST_BYTES = 64 * 1024
-"""Room for 1,024 entries of a link (41 bytes) and a length (at most 9), and for the envelope."""
+"""Size limit of a manifest.
+
+It leaves room for 1,024 entries and the map around them. An entry has a link of 41 bytes, and a length of at
+most 9 bytes.
+"""
 SEAL_BYTES = 16
 """The size of an encrypted chunk's authentication tag."""
 SEALED_CHUNK_BYTES = BLOCK_BYTES - SEAL_BYTES
-"""Plaintext in a sealed chunk: with its authentication tag it fills a block."""
+"""The size of the plaintext in an encrypted chunk. With the authentication tag, it fills one block."""
 _CHUNK_DOMAIN = b"pkn payload chunk v1"
 _NONCE_BYTES = 24
 _MANIFEST_PREFIX = b"\xa2\x61v\x01\x67entries"
@@ -43,10 +50,11 @@ class BadChunk(ValueError):
 
 @value_class
 class ManifestEntry:
-    """A block below a manifest: `length` counts the payload's (ciphertext) bytes under it."""
+    """A manifest's entry for one child block."""
 
     cid: Cid
     length: int
+    """The number of payload bytes that the child covers, counted after any encryption."""
 
 
 def stored_size(size: int, *, sealed: bool) -> int:
@@ -72,7 +80,10 @@ def tree_levels(stored: int) -> int:
 
 
 def build_tree(leaves: Sequence[ManifestEntry]) -> tuple[Cid, list[tuple[Cid, bytes]]]:
-    """Build the manifest tree over leaves. Return its root, and each (cid, block), lowest level first."""
+    """Build the tree of manifests over `leaves`.
+
+    Return the CID of the root, and a (CID, block) pair for each manifest, lowest level first.
+    """
     manifests: list[tuple[Cid, bytes]] = []
     level = list(leaves)
     while len(level) > 1:
@@ -96,7 +107,8 @@ def decode_manifest(block: bytes, *, stored: int, level: int) -> tuple[ManifestE
     """Decode a manifest that lies `level` levels (1 or more) above the leaves and covers `stored` bytes.
 
     Raises:
-        BadManifest: any other shape than the one that these figures demand, so nothing can unfold further.
+        BadManifest: the manifest does not have the shape that `level` and `stored` require. So a tree cannot
+            grow beyond its payload's size.
     """
     try:
         fields = Fields(decode(block, most_bytes=MANIFEST_BYTES))
@@ -126,8 +138,8 @@ def decode_manifest(block: bytes, *, stored: int, level: int) -> tuple[ManifestE
 def seal_chunk(key: bytes, number: int, plaintext: bytes) -> bytes:
     """Encrypt chunk `number` of a payload under the payload's own key.
 
-    A key serves one payload, so the chunk's number is a nonce that is never used twice, and the same chunk
-    of an original file always gives the same block.
+    The chunk's number serves as the nonce. That is safe, since each key is used for only one payload. It also
+    means that encrypting the same chunk of the original file again gives the same block.
     """
     nonce = number.to_bytes(_NONCE_BYTES, "little")
     return xchacha.encrypt(key, nonce, plaintext, _CHUNK_DOMAIN)

@@ -23,15 +23,21 @@ class Placement:
     """The settings in one `place` record. None means that the record leaves a setting unchanged."""
 
     trash: tuple[Cid, ...] | None = None
-    """The heads that the writer saw; empty to restore the item."""
+    """The item's newest versions as the writer saw them when trashing it.
+
+    An empty tuple restores the item.
+    """
     path: str | None = None
     rank: str | None = None
-    """The position of the item, or of `folder`."""
+    """The sort key of the item, or of `folder`, within its parent folder."""
     folder: str | None = None
     title: str | None = None
     """The title of `folder`; empty for none."""
     below: int | None = None
-    """If the item was moved or trashed with a folder, the number of levels of its path below that folder."""
+    """The number of levels by which the item's path lies below a folder that was moved or trashed.
+
+    It is set only if the item was moved or trashed together with that folder.
+    """
     batch: bytes | None = None
 
 

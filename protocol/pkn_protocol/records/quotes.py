@@ -9,11 +9,17 @@ from pkn_protocol.records.model import Comment, Quote, Record
 RESOLVED = "resolved"
 REOPENED = "reopened"
 THREAD_MARK_TEXTS = {RESOLVED: "Resolved.", REOPENED: "Reopened."}
-"""The words that begin a reply with each mark, for programs that do not know it."""
+"""The text that begins a reply which resolves or reopens a thread, by the reply's `mark`.
+
+The text is for older programs, which do not know these marks.
+"""
 
 
 def quote_prefix(quote: Quote | None) -> str:
-    """Return the quoted passage as it begins a comment's `text`, for programs that do not know quotes."""
+    """Format a quoted passage as the start of a comment's `text`.
+
+    The prefix is for older programs, which do not know the field `quote`.
+    """
     if quote is None:
         return ""
     # A program that knows no quotes would take these signs for the start of a hidden comment.
@@ -27,7 +33,10 @@ def text_without_quote(comment: Comment, text: str | None = None) -> str:
 
 
 def current_marks(marks: Sequence[Record]) -> list[Record]:
-    """Select a thread's resolved and reopened marks that no other mark supersedes, newest first."""
+    """Select the replies that resolve or reopen a thread, and that no other such reply supersedes.
+
+    The newest comes first.
+    """
     superseded = {cid for mark in marks if isinstance(mark.body, Comment) for cid in mark.body.base}
     current = (mark for mark in marks if mark.id not in superseded)
     return sorted(current, key=lambda mark: (mark.time, mark.id), reverse=True)

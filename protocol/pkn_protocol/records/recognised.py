@@ -24,12 +24,18 @@ RECOGNISED_MARK = "words"
 SPEECH = "speech"
 SCAN = "scan"
 HEADING = "Words that a program recognised in this file:"
-"""The first paragraph of a part's text, for programs that show it as a comment."""
+"""The first paragraph of a comment with recognised text.
+
+It is for older programs, which show such a comment like any other.
+"""
 POSITIONS_PER_PAGE = 1000
-"""The number of paragraph positions on one scanned page. In a recording a position is a second."""
+"""The number of positions that are reserved for the paragraphs of one scanned page.
+
+In a recording, a paragraph's position is its time in seconds instead.
+"""
 MAX_POSITION = 10_000 * POSITIONS_PER_PAGE
 MAX_PARAGRAPH_BYTES = 3000
-"""A paragraph of this length still fits into a part with all its characters escaped."""
+"""Size limit of a paragraph. It still fits into one comment if all its characters are escaped."""
 _MARKUP = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
 _ESCAPED = re.compile(r"\\(.)")
 _SPACES_AND_CONTROLS = re.compile(r"[\s\0-\x1f\x7f-\x9f]+")
@@ -45,19 +51,18 @@ class Paragraph(NamedTuple):
 
 @value_class
 class RecognisedPart:
-    """The recognised paragraphs of a file from the position `start` to before `end`.
-
-    `id` is that of its record, if it has one. `edits` and `erasures` count the corrections and the erasures
-    of words that it has gone through.
-    """
+    """The recognised paragraphs of a file, from the position `start` up to but excluding `end`."""
 
     start: int
     end: int
     paragraphs: tuple[Paragraph, ...]
     is_last: bool = False
     edits: int = 0
+    """How often the part has been corrected."""
     erasures: int = 0
+    """How often words have been erased from the part."""
     id: Cid | None = None
+    """The id of the comment that stores the part, if there is one."""
     reading: int = 0
     """Identifies the recognition run that produced the part. A later run has a greater number."""
     has_gaps: bool = False
@@ -76,7 +81,7 @@ class RecognisedText:
 
     parts: tuple[RecognisedPart, ...] = ()
     late_parts: tuple[RecognisedPart, ...] = ()
-    """The parts from recognition runs that missed an erasure of words."""
+    """The parts that are ignored because they were recognised without knowledge of an erasure of words."""
     replaced_parts: tuple[RecognisedPart, ...] = ()
     """All parts that contribute nothing to the text."""
 
@@ -102,7 +107,11 @@ class RecognisedText:
         return any(part.is_last for part in self.parts)
 
     def to_text(self, kind: str | None, extracted: str = "") -> str:
-        """Join all paragraphs into one text. In a scan they follow the `extracted` text of their page."""
+        """Join all paragraphs into one text.
+
+        For a scan, `extracted` is the text that the file itself contains. On each page, the recognised
+        paragraphs come after the extracted text.
+        """
         if kind == SPEECH:
             return "\n\n".join(paragraph.text for paragraph in self.paragraphs)
         pages = [[text] if (text := page.strip()) else [] for page in extracted.split(PAGE_BREAK)]
@@ -128,7 +137,10 @@ def recognition_kind_of(version: Record) -> str | None:
 
 
 def is_recognised_part(record: Record) -> bool:
-    """Tell whether a record is marked as recognised text. Even a malformed one is not treated as a remark."""
+    """Tell whether a record is a comment that is marked as recognised text.
+
+    Such a comment is never treated as an ordinary comment, even if it is malformed.
+    """
     return isinstance(record.body, Comment) and record.body.mark == RECOGNISED_MARK
 
 
@@ -197,9 +209,10 @@ def split_to_fit(part: RecognisedPart, kind: str | None) -> Iterator[RecognisedP
 
 
 def resolve_parts(parts: Iterable[tuple[int, RecognisedPart]]) -> RecognisedText:
-    """Combine a file's parts, each given with its record's time. Where they overlap, the best one wins.
+    """Combine the recognised parts of a file, each given with the time of its record.
 
-    Parts are ranked by erasures, edits, reading, time and id.
+    Where parts overlap, the one with the most erasures wins. Ties go to the most edits, then to the latest
+    recognition run, then to the greatest time and id.
     """
     ranked = sorted(
         parts,

@@ -1,7 +1,9 @@
 """Recovery records: an encrypted backup of a person's trust, petnames and circle keys (SPEC, Recovery).
 
-Only the person's own keys open them. Peers need not know the kind, so it is decoded as an unknown kind here
-too. A block that cannot be opened is stored and passed on like any other.
+Only the person's own keys decrypt these records. Peers need not know this kind, so it is decoded as an
+unknown kind here too. A record that cannot be decrypted is stored and passed on like any other.
+
+A *state* is the content of one backup. It may be split into parts, with one record for each.
 """
 
 from __future__ import annotations
@@ -26,14 +28,18 @@ from pkn_protocol.values import value_class
 KIND = "recovery"
 MIN_CONTENT_BYTES = 1024
 MAX_CONTENT_BYTES = 8192
-"""The content is padded to a power of two between these, so that its size tells little."""
+"""Size limit of a record's content.
+
+The content is padded to a power of two, at least `MIN_CONTENT_BYTES`, so that its size reveals little.
+"""
 MAX_PARTS = limits.REPLACES
-"""The next state names all parts of the one before in `replaces`."""
+"""Limit on the records of one backup. The next backup has to list all of them in its field `replaces`."""
 MAX_READERS = 16
 """The limit for the keys that can open a record: the author key, and device keys."""
 TRUSTED = "trusted"
 BLOCKED = "blocked"
 NEITHER = "none"
+"""The trust setting of a person who is neither trusted nor blocked."""
 _LENGTH_BYTES = 4
 # 64 bytes are reserved for the map with its keys, the heads of its lists, and the part's numbers.
 _MAX_ENTRIES_BYTES = MAX_CONTENT_BYTES - _LENGTH_BYTES - 64
@@ -43,12 +49,13 @@ _NONCE = bytes(NONCE_BYTES)
 
 @value_class
 class KnownPerson:
-    """The author's trust in one person and petname for them. `since` is in ms since 1970."""
+    """The settings that the backup's author has for one person: trust and petname."""
 
     author: AuthorId
     trust: str
     petname: str | None
     since: int
+    """The time of these settings, in ms since 1970."""
 
 
 @value_class
@@ -62,7 +69,7 @@ class KnownEpoch:
 
 @value_class
 class SelfState:
-    """The people and circle keys that recovery records back up, or one part of them."""
+    """The content of a backup, or of one part of a backup: people and circle keys."""
 
     people: tuple[KnownPerson, ...] = ()
     epochs: tuple[KnownEpoch, ...] = ()
@@ -72,21 +79,25 @@ class SelfState:
 
 @value_class
 class DatedState:
-    """The people in the stored parts of one backup.
-
-    `time` is that of its records. `whole` is True if no part is missing.
-    """
+    """The people in one backup, as far as its parts are stored here."""
 
     time: int
+    """The time of the backup's records."""
     people: tuple[KnownPerson, ...]
     whole: bool
+    """True if no part of the backup is missing."""
 
 
 def unknown_to(held: Sequence[KnownPerson], states: Sequence[DatedState]) -> set[AuthorId]:
-    """Find the people in `held` whose settings a copied home cannot have known when it wrote `states`.
+    """Find the people in `held` whose local settings the writer of the backups `states` cannot have known.
 
-    A person with a petname leaves a state only when another person gets that petname. A block that the states
-    omit may have been unknown too, so it is included.
+    The writer is a copy of this device's data folder. A person in the backups counts if the local settings
+    are newer.
+
+    A person whom the backups omit counts if that person is not trusted, since a block may have been unknown
+    too. An omitted, trusted person with a petname counts if the backups are complete, and give that petname
+    to nobody else. The reason is that a person with a petname disappears from a backup only when another
+    person gets that petname.
     """
     recorded = {person.author: person for person in merged_people(states)}
     petnames = {person.petname.casefold() for person in recorded.values() if person.petname}
@@ -103,10 +114,12 @@ def unknown_to(held: Sequence[KnownPerson], states: Sequence[DatedState]) -> set
 
 
 def merged_people(states: Sequence[DatedState]) -> list[KnownPerson]:
-    """Merge concurrent states, and return the latest trust and petname of each person.
+    """Merge concurrent backups, and return the latest trust and petname of each person.
 
-    If a state is newer than a person's entry and omits it, the author has removed that entry. If parts of the
-    state are missing, this applies only to trusted people: trust gives access, and a block takes it away.
+    If a backup omits a person, and is newer than that person's entry, the author has removed the entry.
+
+    An incomplete backup removes only trusted people in this way. That errs on the safe side, since trust
+    gives access, and a block takes access away.
     """
     latest: dict[AuthorId, KnownPerson] = {}
     for state in sorted(states, key=lambda state: state.time, reverse=True):
@@ -138,10 +151,12 @@ def recovery_records(
     seeds: Iterator[bytes],
     series: Cid | None = None,
 ) -> list[Record]:
-    """Sign a state as one or several records of the same time, readable by the author key and the devices.
+    """Encrypt and sign a backup as one or several records, which all have the same time.
 
-    `seeds` gives 32 random bytes at a time. People and epochs that do not fit into `MAX_PARTS` are left out,
-    the last ones first. One retraction of `series` takes back all records that have it.
+    The author key and the `devices` can decrypt the records. `seeds` yields 32 random bytes at a time. If the
+    people and keys do not fit into `MAX_PARTS` records, the last ones are left out.
+
+    `series` is an id that many backups share. One retraction of that id takes back all their records.
     """
     readers = [DeviceId(author), *devices[: MAX_READERS - 1]]
     return [

@@ -1,4 +1,8 @@
-"""Rules for passing a question on, and its answers back (SPEC, Questions, Referrals)."""
+"""Rules for passing a question on, and its answers back (SPEC, Questions, Referrals).
+
+The *go-between* is the person who passes the question on. A *referral* is the forwarded question. An
+*enclosure* is a note that is attached to a comment.
+"""
 
 from __future__ import annotations
 
@@ -11,28 +15,36 @@ from pkn_protocol.records.model import Comment, Item, Record, Referral
 from pkn_protocol.records.rosters import name_in
 
 PASSED_ON = "passed-on"
-"""The mark of a go-between's copy of an answer or reply."""
+"""The `mark` of a comment that is a forwarded copy of another person's answer or reply."""
 SOLVED, CLOSED = "solved", "closed"
-"""The asker's marks, and the statuses that report them on a referral."""
+"""The values of `mark` with which the asker solves or closes a question.
+
+The status comments that report this on a forwarded question use the same values.
+"""
 CLOSED_TEXT = "Closed."
 REFERRED = "referred"
+"""The status that says that the question was passed on."""
 ENDED = "ended"
+"""The status that says that comments are no longer forwarded."""
 STATUS_TEXTS = {REFERRED: "Passed on.", ENDED: "Ended.", SOLVED: "Solved.", CLOSED: CLOSED_TEXT}
 ANSWER_SEPARATOR = " answers: "
 REPLY_SEPARATOR = " replies: "
 MAX_ANSWER_BYTES = TEXT_BYTES - MAX_REFERRAL_NAME_BYTES - len(ANSWER_SEPARATOR)
-"""The longest answer that fits into its copy."""
+"""Size limit of an answer, so that its forwarded copy has room for the writer's name too."""
 MAX_RECIPIENTS, MAX_ANSWERS = 3, 10
-"""The limits for the recipients of a question, and for the answers of each recipient.
+"""Limits on the recipients to whom a question is passed on, and on the answers of each recipient.
 
-They bound what strangers can write to the asker's readers.
+They bound how much strangers can write to the asker's readers.
 """
 MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES = LINKS - 1, 32 * 1024 * 1024
-"""Limits on the number and total size of an enclosure's pictures, which the go-between keeps in memory."""
+"""Limits on the number and total size of the pictures in a note that is attached to a comment.
+
+The computer that forwards the note keeps all its pictures in memory.
+"""
 
 
 def referral_in(record: Record) -> Referral | None:
-    """Return the asker's name and kind of audience if a record is a referral, or else None."""
+    """Return the asker's name and the kind of audience if a record is a forwarded question, or else None."""
     body = record.body
     audience = record.audience or ""
     if record.kind != "question" or not isinstance(body, Item) or not body.derived_from:
@@ -47,14 +59,17 @@ def is_enclosure(record: Record) -> bool:
 
 
 def is_kept_note(record: Record) -> bool:
-    """Tell whether a record is the asker's copy of an enclosure for the readers of her question."""
+    """Tell whether a record is a *kept note*.
+
+    That is the asker's copy of a note that came with an answer, published for the question's readers.
+    """
     body = record.body
     is_marked = record.kind == "note" and isinstance(body, Item) and body.onward and bool(body.derived_from)
     return is_marked and only_member(record.audience or "") is None
 
 
 def status_of(record: Record) -> str | None:
-    """Return the status that a go-between's comment reports, or None for any other record."""
+    """Return the status in a progress report on a passed-on question, or None for any other record."""
     return record.body.status if isinstance(record.body, Comment) else None
 
 
@@ -66,12 +81,15 @@ def original_of(record: Record) -> Cid | None:
 
 
 def forbidding_fields(original: Cid) -> dict[str, Value]:
-    """Make the fields by which the retraction of a copy forbids further copies of its original."""
+    """Make the fields with which a retraction forbids forwarding the comment `original` again.
+
+    They belong in the retraction of that comment's forwarded copy.
+    """
     return {"base": [CidLink(original)]}
 
 
 def forbidden_originals_of(retraction: Record) -> tuple[Cid, ...]:
-    """List the originals that the author of a retraction never copies again."""
+    """List the comments that a retraction forbids its author to forward again; see `forbidding_fields`."""
     return Fields(dict(retraction.extra)).added("base", Fields.records, REPLACES) or ()
 
 

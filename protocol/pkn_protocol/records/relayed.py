@@ -19,22 +19,27 @@ from pkn_protocol.values import value_class
 
 KIND = "relayed"
 REMARK_KINDS = frozenset({"comment", "rating", "tagging"})
-"""The kinds that are passed on. A share is for the sharer's own readers."""
+"""The kinds of remark that an item's author passes on.
+
+A `share` is not among them, since it is meant only for the readers of the person who shares.
+"""
 ABOUT_OR_RELAYED_KINDS = ABOUT_KINDS | {KIND}
-"""The kinds of records about an item, each of which can be taken back by its own id."""
+"""The kinds of record that refer to an item. Each such record is retracted by its own id."""
 MAX_CARRIED_RECORDS = 4
-"""Room for the remark, its author's profile, and the records of the devices that signed these two."""
+"""Limit on the records inside one `relayed` record.
+
+They are the remark, the profile of the remark's author, and the `device` record of the signer of each.
+"""
 
 
 @value_class
 class Relayed:
-    """The content of a `relayed` record: a remark, or its retraction, as its author signed it.
-
-    `name` is the name that this author claims, or None if no profile is included.
-    """
+    """The content of a `relayed` record."""
 
     remark: Record
+    """The remark, or the retraction of a remark, exactly as its author signed it."""
     name: str | None = None
+    """The name that the remark's author claims, or None if no profile is included."""
 
 
 def carried(remark: Record, others: Sequence[Record]) -> dict[str, Value]:
@@ -43,10 +48,12 @@ def carried(remark: Record, others: Sequence[Record]) -> dict[str, Value]:
 
 
 def open_relayed(record: Record, *, is_verified: bool = False) -> Relayed | None:
-    """Parse and verify a `relayed` record. Return None if it is invalid regardless of the item's author.
+    """Parse and verify a `relayed` record. Return None if it is invalid.
 
-    Checking the signatures of all carried records takes some tenths of a millisecond. `is_verified` skips
-    that for a record that was opened before.
+    This does not check that the item's author wrote the record.
+
+    Verifying the signatures of the inner records takes some tenths of a millisecond. Pass `is_verified` to
+    skip the verification for a record that was opened before.
     """
     if record.kind != KIND or not record.understood or record.item is None or record.audience is None:
         return None
@@ -67,10 +74,10 @@ def open_relayed(record: Record, *, is_verified: bool = False) -> Relayed | None
 
 
 def _read_claimed_name(remark: Record, others: Sequence[Record]) -> str | None:
-    """Check the records that accompany a remark, and return the name in their profile, if there is one.
+    """Check the records that accompany a remark, and return the name in the profile among them, if any.
 
     Raises:
-        BadField: other records are with the remark than should be.
+        BadField: `others` is not exactly the signers' `device` records, with at most one profile.
     """
     devices = {record.body.device: record for record in others if isinstance(record.body, Device)}
     profiles = [record for record in others if isinstance(record.body, Profile)]

@@ -1,6 +1,9 @@
-"""Named circles: the owner's list of members, sealed in each grant (SPEC, Circles, Named circles).
+"""Named circles and their rosters (SPEC, Circles, Named circles).
 
-Rosters can come in any order and from any member. The state of a circle is a pure function of their set.
+A *roster* is the owner's list of a circle's members. It is encrypted inside each grant, the record that hands
+out the circle's key. An *epoch* is the period in which the circle uses one key.
+
+Rosters can arrive in any order and from any member. A circle's state depends only on the set of its rosters.
 """
 
 from __future__ import annotations
@@ -29,11 +32,17 @@ from pkn_protocol.records.model import Grant, Record
 from pkn_protocol.values import dataclass, value_class
 
 ROSTER_FIELD = "roster"
-"""The field of a grant with the circle's name and members, encrypted with the epoch's key."""
+"""The field of a grant that carries the circle's name and members, encrypted with the epoch's key."""
 CIRCLE_NAME_BYTES = 32
-"""With the 27 characters before it, a name fits into `audience`."""
+"""Size limit of a circle's name.
+
+The field `audience` must have room for the name, after 27 characters for the owner's hash and a slash.
+"""
 MEMBER_NAME_BYTES = 32
-"""The names of all people in a circle fit into a grant in place of its earlier keys."""
+"""Size limit of a person's name in a roster.
+
+The names of all a circle's people then fit into the room that a grant otherwise uses for earlier keys.
+"""
 MAX_EPOCHS = 65_535
 _FIRST_EPOCH_BYTES = 2
 _ENTRY_BYTES = KEY_BYTES + _FIRST_EPOCH_BYTES
@@ -45,26 +54,28 @@ _ROSTER_DOMAIN = b"pkn roster     1"
 
 @value_class
 class Roster:
-    """A circle's name and member list, as its owner stated them in one grant.
-
-    `number` counts the circle's epochs from 0. `members` has the people beside the owner, each with the first
-    epoch that they may read. Epochs before `start` are of a deleted circle that had this name.
-    `quit` is the time in `membership.left` of a member who asked for this roster in order to leave.
-    """
+    """A circle's name and member list, as its owner stated them in one grant."""
 
     owner: AuthorId
     name: str
     number: int
+    """The number of the roster's epoch. A circle's epochs are counted from 0."""
     members: Mapping[AuthorId, int]
+    """A map from each member, except the owner, to the first epoch that this member may read."""
     tag: bytes
     time: int
     id: Cid
     membership: Membership = field(default_factory=Membership)
     start: int = 0
+    """The circle's first epoch. Earlier epochs belong to a deleted circle that had the same name."""
     names: Mapping[AuthorId, str] = field(default_factory=dict)
     quit: int = 0
+    """The time at which a member left, if the roster was written at that member's request; otherwise 0.
+
+    It equals that member's entry in `membership.left`.
+    """
     changes: Cid | None = None
-    """The newest change that this roster repeats, in a circle with several admins."""
+    """In a circle with several admins, the id of the newest membership change that the roster reflects."""
 
     @property
     def circle(self) -> str:
@@ -79,19 +90,24 @@ class Roster:
 
 @dataclass(frozen=True)
 class NamedCircle:
-    """The state of a named circle, merged from its known rosters.
-
-    `last` is the roster that wins. `epochs` maps the tag of each known epoch to its number. `is_forked` means
-    that `last` was written without knowledge of another device's change, and here has the members of both.
-    """
+    """The state of a named circle, merged from its known rosters (member lists)."""
 
     last: Roster
+    """The newest roster, with its members replaced by the merged members of all rosters."""
     epochs: Mapping[bytes, int]
+    """A map from the tag of each known epoch to the epoch's number."""
     is_forked: bool = False
+    """Whether the newest roster was written without knowledge of a change on another of the owner's devices.
+
+    `last` then combines both devices' changes.
+    """
     names: Mapping[AuthorId, str] = field(default_factory=dict)
     """The names of the circle's people, including former members."""
     leavers: Mapping[AuthorId, int] = field(default_factory=dict)
-    """People whom an earlier release let leave with `quit`, each with their first epoch."""
+    """The people who left at their own request under an earlier release; see `Roster.quit`.
+
+    Each maps to the first epoch that they could read.
+    """
     removals: frozenset[int] = frozenset()
     """The times at which the owner removed people."""
     former: frozenset[AuthorId] = frozenset()
@@ -118,7 +134,7 @@ class NamedCircle:
 
     @cached_property
     def members(self) -> frozenset[AuthorId]:
-        """The people beside the owner."""
+        """The people in the circle, except the owner."""
         return frozenset(self.last.members)
 
     @cached_property
@@ -144,7 +160,7 @@ class NamedCircle:
         return [tag for number, tag in numbered if number >= self.last.start]
 
     def has_epoch_ended(self, tag: bytes) -> bool:
-        """Tell whether the epoch with this tag may predate a change of members."""
+        """Tell whether the members may have changed since the epoch with this tag began."""
         return self.is_forked or tag != self.last.tag
 
     def has_past(self, person: AuthorId) -> bool:
@@ -207,7 +223,7 @@ def seal_roster(
     """Encrypt a circle's name and members as the field `roster` of a grant. `nonce` is 24 random bytes.
 
     Raises:
-        ValueError: a name that no circle can have, or too many members or epochs.
+        ValueError: the circle's name is invalid, or there are too many members or epochs.
     """
     if not is_circle_name(name) or len(members) > MAX_MEMBERS or number > MAX_EPOCHS:
         raise ValueError("a circle with this name, or so many members or epochs, cannot be written")
@@ -235,7 +251,7 @@ def seal_roster(
 
 
 def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
-    """Decrypt the roster in a grant. Return None if the grant has none, or if it is invalid."""
+    """Decrypt the roster in a grant. Return None if the roster is absent or invalid."""
     sealed = grant.extra.get(ROSTER_FIELD)
     if not isinstance(grant.body, Grant) or not grant.understood or not isinstance(sealed, bytes):
         return None
@@ -293,7 +309,7 @@ def _parse_member_names(value: object, people: Sequence[AuthorId]) -> dict[Autho
 
 
 def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
-    """Merge rosters into the state of each circle, by `audience`. Their order does not matter."""
+    """Merge rosters, given in any order, into the state of each circle. The result is keyed by `audience`."""
     by_circle: dict[str, list[Roster]] = {}
     for roster in rosters:
         by_circle.setdefault(roster.circle, []).append(roster)

@@ -14,9 +14,9 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 
 PAGE_FIELD = "page"
-"""The record field with the digest of the compressed page, which all its parts share."""
+"""The record field with the digest of the compressed page. All records of one page have the same digest."""
 MAX_PAGE_BYTES = 1024 * 1024
-"""Size limit of a saved page. The longest Wikipedia articles fit, with their links' addresses."""
+"""Size limit of a saved page. Even the longest Wikipedia articles fit, including the URLs of their links."""
 
 
 @value_class

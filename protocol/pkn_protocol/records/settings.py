@@ -57,8 +57,8 @@ def sign_setting(
 ) -> OwnSetting:
     """Sign a new value for a setting.
 
-    The record is dated later than `after`, the setting that it replaces, even if that was signed by a clock
-    that was ahead.
+    `after` is the setting that the new one replaces. The new record is always dated later than `after`, even
+    if `after` came from a device whose clock was ahead.
     """
     record = sign_record(
         author=author,

@@ -1,7 +1,8 @@
 """Ed25519 under strict rules (RFC 8032 without cofactor), so that all implementations agree on validity.
 
-libsodium refuses s >= L, keys and R of small order, and non-canonical encodings; the check that the key lies
-in the prime-order group is added here, because a mixed-order key makes verifiers disagree.
+libsodium already refuses non-canonical encodings, a scalar s >= L, and a key or point R of small order. This
+module also checks that the key lies in the prime-order group, because verifiers disagree about a key of mixed
+order.
 """
 
 from __future__ import annotations

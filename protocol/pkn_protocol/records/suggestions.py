@@ -11,29 +11,27 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.values import value_class
 
 ACCEPTED, DECLINED = "accepted", "declined"
-"""The marks of the owner's reply."""
+"""The values of `mark` in the reply with which an item's owner accepts or declines a suggestion."""
 PACKED_BYTES = 8 * 1024
 """Size limit of a compressed patch.
 
-With 3 KiB of text, the comment still fits into the record that passes it on.
+A comment with such a patch and 3 KiB of text still fits into the `relayed` record that passes it on.
 """
 UNPACKED_BYTES = 64 * 1024
 HEADING = "Suggested change:"
-"""The line in a comment's text between the writer's message and the readable form of the change."""
+"""The line in a comment's text that separates the writer's message from the readable form of the change."""
 
 
 @value_class
 class Patch:
-    """A suggested change to an item's text, title and tags.
-
-    With `is_edit`, an open page accepts the change without asking.
-    """
+    """A suggested change to an item's text, title and tags."""
 
     diff: str
     title: str | None = None
     tags_added: tuple[str, ...] = ()
     tags_removed: tuple[str, ...] = ()
     is_edit: bool = False
+    """Whether the change is meant as an edit, which a page that is open to edits accepts automatically."""
 
 
 def pack_patch(patch: Patch) -> bytes | None:

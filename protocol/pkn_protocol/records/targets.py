@@ -9,17 +9,23 @@ from hashlib import blake2b
 from urllib.parse import unquote
 
 KEY_BYTES = 4
-"""Length of a link's key, which need be unique only within one text.
+"""The length of a link's key, which needs to be unique only within one text.
 
-Two of 500 links collide in 1 of 34,000 such texts.
+Among texts with 500 links each, one in 34,000 has two links with the same key.
 """
 HANDLE_BYTES = 8
-"""Length of a link's target. A handle replaces a short id, so both have this length."""
+"""The length of a link's target, which is an item's short id or its handle.
+
+A *handle* is a random value that stands in for the id of an item that had not been signed yet.
+"""
 ENTRY_BYTES = KEY_BYTES + HANDLE_BYTES
 ITSELF = bytes(HANDLE_BYTES)
 """The target of a link that points to its own item."""
 NOWHERE = b"\xff" * HANDLE_BYTES
-"""The target of a link that means no item, whatever the names of the other targets suggest."""
+"""The target of a link that points to no item.
+
+This holds even if the link seems to name one of the record's other targets.
+"""
 TRUNCATED = bytes(KEY_BYTES)
 """The key that marks a table as truncated, because the record had no room for all entries."""
 # Elsewhere a # may belong to the name of a file.
@@ -48,7 +54,10 @@ def wanted_target(key: str) -> bytes:
 
 
 def hash_former_name(key: str) -> bytes:
-    """Hash a `name_key` for the field `formerly`, so that a dropped or erased title is not repeated."""
+    """Hash a `name_key` for the field `formerly`, which lists an item's earlier names.
+
+    The field has only hashes, so that it does not reveal a title that was deleted or erased.
+    """
     # Equal to the target of a link by that name, so that backlinks need no plain name.
     return wanted_target(key)
 
@@ -82,7 +91,7 @@ def pack_targets(table: Mapping[bytes, bytes], room: int) -> bytes:
 
 
 def unpack_targets(packed: bytes | None) -> dict[bytes, bytes]:
-    """Parse a packed table into a mapping from each link's key to its target, a short id or handle."""
+    """Parse a packed table into a map from each link's key to the link's target."""
     data = packed or b""
     starts = range(0, len(data), ENTRY_BYTES)
     return {

@@ -1,8 +1,10 @@
 """Walk of a payload's block tree, which decides which blocks to fetch next (SPEC, Payloads).
 
-It does no I/O. The caller asks `wanted` for the next block, or `ahead` for several that may arrive in any
-order, and passes each to `receive`. Every block is checked against its CID, its length and its place before
-the walk descends into it, so at most the payload's `size` is ever requested.
+The walk does no I/O. The caller gets the next block to fetch from `wanted`, or several blocks from `ahead`.
+It passes each fetched block to `receive`, in any order.
+
+Before the walk descends into a block, it checks the block's CID, length and position in the tree. So it never
+requests more than the payload's `size`.
 """
 
 from __future__ import annotations
@@ -27,24 +29,24 @@ class BadBlock(ValueError):
 
 @value_class
 class WantedBlock:
-    """A block to fetch, with its position in the payload's tree.
-
-    `level` is 0 for a chunk and higher for a manifest. The block covers `stored` bytes of the payload,
-    starting at `offset`. The block itself is at most `most_bytes` long.
-    """
+    """A block to fetch, with its position in the payload's tree."""
 
     cid: Cid
     level: int
+    """The block's height in the tree: 0 for a chunk, and more for a manifest."""
     offset: int
     stored: int
+    """The number of bytes of the stored payload that the block covers, starting at `offset`."""
     most_bytes: int
+    """The greatest length that the block itself may have."""
 
 
 def check_block(wanted: WantedBlock, block: bytes) -> None:
     """Check that a received block has the digest and the length of the wanted block.
 
     Raises:
-        BadBlock: another digest. BadManifest: as `check_length`.
+        BadBlock: the block has another digest.
+        BadManifest: the block is a chunk of the wrong length; see `check_length`.
     """
     if not matches(wanted.cid, block):
         raise BadBlock("a block does not have the digest that its name says")
@@ -55,17 +57,19 @@ def check_length(wanted: WantedBlock, length: int) -> None:
     """Check that a chunk, whose digest is correct, has the length that the tree states.
 
     Raises:
-        BadManifest: it has not. Whoever named it there is at fault, not who sent it.
+        BadManifest: the chunk has another length. The tree's author is at fault, and not the chunk's sender.
     """
     if wanted.level == 0 and length != wanted.stored:
         raise BadManifest(f"a chunk of {length} bytes where the tree says {wanted.stored}")
 
 
 def check_place(wanted: WantedBlock, block: bytes) -> None:
-    """Check that a block with a correct digest fits its place: a chunk's length, a manifest's shape.
+    """Check that a block, whose digest is correct, fits its position in the tree.
+
+    A chunk must have the stated length, and a manifest the required shape.
 
     Raises:
-        BadManifest: as `check_length`.
+        BadManifest: the block does not fit. The tree's author is at fault, and not the block's sender.
     """
     if wanted.level == 0:
         check_length(wanted, len(block))
@@ -113,10 +117,13 @@ class PayloadWalk:
         return blocks
 
     def receive(self, block: bytes, wanted: WantedBlock | None = None) -> WantedBlock:
-        """Check and accept a block for `wanted` (by default the next one), and return its description.
+        """Check and accept a fetched block, and return its `WantedBlock`.
+
+        `wanted` says which block this is meant to be. The default is the next one.
 
         Raises:
-            BadBlock: it is not that block. BadManifest: it is, and its author's tree is invalid.
+            BadBlock: the block is not the wanted one.
+            BadManifest: the block is the wanted one, but the payload's tree is invalid.
         """
         wanted = wanted or self._stack[-1]
         check_block(wanted, block)

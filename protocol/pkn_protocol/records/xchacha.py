@@ -1,7 +1,8 @@
-"""XChaCha20-Poly1305 for chunks, by the library that is faster at their size. Both give the same bytes.
+"""XChaCha20-Poly1305, by OpenSSL for large chunks and by libsodium for small ones.
 
-OpenSSL takes a third of libsodium's time for 1 MiB. It has only ChaCha20-Poly1305, so the long nonce is
-turned into a subkey and a short nonce here (draft-irtf-cfrg-xchacha).
+Both libraries give the same bytes. For 1 MiB, OpenSSL takes a third of libsodium's time. But OpenSSL has only
+ChaCha20-Poly1305, so this module turns the long nonce into a subkey and a short nonce
+(draft-irtf-cfrg-xchacha).
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from cryptography.hazmat.primitives.ciphers.algorithms import ChaCha20
 
 LARGE_BYTES = 64 * 1024
-"""The size from which OpenSSL is used, since it then saves clearly more than the subkey costs."""
+"""The size from which OpenSSL is used. Its speed then clearly outweighs the cost of deriving the subkey."""
 _CHACHA_CONSTANT = b"expand 32-byte k"
 _EIGHT_UINT32 = struct.Struct("<8I")
 

@@ -1,4 +1,7 @@
-"""Rules for which sketches (compact word lists of items) search trusts (SPEC, Search, Sketches that lie)."""
+"""Rules that decide whether search believes an item's sketch (SPEC, Search, Sketches that lie).
+
+A *sketch* is the compact list of an item's words that the author puts into the record.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ def is_text(payload: Payload) -> bool:
 
 
 def document_of(record: Record) -> FileFormat | None:
-    """Return the format of an item's content, if its text must be extracted."""
+    """Return the file format of an item that is a document, such as a PDF, whose text must be extracted.
+
+    Return None for any other record.
+    """
     item = record.body
     if not isinstance(item, Item) or item.payload is None:
         return None
@@ -39,11 +45,15 @@ def _stemming_language(tag: str) -> str:
 
 
 def counted_sketch(item: Item) -> bytes | None:
-    """Return an item's sketch if search may trust it until the text refutes it. It may fail to decode.
+    """Return an item's sketch (its compact word list) if search may believe it, or else None.
 
-    An item with no payload, or an empty one, has no text to fetch. Its sketch is checked now, against title
-    and address. Only texts and documents have sketches. A document's sketch is never checked, since programs
-    extract different words.
+    Only texts and documents have sketches. The sketch of a text is believed until the text itself refutes it.
+    The sketch of a document is never checked, since programs extract different words.
+
+    An item with no payload, or an empty one, has no text to fetch. So its sketch is checked here, against its
+    title and address.
+
+    The returned sketch may still fail to decode.
     """
     sketch = item.sketch
     payload = item.payload

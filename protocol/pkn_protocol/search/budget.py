@@ -8,9 +8,12 @@ from pkn_protocol.values import value_class
 MAX_NODES = 32
 MAX_BYTES = 64 * 1024
 MAX_HOPS = 2
-"""The total budget of a query, including forwarding."""
+"""The three limits that make up a query's total budget, including forwarding: nodes, bytes and hops."""
 MAX_COLLEAGUE_NODES = 16
-"""Colleagues have a budget of their own, so that a large team takes nothing from friends."""
+"""Limit on the colleagues' nodes that a query reaches.
+
+It is separate from `MAX_NODES`, so that a large team does not use up the budget for friends.
+"""
 _MAX_SEEN_QUERIES = 4096
 
 
@@ -23,12 +26,15 @@ class Budget:
     hops: int = MAX_HOPS
 
     def divided(self, parts: int) -> Budget:
-        """Return the share of each of `parts` peers, less one node and one hop for the peer itself."""
+        """Split the budget evenly among `parts` peers, and return the share that one peer may pass on.
+
+        One node and one hop are deducted for that peer itself.
+        """
         divisor = max(1, parts)
         return Budget(max(0, self.nodes // divisor - 1), self.bytes // divisor, max(0, self.hops - 1))
 
     def capped(self) -> Budget:
-        """Limit a budget from a peer's message to that of a whole query."""
+        """Cap a budget that came in a peer's message at the limits for a whole query."""
         return Budget(min(self.nodes, MAX_NODES), min(self.bytes, MAX_BYTES), min(self.hops, MAX_HOPS))
 
 

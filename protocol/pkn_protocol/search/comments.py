@@ -30,19 +30,23 @@ def language_of_comments(item: Item | None) -> str:
 
 
 MIN_COMMENT_SHARE = 0.1
-"""The lowest `rank.comment_share` with which a comment adds an item to the results.
+"""The least weight (`rank.comment_share`) that a comment needs to add its item to the results.
 
-People whose voucher vouches for dozens fall below it.
+A commenter falls below this weight if the person who vouches for them vouches for dozens of people.
 """
 MAX_ITEMS_FROM_COMMENTS = 3
-"""Limit of the items that comments add to a result, for all people behind one trusted person."""
+"""Limit on the items that comments add to the results.
+
+All commenters who are known through the same trusted person share this limit.
+"""
 
 
 def may_bring_up(share: float, items: int) -> bool:
-    """Tell whether a comment may add an item that does not match by itself.
+    """Tell whether a matching comment may add its item to the results, though the item does not match.
 
-    `share` is its author's `rank.comment_share`. `items` counts the items that people behind the same trusted
-    person would add. So a crowd that spams every item adds none.
+    `share` is the commenter's weight from `rank.comment_share`. `items` is the number of items that would be
+    added by all commenters who are known through the same trusted person. If `items` is too high, none is
+    added. So a crowd that spams every item gains nothing.
     """
     return share >= MIN_COMMENT_SHARE and items <= MAX_ITEMS_FROM_COMMENTS
 

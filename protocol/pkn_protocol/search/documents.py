@@ -30,21 +30,28 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Terms:
-    """A document's stems with their frequency classes (0 to 3), its length in stems, and its `names_of`."""
+    """The search terms of a document."""
 
     classes: dict[int, int]
+    """A map from each stem to its frequency class, from 0 (rare in the document) to 3 (frequent)."""
     length: int
+    """The document's length in stems."""
     names: dict[int, int] = field(default_factory=dict)
+    """The stems of the document's title, tags and file name, with their roles; see `names_of`."""
 
 
 def terms_of(
     record: Record, text: Sketch | None = None, page: Sketch | None = None, *, sketch: Sketch | None = None
 ) -> Terms:
-    """Return a record's terms from sketch and tags. Title and file name stand in for a missing sketch.
+    """Return a record's search terms, taken from its sketch (its compact word list) and its tags.
 
-    `text` has all stems of a stored text and replaces the sketch. `page` has the stems of a bookmark's page,
-    if they count. A sketch that does not decode, or fails `counted_sketch`, counts as missing. A tag's stem
-    gets class 0 unless the text has it. `sketch` is the counted sketch, if the caller has decoded it.
+    If the sketch is missing, the title and file name are used instead. A sketch also counts as missing if it
+    does not decode, or if `counted_sketch` rejects it. A tag's stem gets frequency class 0 unless the text
+    has that stem.
+
+    `text` has all stems of the locally stored text, and is used instead of the sketch. `page` has the stems
+    of a bookmark's web page, if these are believed. `sketch` is the result of `counted_sketch`, if the caller
+    has decoded it already.
     """
     terms = plain_terms(record, text, sketch=sketch)
     item = record.body
@@ -94,7 +101,8 @@ def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | 
 def text_stems(item: Item, content: str, seen: Callable[[str], str] | None = None) -> IndexedText:
     """Return all stems of an item for the local index, with more word forms than a sketch has.
 
-    `content` is the visible text of the payload. `seen` strips a passage of Markdown.
+    `content` is the visible text of the payload. `seen` is a function that removes the Markdown syntax from a
+    passage.
     """
     return build_indexed_text(item, content, item_stems(item, content), seen)
 
@@ -127,7 +135,11 @@ def tag_stems(item: Item) -> list[int]:
 
 
 def length_of(length: int, extra: Sequence[int]) -> int:
-    """Return a document's length in stems, from its sketch's length (0 if none) and its extra stems."""
+    """Return a document's length in stems.
+
+    `length` is the length that its sketch states, or 0 without a sketch. `extra` are its stems from
+    elsewhere, such as tags. The greater count is used.
+    """
     # Round to a length that has a code, since the index stores the code.
     return length_of_code(length_code(max(length, len(extra), 1)))
 
@@ -150,10 +162,13 @@ def text_score(
     text: Sketch | None = None,
     page: Sketch | None = None,
 ) -> float | None:
-    """Return a record's score, or None if it does not match. See `terms_of` for `text` and `page`.
+    """Return a record's score for a query, or None if the record does not match.
 
-    A match has a query term, no excluded term, and all words of the phrases except stop words. Checking their
-    order needs the text.
+    A record matches if it has at least one query term and no excluded term. It must also have all words of
+    the query's phrases, except stop words. The order of a phrase's words is not checked, since that needs the
+    text.
+
+    See `terms_of` for `text` and `page`.
     """
     terms = terms_of(record, text, page)
     lang = getattr(record.body, "lang", None) or ""
@@ -195,8 +210,8 @@ def full_text_score(
 ) -> float:
     """Score a whole text by exact word counts. Return 0 if no query word occurs.
 
-    The length is rounded as in a sketch, so that the result compares with `text_score`. `names` is the part
-    of `names_of` that the query has, if the index knows it.
+    The text's length is rounded as in a sketch, so that the result is comparable with `text_score`. `names`
+    has the entries of `names_of(item)` for the query's stems, if the index knows these entries.
     """
     return full_text_scores([(vector, names_of(item) if names is None else names)], query, statistics)[0]
 
@@ -206,7 +221,8 @@ def full_text_scores(
 ) -> list[float]:
     """Return the `full_text_score` of each (vector, names) pair.
 
-    A term in a text's title scores at least as much as that term does in the headings of the other texts.
+    A query term in a text's title also counts as a match in that text's headings. It gets at least the
+    highest count that the term has in the headings of the other texts.
     """
     rows = [_count_terms(vector, names, query) for vector, names in texts]
     term_count = len(query.terms)
@@ -243,7 +259,11 @@ def full_text_scores(
 
 
 def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
-    """Return the count of each query term in a text, followed by the count of each in its headings."""
+    """Count the query's terms in a text.
+
+    The first half of the list has each term's count in the text. The second half has its count in the
+    headings.
+    """
     row = [0] * (2 * len(query.terms))
     counts = vector.counts(query.keys)
     for key in query.stems.intersection(names).union(counts):

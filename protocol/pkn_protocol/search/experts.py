@@ -14,8 +14,11 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 
 FADING = 0.7
-"""Weight of each further item of a person, relative to the one before. The sum is at most 3.3 times the best
-item, so many weak matches cannot outweigh a few good ones."""
+"""The weight of each further item in a person's score, relative to the item before.
+
+The score is thus at most 3.3 times that of the person's best item. So many weak matches cannot outweigh a few
+good ones.
+"""
 
 
 ASKED = 10
@@ -23,9 +26,15 @@ ASKED = 10
 MIN_SHARE_OF_BEST = 0.25
 """Minimum score relative to the best expert's, so that a passing mention does not count."""
 _MIN_COVERED_WORDS, _MIN_COVERED_WEIGHT = 3, 0.5
-"""The number of a question's words, and the share of their weight, that a note must cover."""
+"""The least number of a question's words that a note must contain.
+
+These words must also make up at least `_MIN_COVERED_WEIGHT` of the weight of all the question's words.
+"""
 MIN_SHARED_WORDS = 2
-"""Words that a note must share with a question to match by words; all if the question has fewer."""
+"""The least number of words that a note must share with a question to match by words.
+
+If the question has fewer words, the note must have them all.
+"""
 _TITLE_WEIGHT = 0.7
 _RELEVANCE_WEIGHT = 0.3
 _T = TypeVar("_T")
@@ -33,22 +42,30 @@ _T = TypeVar("_T")
 
 @value_class
 class Threshold:
-    """The score that a note needs to be suggested, and its share of the best note's score."""
+    """The two conditions that a note must meet to be suggested for a question."""
 
     score: float
+    """The least score."""
     share_of_best: float
+    """The least score, as a fraction of the best note's score."""
 
 
 WORD_THRESHOLD = Threshold(0.87, 0.85)
 MEANING_THRESHOLD = Threshold(0.76, 0.95)
-"""`bench.may_know` measures both thresholds."""
+"""The threshold for `score_by_meaning`.
+
+`WORD_THRESHOLD` is the one for `score_by_words`. The benchmark `bench.may_know` measures both.
+"""
 SUGGESTION_LANGUAGE = "en"
 """The language for which `MEANING_THRESHOLD` is valid, with the model `english`.
 
-Other languages and models gained no precision.
+With other languages and models, matching by meaning did not improve the precision.
 """
 MIN_RELEVANCE = WORD_THRESHOLD.score - _TITLE_WEIGHT
-"""The relevance below which even a title with all query words cannot reach `WORD_THRESHOLD`."""
+"""The least relevance with which a note can reach `WORD_THRESHOLD`.
+
+Below this relevance, even a title with all query words is not enough.
+"""
 
 
 @value_class
@@ -85,22 +102,28 @@ def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) 
 
 
 def score_by_words(relevance: float, title_share: float) -> float:
-    """Score a note for a question. `relevance` is its BM25 score over the sum of the terms' weights.
+    """Score a note for a question by the words that they share.
 
-    `title_share` is the share of these weights that its title has.
+    `relevance` is the note's BM25 score, divided by the total weight of the question's terms. `title_share`
+    is the fraction of that total weight which falls on terms in the note's title.
     """
     return relevance + _TITLE_WEIGHT * title_share
 
 
 def score_by_meaning(cosine: float, relevance: float) -> float:
-    """Score a note for a question by the best cosine of its vectors, and by its words."""
+    """Score a note for a question, mainly by meaning.
+
+    `cosine` is the best similarity between the question and the note's vectors. `relevance` is as in
+    `score_by_words`.
+    """
     return cosine + _RELEVANCE_WEIGHT * relevance
 
 
 def find_covering_notes(weights: Sequence[float], notes_by_word: Sequence[NDArray[np.uint32]]) -> set[int]:
-    """Return the notes that have enough of a question's words, given each word's weight and notes.
+    """Return the notes that contain enough of a question's words.
 
-    Words that occur in no note weigh most, so a single shared word is not enough to make an expert.
+    For each word, `weights` has its weight, and `notes_by_word` has the notes that contain it. Words that
+    occur in no note weigh most, so a single shared word is not enough to make an expert.
     """
     notes, note_indices, counts = np.unique(
         np.concatenate(notes_by_word), return_inverse=True, return_counts=True

@@ -26,9 +26,11 @@ class TypedFilters:
 
 
 def split_filters(text: str) -> tuple[str, TypedFilters]:
-    """Split a query into its words and its filters. Text in double quotes is no filter.
+    """Split a query into its search words and its filters.
 
-    Raises BadFilter for two different authors, kinds or times.
+    Text in double quotes is never read as a filter.
+
+    Raises BadFilter if the query names two different authors, kinds or times.
     """
     text = straighten_quotes(text)
     quoted_spans = [match.span() for match in _QUOTED.finditer(text)]

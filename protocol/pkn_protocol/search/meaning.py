@@ -7,22 +7,31 @@ from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.values import value_class
 
 QUESTION_WEIGHT, KEYWORD_WEIGHT = 0.4, 0.1
-"""Share of meaning in the score. Keywords are often names, which a model does not know."""
+"""The share of embedding similarity in the text score, for a question and for a keyword query.
+
+The share is smaller for keywords, because they are often names that the embedding model does not know.
+"""
 MAX_KEYWORDS = 3
 """A query with more words than this counts as a question."""
 SURE_PLACE = 3
-"""The position in the results to which the item nearest in meaning to a question is lifted.
+"""The result position that is guaranteed to the item nearest in meaning to a question.
 
-The blended score alone would put it behind all texts that share a word such as "get".
+The blended score alone would rank that item behind all texts that share a word such as "get".
 """
 MIN_COSINE = 0.4
 """The cosine similarity that an item needs if it has no word of the query."""
 MAX_EMBEDDED_REMOTE_HITS = 30
-"""Remote results whose titles and excerpts the asker embeds for one question, in about a second."""
+"""Limit on the results from peers whose titles and excerpts are embedded for one question.
+
+Embedding this many takes about a second.
+"""
 
 
 def is_question(text: str) -> bool:
-    """Tell whether a query is more than keywords. Without spaces, two characters count as a word."""
+    """Tell whether a query has too many words to count as mere keywords.
+
+    In a script without spaces, two characters count as one word.
+    """
     return sum(max(1, sum(map(is_single_unspaced, word)) // 2) for word in text.split()) > MAX_KEYWORDS
 
 
@@ -38,21 +47,28 @@ def least_cosine(unrelated: float) -> float:
 class Blend:
     """The parameters that blend keyword score and embedding similarity for one query.
 
-    Blended scores keep the unit of keyword scores, so that they can be compared with peers' answers. `weight`
-    is the share of meaning, and `best_words` the keyword score of the best hit.
-
-    `known` is the share of the query's terms that the index has, for a multilingual model. The few words of a
-    foreign question that match mostly do so by chance.
+    Blended scores keep the unit of keyword scores, so that they can be compared with peers' answers.
     """
 
     weight: float
+    """The share of embedding similarity in the blended score."""
     best_words: float
+    """The keyword score of the best hit."""
     mean_cosine: float
     best_cosine: float
     known: float = 1.0
+    """The share of the query's terms that occur in the index. It is used with a multilingual model.
+
+    A low share reduces the keyword score. If a question is in a foreign language, its few matching words are
+    mostly coincidences.
+    """
 
     def parts(self, words: float, cosine: float | None) -> tuple[float, float]:
-        """Return what words and meaning add to the text score. Without a vector, words count for both."""
+        """Return the two parts of a text score: the part from keywords and the part from meaning.
+
+        `words` is the keyword score. `cosine` is None for an item without an embedding, and the keyword score
+        then makes up the whole text score.
+        """
         words *= self.known**2
         if cosine is None:
             return words, 0.0

@@ -20,27 +20,37 @@ from pkn_protocol.text.whole import BothStems, both_stems, whole_stems
 from pkn_protocol.text.word_hashes import word_hashes
 
 MAX_QUERY_WORDS = 6
-"""Longer queries ignore names. A whole title matches through the text, and each word costs an index
-lookup."""
+"""A query with more words than this gets no bonus for matching titles and tags.
+
+A whole title still matches as a part of the text, and each word would cost an index lookup.
+"""
 
 
 class Name(IntEnum):
-    """The role of a stem in an item's name."""
+    """The role of a stem in an item's name (its title and tags), from the weakest to the strongest."""
 
     TAG = 0
     TITLE = 1
     HALF_OF_TITLE = 2
+    """The stem is in a title that has two distinct stems."""
     WHOLE_TITLE = 3
+    """The stem is in a title that has only one distinct stem."""
 
 
 WEIGHTS = (2.0, 4.2, 4.6, 5.0)
-"""Weight of each `Name`. A word in the text alone scores at most 2.2."""
+"""The score weight of each role in `Name`, indexed by the role's value.
+
+For comparison, a word that occurs only in the text scores at most 2.2.
+"""
 _MAX_TITLE_WORDS = 4
 _ROLE_BY_TITLE_LENGTH = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
 def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
-    """Map the stems of an item's name to their `Name`. `title` is as in `IndexedText`."""
+    """Map each stem of an item's title and tags to its role, a `Name` value.
+
+    `title` holds the title's stems if they are already computed, as in `IndexedText`.
+    """
     lang = analysed_as(item)
     names = dict.fromkeys(whole_stems("\n".join(item.tags), lang), int(Name.TAG)) if item.tags else {}
     if item.name and item.payload is not None and document_format(item.payload.type, item.name):
@@ -58,12 +68,12 @@ def hash_title(title: str) -> int:
 
 
 def hash_title_word(word: str) -> int:
-    """Hash a stop word as a part of a title."""
+    """Return the index key that stands for a stop word in a title."""
     return stem_hash(f"title {word}")
 
 
 def title_index_keys(item: Item) -> dict[int, int]:
-    """Return the extra index keys of an item's title, each with class 0.
+    """Map the extra index keys of an item's title to their frequency class, which is always 0.
 
     One key finds the title as a whole. A short title also gets a key for each of its stop words.
     """
@@ -72,20 +82,27 @@ def title_index_keys(item: Item) -> dict[int, int]:
 
 
 def naming_terms(terms: Sequence[Term]) -> list[int]:
-    """Return the positions of the terms that can match a name: the non-stop words, or else all terms."""
+    """Return the positions of the query terms that may match an item's title or tags.
+
+    Stop words are left out, unless all terms are stop words.
+    """
     content_positions = [position for position, term in enumerate(terms) if not term.is_stop_word]
     return content_positions or list(range(len(terms)))
 
 
 def best_name(stems: frozenset[int], names: Mapping[int, int]) -> int | None:
-    """Return the highest `Name` of a word's stems, or None if the name lacks the word."""
+    """Return the strongest role (`Name`) that any of a word's stems has in an item's title or tags.
+
+    Return None if the word occurs in neither the title nor the tags.
+    """
     return max((names[stem] for stem in stems if stem in names), default=None)
 
 
 def name_score(names: Sequence[int | None], weights: Sequence[float], words: int) -> float:
-    """Return the bonus for matches in an item's name.
+    """Return the score bonus for query terms that match an item's title or tags.
 
-    `names` and `weights` have an entry for each query term. `words` counts the distinct terms.
+    `names` has each query term's role (`Name`), or None for a term that does not match. `weights` has each
+    term's weight. `words` is the number of distinct terms.
     """
     total_weight = sum(weights)
     matched_weight = sum(weight for name, weight in zip(names, weights, strict=True) if name is not None)

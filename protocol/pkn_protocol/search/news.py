@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 
 BUNDLE_ABOVE = 5
-"""More than this many news of one kind by one person are bundled into one line.
+"""If one person has more than this many pieces of news of one kind, the pieces share one line.
 
 A first sync can bring a thousand items.
 """
@@ -34,7 +34,7 @@ class Reason(StrEnum):
 
 
 PERSONAL = frozenset(Reason) - {Reason.PUBLISHED, Reason.FEED, Reason.MATCH}
-"""The reasons that the inbox counts."""
+"""The reasons that concern the user personally. The inbox counts only news with these reasons."""
 REMARKS = frozenset({"comment", "rating", "share"})
 """The kinds of remarks that may be news."""
 _DISPLAY_ORDER = {reason: place for place, reason in enumerate(Reason)}
@@ -70,7 +70,10 @@ class Arrival:
 
 
 def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
-    """Return why an arrival is news, apart from saved questions. Call `may_know` only if needed."""
+    """Return why a received item or remark is news, or None. Saved searches are not considered.
+
+    `may_know` tells whether the user may be able to answer a question. It is called only when needed.
+    """
     if arrival.own:
         return Reason.FEED if arrival.feed else None
     if arrival.mention:
@@ -94,29 +97,35 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
 
 _GET_SEQ = attrgetter("seq")
 BundleKey: TypeAlias = tuple[Reason, str, str, object]
-"""The key of the pieces that may share a line: reason, remark, event, and a person or the like."""
+"""The key that pieces of news must have in common to share a line.
+
+Its parts are the reason, the kind of remark, the event and a subject. The subject is a person, an item, a
+feed or a saved search.
+"""
 
 
 @value_class
 class NewsPiece:
-    """An item or a remark that is news.
-
-    `seq` is the order of arrival, and `time` the record's time in ms. `watches` are the matching saved
-    questions. `remark` is the kind of a remark on `item`. `feed` is the number of an entry's feed.
-    `changed` marks an edit of an item that is not news itself. With an `event`, such as the trash,
-    `author` is the person who caused it.
-    """
+    """An item or a remark that is news."""
 
     seq: int
+    """The piece's number in the order of arrival."""
     author: AuthorId
+    """The record's author. If `event` is set, this is the person who caused the event."""
     time: int
+    """The record's time in ms."""
     reason: Reason
     watches: tuple[str, ...] = ()
+    """The names of the saved searches that match."""
     remark: str = ""
+    """The kind of remark, if the piece is a remark on `item`."""
     item: Cid | None = None
     feed: int = 0
+    """The number of the feed, if the piece is a feed entry."""
     changed: bool = False
+    """Whether the piece is an edit of an item whose first version is not news."""
     event: str = ""
+    """The name of something that happened to the item, such as a move to the trash."""
 
 
 @value_class
@@ -131,14 +140,13 @@ class Line:
 
 @value_class
 class NewsDigest:
-    """The lines of news to show, in display order.
-
-    `left` counts the lines that did not fit. The lines cover every `seq` up to and including `upto`.
-    """
+    """The lines of news to show, in display order."""
 
     lines: tuple[Line, ...]
     left: int
+    """The number of lines that did not fit."""
     upto: int
+    """The `seq` up to which, inclusive, the lines cover all pieces of news."""
 
 
 def lines_of(
@@ -146,9 +154,12 @@ def lines_of(
 ) -> NewsDigest:
     """Arrange news in at most `limit` lines, most personal first, then newest first.
 
-    More than `bundle_above` pieces with one reason and one person, feed or saved question share a line.
-    So do all ratings of an item. None disables bundling. If lines exceed the limit, even
-    pairs are bundled. The latest arrivals that still do not fit wait for the next call.
+    Pieces with the same reason and the same person, feed or saved search form a group. A group of more than
+    `bundle_above` pieces is bundled into one line. All ratings of an item always share a line. If
+    `bundle_above` is None, nothing is bundled.
+
+    If there are more lines than `limit`, even groups of two are bundled. If there are still too many, the
+    latest arrivals wait for the next call.
     """
     if not pieces:
         return NewsDigest((), 0, 0)
@@ -198,7 +209,7 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
 
 
 def _max_separate_lines(group: BundleKey, bundle_above: int) -> int:
-    """Return how many pieces of a group may have a line each before they are bundled."""
+    """Return the largest size at which a group's pieces are still shown on separate lines."""
     return 1 if group[1] == "rating" else bundle_above
 
 

@@ -1,4 +1,4 @@
-"""Choice of the best passage of a text, with the words to mark (SPEC, Search)."""
+"""Choice of the passage of a text that best matches a query, and of the words to highlight (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -19,14 +19,20 @@ PASSAGE_CHARS = 240
 READ_CHARS = 200_000
 """Only this much of a text is searched for passages."""
 _MAX_LEAD_IN_CHARS = 60
-"""Limit of the characters shown before the first mark. A sentence start shortens this lead-in."""
+"""Limit on the characters shown before the first highlighted word.
+
+Fewer are shown if a sentence begins within this distance.
+"""
 _MAX_PHRASE_GAP_CHARS = 2
-"""Marked words at most this many characters apart count as a phrase."""
+"""Matching words that are at most this many characters apart count as a phrase."""
 _TOKEN = re.compile(r"\S+")
 _MAX_PATTERN_TOKENS = 64
-"""Distinct tokens that are searched one by one. For more, one pass over all tokens of the text is quicker."""
+"""Up to this many distinct tokens are searched for one by one.
+
+For more tokens, a single pass over the whole text is quicker.
+"""
 _MAX_CACHED_TOKEN_CHARS = 32
-"""Tokens up to this length are cached, since the texts of one answer share them."""
+"""The analysis of tokens up to this length is cached, since the hits of one search share many tokens."""
 _SPACE = re.compile(r"\s")
 _OTHER_SPACE = re.compile(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
@@ -34,34 +40,38 @@ _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 @value_class
 class Passage:
-    """An excerpt at code point `start` of a text. `marks` are (start, end) within the excerpt.
-
-    `section` is the heading above it, and `anchor` that heading's name in links. `target` has a few of its
-    words, by which a browser finds it. `page` is the number of its page or slide. `seconds` is its
-    time in a recording.
-    """
+    """An excerpt of a text that a search result shows."""
 
     text: str
     start: int
+    """The excerpt's offset in the whole text, in code points."""
     marks: tuple[tuple[int, int], ...]
+    """The (start, end) offsets of the words to highlight, counted within the excerpt."""
     section: str = ""
+    """The heading above the excerpt."""
     anchor: str = ""
+    """The name by which links refer to the heading above the excerpt."""
     target: str = ""
+    """A few words of the excerpt, by which a browser finds the excerpt in the text."""
     page: int | None = None
+    """The number of the page or slide that has the excerpt."""
     seconds: int | None = None
+    """The excerpt's time in a recording."""
 
 
 _Hit: TypeAlias = tuple[int, int, int]
-"""Start and end of a word in the text, and the number of its term."""
+"""A matching word: its start and end in the text, and the index of the query term that it matches."""
 
 
 def best_passage(
     text: str, lang: str, query: Query, weights: Sequence[float], matching: Collection[str] | None = None
 ) -> Passage | None:
-    """Return the window with the greatest weight of distinct terms, or None without a match.
+    """Return the passage of a text that best matches a query, or None if no word matches.
 
-    `weights` belong to the query's terms. Ties go to the window with more adjacent terms, then to the first.
-    `matching` has all tokens of the text with a query stem, if they are known.
+    The best passage is the one whose distinct query terms have the greatest total weight. `weights` has the
+    weight of each query term. A tie goes to the passage with more adjacent terms, and then to the first.
+
+    `matching` may give all tokens of the text that have a query stem, if the caller already knows them.
     """
     if len(text) > READ_CHARS:
         text = text[:READ_CHARS]
@@ -105,7 +115,7 @@ def _cached_words(token: str, lang: str, stems: frozenset[int]) -> tuple[Word, .
 
 
 def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
-    """Yield the positions of tokens between white space, in any order."""
+    """Yield (offset, token) wherever one of `tokens` stands between white space in a text, in any order."""
     if len(tokens) > _MAX_PATTERN_TOKENS:
         yield from ((match.start(), match[0]) for match in _TOKEN.finditer(text) if match[0] in tokens)
         return
@@ -175,7 +185,7 @@ def _passage_end(text: str, begin: int, max_end: int) -> int:
 
 
 def _merge_marks(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
-    """Merge overlapping marks, such as bigrams."""
+    """Merge highlighted spans that overlap, as the spans of adjacent bigrams do."""
     begin = -1
     end = -1
     for start, stop in marks:

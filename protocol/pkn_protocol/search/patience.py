@@ -1,6 +1,7 @@
 """Adaptive timeouts that decide when a peer's answer is overdue and the next peer is asked (SPEC, Search).
 
-A query no longer ends by `due`, `give_up_at` or `slow`. They stay because they were released.
+`due`, `give_up_at` and `slow` no longer decide when a query ends. They remain only because they are part of a
+released API.
 """
 
 from __future__ import annotations
@@ -17,19 +18,25 @@ MIN_TIMEOUT_MS = 25.0
 """Shortest timeout. A busy machine takes this long to answer."""
 UNKNOWN_RTT_MS = 60.0
 NOBODY_YET_MS = 1000.0
-"""Longest wait for a first answer that could change the top."""
+"""Longest wait for a first answer that could change the top results, while no peer has answered."""
 CONFIRMING_MS = 1000.0
-"""Time from the query's start in which peers can read their texts to confirm phrases."""
+"""Time that peers have to confirm phrases, counted from the start of the query.
+
+A peer confirms a phrase by reading the texts that it stores.
+"""
 SLOW_TO_CONFIRM_MS = 500.0
-"""The next query does not wait for confirmations from a peer slower than this."""
+"""If a peer takes longer than this to confirm phrases, the next query does not wait for its confirmations."""
 _RTT_FACTOR = 4.0
-"""Timeout in round trips, until an answer shows how long the work takes."""
+"""The timeout as a multiple of the round-trip time.
+
+It applies until a first answer shows how long peers take to search.
+"""
 _SLOWEST_FACTOR = 1.15
-"""Margin over the expected time for a peer that may have new records."""
+"""Factor by which the timeout exceeds the expected answer time, for a peer that may have new records."""
 _NEW_RECORD_ROUND_TRIPS = 2.0
 """A new record takes two round trips, one for the answer and one to fetch it."""
 _GIVE_UP_FACTOR = 2.0
-"""Factor on an overdue peer's timeout while answers still change the top."""
+"""Factor by which an overdue peer's timeout is extended while answers still change the top results."""
 
 
 @value_class
@@ -73,9 +80,12 @@ class AskedPeer:
 
     candidate: PeerCandidate
     since: float
+    """The time at which the peer was asked."""
     state: State = State.WAITED_FOR
     parts: int = 0
+    """The number of parts of the peer's answer that have arrived."""
     more_until: float = 0.0
+    """The deadline for a further part of the answer, if the peer has announced one."""
 
 
 @dataclass(slots=True)
@@ -85,13 +95,21 @@ class Patience:
     answers: int = 0
     """Number of peers whose answers are complete."""
     unconfirmed: Collection[AuthorId] | None = None
-    """Authors with unconfirmed texts. None means all that can confirm a phrase."""
+    """The authors of texts in which a phrase has yet to be confirmed.
+
+    None stands for the authors of all peers that can confirm a phrase.
+    """
     confirming_until: float = 0.0
+    """The deadline for confirming phrases, which all peers share."""
     slow: dict[DeviceId, bool] = field(default_factory=dict)
-    """See `FanOut.slow`."""
+    """For each answering peer that could confirm phrases, whether it delayed the query.
+
+    See `FanOut.slow`.
+    """
     _slowest: float = 0.0
+    """The duration of the slowest answer so far."""
     _took: list[tuple[float, float]] = field(default_factory=list)
-    """Duration of each answer, with its sender's round-trip time."""
+    """For each answer so far: how long it took, and the round-trip time to its sender."""
 
     def begin(self, now: float) -> None:
         """Start the clock."""
@@ -114,7 +132,7 @@ class Patience:
         self._took.append((duration, peer.rtt_ms or 0.0))
 
     def may_confirm(self, candidate: PeerCandidate) -> bool:
-        """Tell whether a peer can confirm phrases that are still unconfirmed."""
+        """Tell whether a peer probably has texts in which a phrase of the query has yet to be confirmed."""
         return candidate.confirms and (self.unconfirmed is None or candidate.author in self.unconfirmed)
 
     def due(self, asked: AskedPeer) -> float:
@@ -144,9 +162,10 @@ class Patience:
         return max(asked.since + timeout, asked.more_until)
 
     def _estimate_answer_time(self, peer: PeerCandidate, round_trips: float) -> float:
-        """Estimate a peer's answer time as `round_trips` round trips plus the longest work seen.
+        """Estimate how long a peer will take to answer.
 
-        The slowest answer so far is the minimum.
+        The estimate is `round_trips` round trips plus the longest processing time seen so far. It is never
+        less than the duration of the slowest answer so far.
         """
         work_ms = max((duration - round_trips * rtt for duration, rtt in self._took), default=0.0)
         return max(self._slowest, round_trips * self._estimate_rtt(peer) + max(0.0, work_ms))
@@ -158,7 +177,10 @@ class Patience:
         return min(UNKNOWN_RTT_MS, self._slowest / 2) if self.answers else UNKNOWN_RTT_MS
 
     def give_up_at(self, waited_for: list[AskedPeer]) -> float:
-        """Return when even an unsettled query ends, or 0 if no answer is pending."""
+        """Return the time at which a query ends even if its top results are still changing.
+
+        Return 0 if no answer is pending.
+        """
         if not waited_for:
             return 0.0
         if not self.answers:

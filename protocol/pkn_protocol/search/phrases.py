@@ -15,9 +15,15 @@ from pkn_protocol.text.normal import without_accents
 Phrases = Sequence[Sequence[str]]
 _LETTERS = re.compile(rb"[a-z]+")
 _SHORT_TEXT_CHARS = 1000
-"""A text up to this length, such as a passage, is tokenised without the quicker pre-checks."""
+"""A text up to this length, such as a passage, is tokenised at once.
+
+A longer text first goes through quick checks that often make tokenising unnecessary.
+"""
 _NORMALISE_PIECE_CHARS = 256
-"""Normalisation sorts consecutive combining marks in quadratic time, so it runs in pieces."""
+"""Length of the pieces in which a text is normalised.
+
+Normalising it whole could be slow, because sorting consecutive combining marks takes quadratic time.
+"""
 
 
 def has_phrases(text: str, phrases: Phrases) -> bool:
@@ -49,7 +55,7 @@ def _contains_phrases(text: str, phrases: Phrases, *, require_all: bool) -> bool
 
 
 def _find_line_with(text: str, phrase: Sequence[str]) -> str:
-    """Return the first line that has a phrase's words with single spaces between them, or nothing."""
+    """Return the first line that has a phrase's words with single spaces between them, or an empty string."""
     offset = text.lower().find(" ".join(phrase))
     return "" if offset < 0 else text[text.rfind("\n", 0, offset) + 1 :].partition("\n")[0]
 
@@ -96,7 +102,10 @@ def _may_contain(letters: bytes, phrase: Sequence[str]) -> bool:
 
 
 def fold_words(words: Sequence[str]) -> str:
-    """Join normalised words and strip accents and vowel points, giving the form that phrases compare in."""
+    """Convert normalised words to the form in which phrases are compared.
+
+    The words are joined with spaces, and their accents and vowel points are removed.
+    """
     return without_accents(without_points(" ".join(words)))
 
 

@@ -20,21 +20,27 @@ from pkn_protocol.values import dataclass, value_class
 MAX_QUERY_CHARS = 8192
 """Length limit of a query, enough for a few pasted paragraphs."""
 MAX_QUERY_TERMS = 1024
-"""Most distinct terms looked up locally. Further terms add little."""
+"""Limit on the distinct terms that are looked up locally. Further terms would add little."""
 MAX_SENT_CHARS = 1000
 MAX_SENT_TERMS = 64
-"""Limit of scored and excluded terms sent to peers. Each costs every asked peer an index lookup."""
+"""Limit on the terms that are sent to peers, counting both scored and excluded terms.
+
+Each term costs every asked peer an index lookup.
+"""
 _MAX_SENT_WORD_BYTES = 256
 
 _MIN_STOP_WORDS = 2
-"""Stop words are dropped only from a query with at least this many.
+"""Stop words are dropped only from a query that has at least this many stop words.
 
 A single stop word may be intended, or belong to another language.
 """
 _JAPANESE_PARTICLES = frozenset("がでとにのはへもやを")
 _QUOTED = re.compile(r'"[^"]*"|(?<![^\s:-])(?:["“”„][^"“”„]*["“”]|[«»][^"«»]*[«»]|「[^"「」]*」)')
 _EXCLUSION_DASH = re.compile(r"-(?![\d.,]*\d(?!\w))[^\s>-]")
-"""A dash that excludes a word. Two dashes begin an option, and a dash before a number is its sign."""
+"""Matches a dash that excludes the word after it.
+
+It does not match two dashes, which begin a command-line option, or a minus sign before a number.
+"""
 _HIRAGANA_RANGE = ("\u3041", "\u309f")
 
 
@@ -58,14 +64,15 @@ class TooManyTerms(BadQuery):
 
 @value_class
 class Term:
-    """A word with its stems in all stored languages. Any stem matches.
+    """A query word with its stems in the languages of all stored items.
 
-    `local` stems exist only in the local index and are never sent.
+    A text matches the term if it has any one of the stems.
     """
 
     word: str
     stems: frozenset[int]
     local: frozenset[int] = frozenset()
+    """Those of `stems` that only the local index uses. They are never sent to peers."""
 
     @property
     def is_stop_word(self) -> bool:
@@ -75,19 +82,20 @@ class Term:
 
 @dataclass(frozen=True)
 class Query:
-    """A parsed query, with its `text` as typed.
-
-    `terms` are scored and include the words of phrases. `phrases` are sequences of normal words that must
-    occur. `excluded` and `excluded_phrases` must not occur. `expansion_words` gave the terms further stems:
-    completions, corrections and compounds.
-    """
+    """A parsed search query."""
 
     text: str
+    """The query as it was typed."""
     terms: tuple[Term, ...]
+    """The terms that are scored, including the words of phrases."""
     phrases: tuple[tuple[str, ...], ...] = ()
+    """The phrases that must occur, each as a sequence of normalised words."""
     excluded: tuple[Term, ...] = ()
+    """The terms that must not occur."""
     excluded_phrases: tuple[tuple[str, ...], ...] = ()
+    """The phrases that must not occur."""
     expansion_words: tuple[str, ...] = ()
+    """The completions, corrections and compounds from which the terms got further stems."""
 
     @cached_property
     def words(self) -> tuple[str, ...]:
@@ -116,9 +124,9 @@ class Query:
 
     @cached_property
     def columns_by_key(self) -> Mapping[int, Sequence[int]]:
-        """The columns that each index key counts towards in a row of term frequencies.
+        """A map from each index key to the columns that it adds to, in a row of term frequencies.
 
-        A row has one column for each term, and then one for each term's `heading_keys`.
+        A row has one column for each term, followed by one column for each term's `heading_keys`.
         """
         columns: dict[int, list[int]] = {}
         for column, keys in enumerate((*(term.stems for term in self.terms), *self.heading_keys)):
@@ -133,7 +141,10 @@ class Query:
 
     @property
     def quoted(self) -> tuple[Term, ...]:
-        """The terms inside quoted phrases. A summary can show that they occur, but not their order."""
+        """The terms inside quoted phrases.
+
+        An item's summary can show that these terms occur, but not in which order.
+        """
         phrase_words = {word for phrase in self.phrases for word in phrase}
         return tuple(term for term in self.terms if term.word in phrase_words and term.stems - term.local)
 
@@ -156,13 +167,19 @@ class Query:
         return replace(self, terms=terms, expansion_words=(*self.expansion_words, *words))
 
     def required_in(self, lang: str) -> tuple[Term, ...]:
-        """Return the quoted terms that a sketch in this language must have, which excludes stop words."""
+        """Return the quoted terms that the sketch (word list) of a matching text must have.
+
+        Stop words of the text's language `lang` are not required, because sketches omit them.
+        """
         return tuple(term for term in self.quoted if primary(lang) not in stop_languages(term.word))
 
 
 @word_cache(maxsize=64)
 def stop_languages(word: str) -> frozenset[str]:
-    """Return the languages (primary subtags) whose sketches omit a normal word."""
+    """Return the languages (as primary subtags) in which a normalised word is a stop word.
+
+    Sketches of texts in these languages omit the word.
+    """
     return frozenset(lang for lang, words in STOP_WORDS.items() if word in words)
 
 
@@ -227,10 +244,10 @@ def parse_query(
 
 
 def _disambiguate_names(words: list[AskedWord], text: str) -> list[AskedWord]:
-    """Decide which stop words are meant as names.
+    """Decide which stop words of a query are meant as names.
 
-    A lone `will` is taken as a name. The verb in "Will I …" is not, nor are the words of a sentence in
-    capitals.
+    `will` is taken as a name if it is the whole query. The verb in "Will I …" is not a name. Words do not
+    become names merely because a whole sentence is typed in capitals.
     """
     if len(words) == 1:
         [word] = words
@@ -275,9 +292,10 @@ def wanted_text(text: str) -> str:
 
 
 def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] | None:
-    """Return the query and statistics to send to peers, or None if no term is left.
+    """Return the query and the statistics to send to peers, or None if no term can be sent.
 
-    It keeps the most distinctive terms within the limits of SPEC, Search, and drops local stems.
+    The most distinctive terms are kept, within the limits of SPEC, Search. Stems that only the local index
+    uses are dropped.
     """
     excluded = tuple(
         sent_term for term in query.excluded if (sent_term := _term_for_peers(term)) is not None
@@ -320,8 +338,8 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
 def rebuild_query_text(query: Query) -> str:
     """Rebuild the typed form of a query that a peer sent.
 
-    The `text` of an overlong query lacks its phrases and exclusions, so these are appended from the other
-    fields.
+    If the query was too long to send whole, its `text` lacks the phrases and exclusions. They are then
+    appended from the query's other fields.
     """
     text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MAX_SENT_CHARS]
     if any(quoted or is_excluded for _, quoted, is_excluded in _split_query(text)):
@@ -338,7 +356,7 @@ def rebuild_query_text(query: Query) -> str:
 
 
 def _term_for_peers(term: Term) -> Term | None:
-    """Return a term without local stems, or None if it has no others."""
+    """Return a term without the stems that only the local index uses, or None if no stem remains."""
     stems = term.stems - term.local
     words = normal_words(_clip_word(term.word)) if stems else ()
     return Term(words[0], stems) if words else None
@@ -354,7 +372,7 @@ def _clip_word(word: str) -> str:
 
 
 def _split_query(text: str) -> Iterator[tuple[str, bool, bool]]:
-    """Yield (words, is quoted, is excluded) in order."""
+    """Yield each word or quoted phrase of a query in order, as (text, is quoted, is excluded)."""
     text = straighten_quotes(text)
     position = 0
     while position < len(text):
@@ -376,9 +394,9 @@ def _split_query(text: str) -> Iterator[tuple[str, bool, bool]]:
 
 
 def _joins_words(bigram: str) -> bool:
-    """Tell whether a Japanese bigram is a particle beside the edge of a word.
+    """Tell whether a Japanese bigram consists of a particle and the first or last character of a word.
 
-    Such pairs carry only grammar, yet are rare enough to outweigh the words.
+    Such bigrams carry only grammar, yet they are rare enough to outweigh the real words in the score.
     """
     return len(bigram) == 2 and any(
         char in _JAPANESE_PARTICLES and not _HIRAGANA_RANGE[0] <= neighbour <= _HIRAGANA_RANGE[1]
@@ -393,7 +411,7 @@ def _build_terms(
     *,
     excluded: bool = False,
 ) -> tuple[Term, ...]:
-    """Return the terms of words in order. A repeated word counts twice."""
+    """Convert a query's words to terms, in order. A repeated word gives its terms again."""
     terms: list[Term] = []
     # Languages without a stemmer match the unchanged word.
     stemming_langs = (*sorted(STEMMERS.keys() & langs), "")
@@ -423,7 +441,7 @@ def _build_terms(
 
 
 def has_phrase(text: str) -> bool:
-    """Tell whether a query has a phrase, wanted or excluded. One that cannot be parsed has none."""
+    """Tell whether a query has a required or an excluded phrase. Return False if the query is invalid."""
     try:
         query = parse_query(text, ())
     except BadQuery:

@@ -1,4 +1,4 @@
-"""The final rank, which is the text score times factors for its source (SPEC, Search)."""
+"""The final rank of a search hit: its text score times factors such as trust and age (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -31,12 +31,19 @@ class Weights:
     claim: float = 0.001
     in_vain: float = 0.5
     crowd: float = 8.0
+    """The number of people whom one person can vouch for before their rank falls.
+
+    If there are more, they divide the advantage over strangers that this many people would have.
+    """
     ratings: float = 0.2
     age_share: float = 0.1
     half_life_days: float = 365.0
 
     def most(self, *, rated: bool = True) -> float:
-        """Return the largest factor on a text score. `rated` says whether ratings exist."""
+        """Return the largest factor by which a text score can be multiplied.
+
+        `rated` says whether any ratings exist.
+        """
         return max(self.distance.values()) * (1.0 + self.ratings if rated else 1.0)
 
 
@@ -46,9 +53,15 @@ COMMENT_SHARE = 0.5
 """Largest weight of a word in a comment, relative to a word in the item's text."""
 DEFAULT_WEIGHTS = Weights()
 PASSER_BY_FACTOR = 1e-9
-"""Factor for a stranger whom no friend stands behind. It is below the ratio of any two text scores."""
+"""Rank factor for a passer-by: a stranger whose item no friend has supplied or shared.
+
+The factor is so small that no text score can lift such a hit above any other hit.
+"""
 SOLVED_FACTOR = 1.5
-"""Factor for a solved question by a known person. It outweighs the freshness of a newer duplicate."""
+"""Rank factor for a solved question by a known person.
+
+The factor is large enough to rank the question above a newer duplicate.
+"""
 _NEUTRAL_RATING, _BEST_RATING = 3, 5
 """The neutral and the best rating."""
 _AGELESS_KINDS = frozenset({"page", "file"})
@@ -61,8 +74,10 @@ class Rank:
     text: float
     distance: float
     crowd: float
+    """The factor that lowers an author whose voucher vouches for many people."""
     freshness: float
     claim: float = 1.0
+    """The factor that lowers a hit whose summary is doubtful, or whose author is a passer-by."""
     ratings: float = 1.0
     solved: float = 1.0
 
@@ -128,7 +143,10 @@ def rank(
 
 
 def rank_as_passer_by(stranger_rank: Rank, weights: Weights) -> Rank:
-    """Put a stranger's hit below all others, unless the reader has raised the weight of strangers."""
+    """Lower a stranger's rank below all other hits, as for an item that no friend supplied or shared.
+
+    The rank stays unchanged if the user has raised the factor for strangers above its default.
+    """
     is_raised = weights.distance[None] > DEFAULT_WEIGHTS.distance[None]
     return (
         stranger_rank if is_raised else replace(stranger_rank, claim=stranger_rank.claim * PASSER_BY_FACTOR)
@@ -136,9 +154,9 @@ def rank_as_passer_by(stranger_rank: Rank, weights: Weights) -> Rank:
 
 
 def rank_by_supplier(stranger_rank: Rank, distance: int, weight: float, weights: Weights) -> Rank:
-    """Rank a stranger's hit as if the person who supplied it had vouched for its author.
+    """Rank a stranger's hit as if the person who supplied the hit had vouched for its author.
 
-    `distance` and `weight` are the supplier's. If the reader has lowered the factor for strangers, that
+    `distance` and `weight` are the supplier's. If the user has lowered the factor for strangers, the lowered
     factor still applies.
     """
     stranger_factor = weights.distance[None]
@@ -154,9 +172,9 @@ def rank_by_supplier(stranger_rank: Rank, distance: int, weight: float, weights:
 
 
 def claims_much(record: Record) -> bool:
-    """Tell whether a sketch claims more than MUCH_STEMS stems.
+    """Tell whether a record's sketch (word list) claims more than `MUCH_STEMS` stems.
 
-    Without the text, such a sketch could be a spammer's list of frequent words.
+    Until the text is available to check, such a sketch could be a spammer's list of frequent words.
     """
     item = record.body
     if not isinstance(item, Item) or item.sketch is None:
@@ -165,7 +183,10 @@ def claims_much(record: Record) -> bool:
 
 
 def _rating_factor(ratings: Iterable[tuple[float, int]], weights: Weights) -> float:
-    """Return the factor for ratings, from their weighted mean with one extra neutral rating of weight 1."""
+    """Return the rank factor for an item's ratings.
+
+    It follows from their weighted mean, which includes one extra neutral rating of weight 1.
+    """
     weighted_sum = 0.0
     total_weight = 1.0
     for weight, rating in ratings:
@@ -175,7 +196,10 @@ def _rating_factor(ratings: Iterable[tuple[float, int]], weights: Weights) -> fl
 
 
 def comment_share(distance: int | None, weight: float | None, weights: Weights = DEFAULT_WEIGHTS) -> float:
-    """Return the weight of a comment's words for its item, which is 0 for a stranger."""
+    """Return how much a comment's words count towards the score of the item that it comments on.
+
+    `distance` and `weight` are the commenter's. A stranger's comment counts 0.
+    """
     if distance is None:
         return 0.0
     return COMMENT_SHARE * weights.distance.get(distance, 0.0) * _advantage_share(distance, weight, weights)
@@ -184,9 +208,9 @@ def comment_share(distance: int | None, weight: float | None, weights: Weights =
 def _crowd_factor(
     distance_factor: float, distance: int | None, weight: float | None, weights: Weights
 ) -> float:
-    """Return the factor that lowers an author's rank if their voucher vouches for many people.
+    """Return the factor that lowers an author's rank if the person who vouches for them vouches for many.
 
-    The larger that crowd, the closer the author ranks to a stranger.
+    The more people that person vouches for, the closer the author ranks to a stranger.
     """
     advantage = 1.0 if distance is None else _advantage_share(distance, weight, weights)
     stranger_factor = weights.distance[None]
@@ -198,7 +222,10 @@ def _crowd_factor(
 
 
 def _advantage_share(distance: int, weight: float | None, weights: Weights) -> float:
-    """Return the share that a person gets of their distance's advantage over strangers, at most 1."""
+    """Return how much of the usual advantage over strangers a person gets, from 0 to 1.
+
+    The usual advantage is the one for the person's trust distance. A low trust `weight` reduces it.
+    """
     if weight is None or distance < 2:
         return 1.0
     # The quotient is 1/n for each of the n people that a voucher vouches for.

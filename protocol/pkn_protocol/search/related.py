@@ -10,7 +10,10 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
 
 MAX_DISTINCTIVE_STEMS = 24
-"""Stems to look up. This is enough to show the subject, and each costs an index lookup."""
+"""Limit on the stems of an item that are looked up to find similar items.
+
+This many are enough to show the item's subject, and each stem costs an index lookup.
+"""
 
 
 def telling_stems(classes: Mapping[int, int], frequencies: Mapping[int, int], documents: int) -> list[int]:
@@ -31,7 +34,7 @@ def telling_stems(classes: Mapping[int, int], frequencies: Mapping[int, int], do
 
 
 def query_of_stems(stems: list[int]) -> Query:
-    """Build a query for any of the stems. It has no words, so it gives no passages."""
+    """Build a query that matches any of the stems. The query has no words, so its hits show no passages."""
     return Query("", tuple(Term("", frozenset({stem})) for stem in stems))
 
 

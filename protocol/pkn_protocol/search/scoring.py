@@ -1,4 +1,4 @@
-"""BM25, and the relevance by which the scores of different computers are compared (SPEC, Search)."""
+"""BM25 scoring, and the "relevance" that makes scores from different computers comparable (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -10,16 +10,22 @@ from pkn_protocol.text.sketch import CLASS_FREQUENCY
 from pkn_protocol.values import dataclass
 
 K1 = 1.2
+"""BM25's parameter k1, which limits how much the repetition of a term adds to the score."""
 B = 0.75
+"""BM25's parameter b, which sets how strongly a document's length affects its score."""
 _RELEVANCE_UNIT = 1_000_000
 _FULL_RELEVANCE, _MAX_RELEVANCE = 11.0, 11.5
-"""A peer's relevance counts in full up to the first value, and is then squeezed below the second.
+"""The limits on the relevance that a peer claims for a hit.
 
-The maximum is less than any author reaches by signing a note whose title is the query.
+A claim counts in full up to `_FULL_RELEVANCE`. Higher claims are compressed to stay below `_MAX_RELEVANCE`.
+Any author could reach more than this maximum anyway, by signing a note whose title is the query.
 """
 _SIGNIFICANT_BITS = 4
 _TYPICAL_LENGTH, _ENOUGH_DOCUMENTS = 300, 10
-"""The stems in a typical page, and the number of documents from which their real mean is used."""
+"""The length of a typical page in stems, and the index size from which that length is not needed.
+
+An index with `_ENOUGH_DOCUMENTS` or more uses the real mean length of its documents.
+"""
 
 
 @dataclass(frozen=True)
@@ -31,7 +37,10 @@ class Statistics:
     frequencies: tuple[int, ...]
 
     def weights(self) -> tuple[float, ...]:
-        """Return each term's inverse document frequency, which is positive for any figures from a peer."""
+        """Return each term's inverse document frequency.
+
+        The weights are positive, whatever figures a peer has sent.
+        """
         return self._weights
 
     @cached_property
@@ -71,7 +80,10 @@ def corrected_mean_length(documents: int, mean_length: float) -> float:
 
 
 def rounded(number: int) -> int:
-    """Round a count down to its four leading bits. That suffices for scores and hides what a peer stores."""
+    """Round a count down to its four leading bits.
+
+    This precision is enough for scoring, and it hides exactly what a computer stores.
+    """
     dropped_bits = number.bit_length() - _SIGNIFICANT_BITS
     return number if dropped_bits <= 0 else (number >> dropped_bits) << dropped_bits
 

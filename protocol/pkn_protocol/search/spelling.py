@@ -1,4 +1,4 @@
-"""Spelling suggestions, one edit away from a word without matches (SPEC, Search)."""
+"""Spelling suggestions for a query word that has no matches: words one edit away (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -10,21 +10,27 @@ from pkn_protocol.text.languages import UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, without_accents
 
 MIN_WORD_CHARS = 3
-"""Shorter words are one edit away from too many others."""
+"""Shorter words get no suggestions, because too many other words are one edit away."""
 MAX_WORD_CHARS = 24
-"""A longer word has too many neighbours to look up, and is seldom typed."""
+"""Longer words get no suggestions. They have too many variants to look up, and are seldom typed."""
 _ALPHABETS = (
     ("a", "\u024f", "abcdefghijklmnopqrstuvwxyz"),
     ("\u03ac", "\u03ce", "αβγδεζηθικλμνξοπρστυφχψω"),
     ("\u0430", "\u045f", "абвгдежзийклмнопрстуфхцчшщъыьэюяё"),
 )
-"""First and last letter of each script, and the letters to try. Stemming removes accents."""
+"""For each script: its first and last character, and the letters to try in an edit.
+
+Few accented letters need to be tried, because stemming removes accents.
+"""
 _MIN_SHARED_PREFIX = 3
-"""Words with one stem share a prefix at least this long, and differ in at most this many letters."""
+"""Minimum length of the common prefix of two words that are taken to have the same stem.
+
+It is also the maximum length of their differing endings.
+"""
 
 
 def typo_variants(word: str) -> Iterator[str]:
-    """Yield each word that is one deletion, swap, substitution or insertion away from a normal word.
+    """Yield each word that is one deletion, swap, substitution or insertion away from a normalised word.
 
     Numbers, very long words and scripts without an alphabet yield nothing.
     """
@@ -39,7 +45,10 @@ def typo_variants(word: str) -> Iterator[str]:
 
 
 def stems_of_typo_variants(word: str, langs: Collection[str]) -> dict[int, list[str]]:
-    """Map the stems of a word's `typo_variants` in these languages to the words that have them."""
+    """Map each stem of a word's `typo_variants` to the variants that have this stem.
+
+    The variants are stemmed in each of `langs`, and are also taken unstemmed.
+    """
     variants_by_stem: dict[int, list[str]] = {}
     # Use new analysers, since a thousand non-words would flush the shared token cache.
     analysers = [Analyser(language) for language in {*map(analysed_as, langs), UNSTEMMED}]
@@ -52,10 +61,11 @@ def stems_of_typo_variants(word: str, langs: Collection[str]) -> dict[int, list[
 
 
 def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[str]) -> str | None:
-    """Find a word with this stem in the texts, and return it as it is written there.
+    """Find a word with this stem in the texts, and return the word as it is written there.
 
-    A word in `meant` is preferred, then a word that differs from one of these only in its ending. Return None
-    otherwise, as after a hash collision.
+    `meant` has the words that the user may have meant. One of these is preferred. The second choice is a word
+    that differs from one of them only in its ending. Return None if the texts have no such word, as after a
+    hash collision.
     """
     fallback: str | None = None
     analyser = Analyser(analysed_as(lang))

@@ -1,4 +1,7 @@
-"""Matching of arriving items against saved queries by stems alone. Only released programs use it."""
+"""Matching of newly received items against saved queries, by stems alone.
+
+The module remains only for programs that use the released API.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +16,10 @@ K = TypeVar("K", bound=Hashable)
 
 
 class StandingQueries(Generic[K]):
-    """Named queries indexed by stem, so that an item is tested only against those that share a stem.
+    """A set of named saved queries, indexed by stem.
 
-    A query of None has only filters and matches every item.
+    An item is tested only against the queries with which it shares a stem. None stands for a query that has
+    only filters, and matches every item.
     """
 
     def __init__(self, queries: Mapping[K, Query | None]) -> None:
@@ -28,9 +32,10 @@ class StandingQueries(Generic[K]):
                     self._by_stem[stem].add(key)
 
     def matching(self, terms: Terms, lang: str) -> list[K]:
-        """Return the queries whose words match an item, in their original order.
+        """Return the names of the queries whose words match an item, in the queries' original order.
 
-        The rule is that of `documents.text_score`. The caller checks filters and the word order of phrases.
+        Words match by the same rule as in `documents.text_score`. The caller must check filters and the word
+        order of phrases.
         """
         candidates = set(self._filter_only)
         for stem in self._by_stem.keys() & terms.classes.keys():

@@ -1,4 +1,8 @@
-"""Detection of copies, near-duplicates and cuttings from records and sketches (SPEC, Search, Variants)."""
+"""Detection of copies, near-duplicates and cuttings among search results (SPEC, Search, Variants).
+
+A cutting is an item made from a part of another item. Only records and their sketches (word lists) are
+compared, not the texts.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +26,18 @@ from pkn_protocol.values import dataclass, value_class
 NEAR = 0.8
 """The minimum similarity of near-duplicates."""
 STILL_A_CUTTING = 0.25
-"""A cutting less similar than this counts as a separate text."""
+"""The minimum similarity between a cutting (an excerpt) and its source for the two to be grouped.
+
+A less similar cutting counts as a separate text.
+"""
 MIN_COMPARED_STEMS = 8
 """Texts need this many stems to be compared by similarity, since shorter ones are alike by chance."""
 _ROUNDING_MARGIN = 1e-6
 _TABLE_SLOTS = 1024
-"""Size of the table in which stems are compared. Stems in one slot only make texts look more alike."""
+"""The number of hash slots in which `_SketchTable` counts stems.
+
+A collision of stems can only make two texts look more alike, never less.
+"""
 _INTEGER_FREQUENCIES = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
 """`CLASS_FREQUENCY` in fifths, as integers. The values of one sketch add up to less than 2^16."""
 
@@ -42,14 +52,17 @@ class Likeness(StrEnum):
 
 @value_class
 class Ranked:
-    """A search match to be grouped with its variants. `standing` is its author's factor in the rank.
-
-    A team's pages are often made from one template, so two of them are variants only if they are the same.
-    """
+    """A search match that is to be grouped with its variants."""
 
     record: Record
     standing: float
+    """The factor that the match's author contributes to the rank. It is higher with more trust."""
     is_team_page: bool = False
+    """Whether the match is a team's page.
+
+    A team's pages are often made from one template, so similarity alone does not make two of them variants.
+    They must be the same text or the same item.
+    """
 
 
 @dataclass(slots=True)
@@ -67,10 +80,10 @@ class Variants:
         self._classes_cache: dict[Cid, Mapping[int, int]] = {}
 
     def grouped(self, ranked: Sequence[Ranked], most: int) -> list[VariantGroup]:
-        """Group ranked matches into at most `most` distinct texts.
+        """Group ranked matches into at most `most` groups, each with the variants of one text.
 
-        A match joins the first group with the same text whose author's standing is no lower. Otherwise a
-        stranger could hide a friend's item behind a copy.
+        A match joins the first group that shows a variant of it. The author of the shown match must have at
+        least the same `standing`, so that a stranger cannot hide a friend's item behind a copy.
         """
         groups: list[VariantGroup] = []
         compared = _sketches_to_compare(ranked)
@@ -166,7 +179,10 @@ class Variants:
 
 
 def _are_separate_questions(shown: Record, other: Record) -> bool:
-    """Tell whether `other` is a separate question, whose answers grouping it under `shown` would hide."""
+    """Tell whether `other` is a question that must stay apart from `shown`.
+
+    Grouping a separate question under `shown` would hide its answers.
+    """
     return (
         other.kind == "question"
         and other.item_id != shown.item_id
@@ -190,7 +206,10 @@ def _compare_team_pages(shown: Record, other: Record) -> Likeness | None:
 
 
 def _sketches_to_compare(ranked: Sequence[Ranked]) -> list[bytes]:
-    """List each match's sketch, but empty bytes for a team page unlike all non-team matches in size."""
+    """List the sketch of each match, with empty bytes for a team page that need not be compared.
+
+    A team page is compared only if its sketch is about as large as that of a match which is not a team page.
+    """
     sketches = [_trusted_sketch(match.record) for match in ranked]
     sizes = {
         len(sketch).bit_length()
@@ -223,12 +242,15 @@ def similarity(one: Mapping[int, int], other: Mapping[int, int]) -> float:
 
 
 def outdated(records: Collection[Record], near: Collection[AuthorId], held: Collection[Cid]) -> set[Cid]:
-    """Return the ids of the records that a later version in `records` supersedes.
+    """Return the ids of those `records` that a later version among them supersedes.
 
-    The author can replace a version, and on a page so can the people in `near`. `held` has the ids of locally
-    stored records. Versions between two records are unknown unless both are stored. So an author's earlier
-    version is also outdated if it is not stored, or if the later one is not stored and has a full `replaces`
-    list.
+    A version can be replaced by its own author. A version of a page can also be replaced by the people in
+    `near`.
+
+    `held` has the ids of the locally stored records. The versions between two records are unknown unless both
+    records are stored. So two further rules apply to versions by the same author. The earlier version is
+    outdated if it is not stored. It is also outdated if the later version is not stored and has a `replaces`
+    list of the maximum length.
     """
     if len({record.item_id for record in records}) == len(records):
         return set()
@@ -271,7 +293,7 @@ def _may_supersede(earlier: Record, later: Record, near_authors: Collection[Auth
 
 
 def _are_related_by_cutting(first: Record, second: Record) -> bool:
-    """Tell whether either record derives from the other, or both from a third."""
+    """Tell whether one of two records is derived from the other, or both are derived from the same source."""
     origins = {_origin(first), _origin(second)} - {None}
     return (
         _origin(second) in _source_ids(first)
@@ -285,14 +307,15 @@ def _origin(record: Record) -> Cid | None:
 
 
 def _source_ids(record: Record) -> set[Cid]:
-    """Return the ids that a cutting may name as its source."""
+    """Return the ids by which a cutting (an excerpt) may name this record as its source."""
     return {record.id, record.item_id, *record.replaces}
 
 
 class _SketchTable:
     """A table of the matches' sketches, for comparing one sketch with all others at once.
 
-    A row has the frequencies of a sketch's stems by slot. Its weight is their sum.
+    Each sketch has a row with the frequencies of its stems, hashed into slots. A row's weight is the sum of
+    these frequencies.
     """
 
     def __init__(self, sketches: Sequence[bytes]) -> None:
@@ -307,7 +330,10 @@ class _SketchTable:
         self._weights = self._rows.sum(1, np.uint16).astype(np.float64)
 
     def find_similar(self, index: int) -> list[int]:
-        """Return the later matches with a similarity of at least `NEAR`, plus a few false positives."""
+        """Return the indexes of the matches after `index` whose similarity to it is at least `NEAR`.
+
+        The result may include a few false positives.
+        """
         weight = float(self._weights[index])
         start = index + 1
         if not weight:
@@ -319,7 +345,7 @@ class _SketchTable:
 
 
 def _grouping_keys(record: Record) -> list[Cid | str]:
-    """List what a copy or cutting may have in common with a record, apart from its words."""
+    """List the ids and the address that a record may share with its copies and cuttings (excerpts)."""
     payload = record.body.payload if isinstance(record.body, Item) else None
     keys = (
         *_source_ids(record),

@@ -11,11 +11,17 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.text.passage_index import PassageStarts
 
 _WINDOW_STEMS = 18
-"""Length of a window in stems, about as many as a result shows after its first mark."""
+"""Length of a window in stems: about as many as a result shows after its first highlighted word."""
 _MAX_TERMS = 32
-"""Only this many of a pasted text's rarest terms count. Each needs a row as long as the matches."""
+"""Limit on the query terms that are considered, which matters if a whole text is pasted as the query.
+
+The rarest terms are kept. Each term needs an array row with one entry for each matching word.
+"""
 _HEADING_GAIN = 2.0
-"""Added weight of a word that is a whole heading. The words of a longer one share it."""
+"""The extra weight of a word that makes up a whole heading.
+
+In a longer heading, the extra weight is divided among the words.
+"""
 _TIE_BREAK = 1e-6
 
 
@@ -26,11 +32,14 @@ def best_window(
     query: Query,
     weights: Sequence[float],
 ) -> tuple[int, int]:
-    """Return the first and the last passage of the window with the greatest weight of distinct terms.
+    """Return the indexes of the first and the last passage of the window that best matches a query.
 
-    `stems` are the occurrences of query stems in the passages, at least one, and `positions` are their
-    positions in the term vector. A window lies in one section. Ties go to a window that begins with two terms
-    in a row, then to the first.
+    A window is a run of stems within one section. The best window is the one whose distinct query terms have
+    the greatest total weight. A tie goes to a window that begins with two terms in a row, and then to the
+    first.
+
+    `stems` lists each occurrence of a query stem in the passages, and must not be empty. `positions` has the
+    position of each occurrence in the term vector.
     """
     term_numbers = list(map(query.term_index_by_stem.__getitem__, stems))
     present_terms = sorted(set(term_numbers), key=weights.__getitem__)[-_MAX_TERMS:]

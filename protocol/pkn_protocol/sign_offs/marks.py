@@ -20,7 +20,10 @@ MARK_TEXTS = {
     READ: "I have read this.",
     APPROVED: "Approved.",
 }
-"""The text that begins a comment with each mark, for programs that do not know sign-offs."""
+"""The opening words of the comment for each kind of sign-off (its "mark").
+
+They are meant for programs that do not know sign-offs.
+"""
 MAX_ANSWERED_REQUESTS = 16
 MAX_SIGNER_NAME_BYTES = 512
 """Length limit of the signer's name, the same as for the name in a profile."""
@@ -29,24 +32,32 @@ _DATE_BYTES = 10
 
 @value_class
 class SignOff:
-    """A parsed comment that requests reading, ends a request, confirms reading or approves a text.
+    """A parsed sign-off comment.
 
-    If it starts a request, `request` and `asker` are its own id and author.
+    A sign-off does one of four things. It asks people to read a text, ends such a request, confirms that its
+    author has read the text, or approves the text.
     """
 
     record: Record
     mark: str
+    """The kind of sign-off, one of the keys of `MARK_TEXTS`."""
     base: tuple[Cid, ...]
+    """The ids of the versions that the sign-off refers to."""
     request: Cid
+    """The id of the sign-off that started the request. A sign-off that starts one has its own id here."""
     asker: AuthorId
+    """The person who started the request. A sign-off that starts one has its own author here."""
     people: tuple[AuthorId, ...]
     """The members who are asked to read. Empty means all members."""
     due: str | None
     note: str
     reminds: tuple[AuthorId, ...] | None
-    """The members whom it reminds. Empty means all who have not signed, and None that it is no reminder."""
+    """The members whom this sign-off reminds, or None if it is not a reminder.
+
+    An empty tuple means all members who have not signed.
+    """
     answers: tuple[Cid, ...]
-    """The ids of the requests that this confirmation of reading answers."""
+    """For a confirmation of reading, the ids of the requests that it answers."""
     signer: str
     """The name by which the author signs."""
 
@@ -86,7 +97,7 @@ class SignOffRequest:
         return not self.newest.people or member in self.newest.people
 
     def last_reminder_time(self, member: AuthorId) -> int | None:
-        """Return the time of a member's last reminder, ignoring those that the member wrote."""
+        """Return the time at which a member was last reminded by somebody else, or None."""
         by_others = (sign_off for sign_off in reversed(self.sign_offs) if sign_off.record.author != member)
         reminders = (sign_off for sign_off in by_others if sign_off.reminds is not None)
         return next(

@@ -1,4 +1,7 @@
-"""Writing and checking of the file of signatures (SPEC, Sign-offs). The check needs no key and no store."""
+"""Writing and checking of the exported file of signatures that proves sign-offs (SPEC, Sign-offs).
+
+Checking a file needs no key and no store.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,10 @@ PROOF_SUFFIX = ".jsonl"
 MAX_CONTENT_BYTES = 32 * 1024 * 1024
 """Size limit of the signed content, since the file is made and checked in memory."""
 MAX_FILE_BYTES = 8 * MAX_CONTENT_BYTES
-"""Size limit of the file. JSON may write a control character of the content as six bytes."""
+"""Size limit of the whole file.
+
+It is much larger than the content's limit, because JSON may write one control character as six bytes.
+"""
 _SIGNATURE_DOMAIN = b"pkn signatures v1\n"
 _DIGEST_BYTES = 32
 _LINE_DESCRIPTIONS = {
@@ -62,7 +68,10 @@ def proof_lines(
     devices: Sequence[Record],
     names: Mapping[AuthorId, str],
 ) -> list[dict[str, str]]:
-    """List the fields of each line of a file of signatures, up to the seal that `seal_proof` adds."""
+    """Build the lines of a file of signatures, each as the fields of a JSON object.
+
+    The closing lines, which `seal_proof` adds, are not included.
+    """
     return [
         {"format": FORMAT},
         *({"version": _to_base64(version.block), **_content_field(content)} for version, content in versions),
@@ -74,7 +83,10 @@ def proof_lines(
 def seal_proof(
     lines: Sequence[Mapping[str, object]], *, exporter: AuthorId, name: str, key: SigningKey, time: int
 ) -> bytes:
-    """Return the complete file: the lines, a seal with their digests, and the exporter's signature."""
+    """Return the complete file: the given lines, a seal and the exporter's signature.
+
+    The seal is a line that names the exporter and has the digest of each line before it.
+    """
     encoded_lines = [_encode_line(line) for line in lines]
     digests = b"".join(sha256(line).digest() for line in encoded_lines)
     keys = {"exporter": _to_base64(exporter), "by": _to_base64(key.public)}
@@ -150,7 +162,7 @@ class _Seal:
 
 
 def _check_seal(lines: Sequence[bytes]) -> _Seal:
-    """Check the exporter's signature, and compare each line with the digest that it covers."""
+    """Check the exporter's signature of the seal, and check each earlier line against the seal's digests."""
     last_number = max(len(lines), 1)
     with _errors_at_line(
         last_number, "the file does not end in the exporter's signature: it was changed or cut off"
@@ -186,7 +198,10 @@ def _check_seal(lines: Sequence[bytes]) -> _Seal:
 
 
 def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Build a JSON object, but refuse duplicate keys. A human reader could believe the unchecked value."""
+    """Build a JSON object, but refuse duplicate keys.
+
+    With a duplicate key, a person who reads the file could believe the value that was not checked.
+    """
     if len(fields := dict(pairs)) < len(pairs):
         raise ValueError
     return fields
@@ -205,7 +220,7 @@ def _describe_line(line: bytes) -> str:
 
 
 def _verify_records(body: Sequence[Mapping[str, Any]]) -> dict[int, Record]:
-    """Verify the record of each line after the first, and map the lines' numbers to them."""
+    """Verify the record in each line except the first, and return the records by line number."""
     records: dict[int, Record] = {}
     seen_ids = set()
     for number, fields in enumerate(body[1:], 2):

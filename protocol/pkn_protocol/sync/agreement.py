@@ -1,4 +1,4 @@
-"""Authors and circles that both sides of a connection want and may see (SPEC, Sync)."""
+"""The agreement between two connected devices on which authors and circles they sync (SPEC, Sync)."""
 
 from __future__ import annotations
 
@@ -25,17 +25,29 @@ from pkn_protocol.sync.facts import (
 from pkn_protocol.sync.wants import PeerWant, Wanted, changed_by, common, want_changes, whole_want
 
 MAX_CACHED_INSTANTS = 2
-"""Instants whose row queries are cached: the local one, and a peer's whose clock is in another hour."""
+"""The number of instants (the times at which rows are compared) whose row queries are cached.
+
+One is this side's instant. The other is for a peer whose clock is in another hour.
+"""
 MAX_REFUSED_RECORDS = 4096
-"""Limit of stored records that one peer may refuse. A peer should use floors, which cost one entry."""
+"""Limit on the locally stored records that one peer may refuse.
+
+To exclude many records, a peer should set a floor (a cut-off for an author's old records), which costs only
+one entry.
+"""
 
 
 def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = None) -> Wanted:
-    """Return the authors whose records this side wants from the peer `author`, each with its floor.
+    """Return the authors whose records this side wants from the peer `author`.
 
-    These are always the user and the peer. A peer within the horizon adds everyone within it. A member of an
-    open circle adds all its present and former members. A partner adds the leads that either side has named.
-    Blocked and paused authors are left out.
+    Each wanted author is mapped to their floor (the cut-off for old records), or to None.
+
+    The user and the peer are always wanted. If the peer is within the trust horizon, so is everybody within
+    the horizon. If the peer is in a circle where all members write, so are that circle's present and former
+    members. If the peer is a partner (a friend or close colleague), so are the friends whom either side has
+    named to the other.
+
+    Blocked and paused authors are never wanted.
     """
     partners = horizon.partners
     authors = {horizon.me, author, *partners.lead_lists.get(author, ()), *partners.friends_named_to(author)}
@@ -58,8 +70,8 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
 class Agreement:
     """The state that decides which records the two sides of one connection exchange.
 
-    It has each side's want (the authors it subscribes to), the proofs of circle keys, and the refused
-    records. Together they define the rows to compare.
+    The state has three parts: each side's want (the authors it subscribes to), the proofs of circle keys, and
+    the refused records. Together they define the rows (groups of records) that the two sides compare.
     """
 
     def __init__(self, meeting: ConnectionInfo) -> None:
@@ -67,12 +79,18 @@ class Agreement:
         self._pair_key = meeting.pair
         self.wanted: Wanted = {}
         self.want_number = 0
+        """The version number of this side's want, or 0 before the first want is sent."""
         self.peer_want = PeerWant()
         self._knows_others = self._peer_knows_others = False
         self.proven_scopes: frozenset[bytes] = frozenset()
+        """The tags of the circle epochs whose keys the peer has proven to have."""
         self.bare_scopes: frozenset[bytes] = frozenset()
-        """The scopes whose keys the peer has proven to have, without knowing who is in their epochs."""
+        """The tags of the circle epochs of which the peer has proven to have only the key.
+
+        The peer does not know who the members of these epochs are.
+        """
         self.ended_scopes: frozenset[bytes] = frozenset()
+        """The tags of the circle epochs that are no longer used for new records."""
         self._sent_proofs: tuple[bytes, ...] = ()
         self._peer_proofs: frozenset[bytes] = frozenset()
         self._owners_by_scope: Mapping[bytes, AuthorId] = {}
@@ -85,7 +103,7 @@ class Agreement:
 
     @property
     def ready(self) -> bool:
-        """Whether both sides have sent their wants."""
+        """Whether both sides have sent their complete lists of wanted authors."""
         return self.want_number > 0 and self.peer_want.number > 0 and not self.peer_want.partial
 
     @property
@@ -114,7 +132,7 @@ class Agreement:
         return self._with_knows_others(whole_want(self.want_number, wanted, self._pair_key))
 
     def tell_again(self) -> list[Want]:
-        """Return messages with the complete want, for a peer that seems to have missed it."""
+        """Return messages that list all wanted authors again, for a peer that seems to have missed them."""
         self.want_number += 1
         self._queries.clear()
         return self._with_knows_others(whole_want(self.want_number, self.wanted, self._pair_key))
@@ -123,14 +141,20 @@ class Agreement:
         return [replace(message, knows_others=self._knows_others) for message in messages]
 
     def hear(self, message: Want) -> bool:
-        """Apply the peer's want message, and tell whether its want is complete. Raises ChannelError."""
+        """Apply a message that lists authors whom the peer wants, and tell whether the list is complete.
+
+        Raises ChannelError if the peer wants too many authors.
+        """
         self.peer_want = changed_by(self.peer_want, message)
         self._peer_knows_others = message.knows_others
         self._queries.clear()
         return not self.peer_want.partial
 
     def proofs(self, circles: Circles) -> CirclesShown | None:
-        """Return proofs of the known circle keys, or None if they were already sent."""
+        """Return a message that proves which circle keys this side has.
+
+        Return None if there are no proofs, or if the same proofs were already sent.
+        """
         role = CLIENT if self._connection.outbound else SERVER
         # Sort by bytes, so that the order reveals nothing. Omit circles without the peer, since an extra
         # proof would reveal that the user began writing to another person.
@@ -160,11 +184,14 @@ class Agreement:
         return len(self._sent_proofs)
 
     def shown(self, proofs: CirclesShown) -> None:
-        """Remember the peer's proofs for `verify`, since an epoch's key may arrive later."""
+        """Store the peer's proofs of circle keys for `verify`.
+
+        They are kept because this side may get the key that checks a proof only later.
+        """
         self._peer_proofs = frozenset(proofs.proofs)
 
     def verify(self, circles: Circles) -> bool:
-        """Check the peer's proofs, and tell whether its proven circles changed."""
+        """Check the peer's proofs of circle keys, and tell whether the set of proven keys has changed."""
         role = SERVER if self._connection.outbound else CLIENT
         transcript = self._connection.transcript
         shared_circles = {
@@ -200,16 +227,20 @@ class Agreement:
         return bool(newly_proven) or self._open_scopes != open_before or self.bare_scopes != bare_before
 
     def lacks_key(self, circles: Circles) -> bool:
-        """Tell whether the peer has not proven an epoch of one of its open circles."""
+        """Tell whether the peer has yet to prove one of the epoch keys of a circle that it belongs to.
+
+        Only open circles count, in which every member writes.
+        """
         return any(
             circle.open and tag not in self.proven_scopes and circle.may_include(self._connection.author)
             for tag, circle in circles.items()
         )
 
     def refuse(self, places: Mapping[Cid, RowName]) -> None:
-        """Exclude stored records that either side refused from comparisons.
+        """Leave records out of future comparisons, because one of the two sides has refused them.
 
-        `places` maps each record's id to its row. Raises ChannelError above `MAX_REFUSED_RECORDS`.
+        `places` maps the id of each locally stored record to its row. Raises ChannelError if more than
+        `MAX_REFUSED_RECORDS` are refused in all.
         """
         for cid, row in places.items():
             refused = self._refused.setdefault(row, set())
@@ -227,10 +258,12 @@ class Agreement:
         self._refused_locally.update(ids[:room])
 
     def now_held(self, records: Iterable[RecordFacts]) -> bool:
-        """Handle records stored from any connection, and tell whether this side had refused any.
+        """Note newly stored records, and tell whether this side had refused any of them earlier.
 
-        The peer omits refused records from its sums until the connection ends, so this side must too. Raises
-        ChannelError above `MAX_REFUSED_RECORDS`.
+        The records may have come over any connection. The peer leaves refused records out of its comparisons
+        until this connection ends, so this side must leave them out too.
+
+        Raises ChannelError if more than `MAX_REFUSED_RECORDS` are refused in all.
         """
         if not self._refused_locally:
             return False
@@ -243,7 +276,10 @@ class Agreement:
         return bool(rows)
 
     def query(self, at: int) -> RowsQuery:
-        """Return the query for the rows to compare at an instant. It is cached until the rows change."""
+        """Return the store query for the rows to compare as of the time `at`.
+
+        The query is cached until the wanted authors, proven circles or refused records change.
+        """
         if at not in self._queries:
             scopes: dict[AuthorId, tuple[bytes, ...]] = {}
             for tag, owner in self._owners_by_scope.items():

@@ -1,4 +1,4 @@
-"""Received records that wait to be stored, including those of unknown devices."""
+"""Queues of received records that wait to be stored, including records signed by unknown devices."""
 
 from __future__ import annotations
 
@@ -12,30 +12,40 @@ from pkn_protocol.sync.spreading import ArrivalMode
 from pkn_protocol.values import value_class
 
 STORED_AT_ONCE = 1024
-"""Records in a batch, enough to make the fsync a small part of the work."""
+"""Limit on the records in one batch. With this many, the fsync is only a small part of the work."""
 STORED_BYTES_AT_ONCE = 4 * 1024 * 1024
 MAX_BATCHES = 3
-"""Batches of one connection in progress: one is decoded, one verified and one written."""
+"""Limit on the batches that one connection has in progress.
+
+One batch can be decoded while a second is verified and a third is written.
+"""
 MAX_ORPHANS = 64
-"""Most records kept while their `device` record may still arrive."""
+"""Limit on the orphans that are kept whole.
+
+An orphan is a record that waits for the `device` record of the device that signed it.
+"""
 MAX_ORPHAN_IDS = 4096
-"""Limit of further orphans of which only the id is kept. They are fetched again when there is room."""
+"""Limit on the orphans beyond `MAX_ORPHANS`, of which only the ids are kept.
+
+These records are fetched again when there is room.
+"""
 
 
 @value_class
 class _BlockGroup:
-    """Record blocks that are queued or stored together. Later records may depend on an `ordered` group."""
+    """Encoded records that are queued or stored together."""
 
     blocks: tuple[bytes, ...]
     arrival_mode: ArrivalMode
     ordered: bool
+    """Whether later records may depend on this group, so that it must be stored before them."""
     size: int
 
 
 class Arrivals:
     """The queue of records that one connection has received and not yet written to the store.
 
-    The next batch grows during a write, so a slow disk gets fewer transactions.
+    While one batch is being written, the next batch keeps growing. So a slow disk gets fewer transactions.
     """
 
     def __init__(self) -> None:
@@ -43,7 +53,7 @@ class Arrivals:
         self._unordered: deque[_BlockGroup] = deque()
         self._storing: dict[int, _BlockGroup] = {}
         self.unstored_count = 0
-        """Records that are not on disk yet."""
+        """The number of received records that are not on disk yet."""
 
     def put(self, blocks: Sequence[bytes], how: ArrivalMode, *, ordered: bool) -> None:
         if blocks:
@@ -52,9 +62,11 @@ class Arrivals:
             self.unstored_count += len(blocks)
 
     def next_batch(self, number: int, *, only_ordered: bool) -> tuple[bytes, ...] | None:
-        """Start the next batch as `number`. Return None if enough are in progress or none waits.
+        """Take the next batch of records to store, and register it under `number`.
 
-        `only_ordered` holds other records back while their dependencies are being fetched.
+        Return None if no records wait, or if they must wait for batches in progress. With `only_ordered`,
+        only records that were queued as `ordered` are taken. The caller sets it while records that the others
+        depend on are being fetched.
         """
         if self._ordered:
             queue = self._ordered
@@ -99,7 +111,10 @@ class Orphans:
     def __init__(self) -> None:
         self._waiting: dict[bytes, None] = {}
         self._refused: dict[bytes, None] = {}
-        """Records that were refused for their unknown devices. The peer does not send them again."""
+        """The records that were refused because their devices are unknown.
+
+        They are kept, since the peer does not send them again.
+        """
         self._overflow_ids: dict[Cid, None] = {}
 
     @property
@@ -108,7 +123,10 @@ class Orphans:
         return bool(self._waiting)
 
     def add(self, blocks: Iterable[bytes]) -> bool:
-        """Keep records, and tell whether any was not refused before."""
+        """Keep records until their devices are known, and tell whether any of them is new.
+
+        A record that was already refused for its unknown device is not new.
+        """
         new_blocks = [block for block in blocks if block not in self._refused]
         for block in new_blocks:
             if len(self._waiting) < MAX_ORPHANS:
@@ -118,9 +136,10 @@ class Orphans:
         return bool(new_blocks)
 
     def try_again(self) -> tuple[bytes, ...]:
-        """Return the orphans' blocks for another attempt to store them, after new standing records.
+        """Return the orphans' encoded records, for another attempt to store them.
 
-        Orphans of which only the id was kept are dropped, and the next comparison finds them.
+        Call this after new standing records (such as `device` records) were stored. Orphans of which only the
+        id was kept are dropped, and the next comparison finds them again.
         """
         blocks = (*self._waiting, *self._refused)
         self._waiting.clear()
@@ -128,7 +147,10 @@ class Orphans:
         return blocks
 
     def give_up(self) -> tuple[Cid, ...]:
-        """Stop waiting, and return the ids to refuse. The blocks are kept for a late `device` record."""
+        """Stop waiting for the unknown devices, and return the ids of the records to refuse.
+
+        The records themselves are kept, in case a `device` record still arrives.
+        """
         ids = (*map(dag_cbor_cid, self._waiting), *self._overflow_ids)
         room = MAX_ORPHANS - len(self._refused)
         self._refused.update(dict.fromkeys(tuple(self._waiting)[:room]))
@@ -137,7 +159,7 @@ class Orphans:
         return ids
 
     def now_held(self, records: Iterable[RecordFacts]) -> None:
-        """Forget records that were stored from any connection."""
+        """Forget the orphans among these newly stored records, which may have come over any connection."""
         for record in records:
             self._waiting.pop(record.block, None)
             self._refused.pop(record.block, None)

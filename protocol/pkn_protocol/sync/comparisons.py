@@ -1,4 +1,8 @@
-"""Scheduling of a connection's comparisons and their store reads (SPEC, Sync)."""
+"""Scheduling of a connection's comparisons, and of the store reads that they need (SPEC, Sync).
+
+A comparison (set reconciliation) finds the records that only one side has. It begins with the root, a hash
+over all the records that are compared.
+"""
 
 from __future__ import annotations
 
@@ -30,22 +34,31 @@ from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.values import dataclass, value_class
 
 COMPARE_EVERY_MS = 60_000
-"""The dialling side compares this often, since a push may have been dropped."""
+"""Interval at which the side that dialled starts a comparison, in case a pushed record was dropped."""
 PATIENCE_MS = 30_000
 """A comparison without progress for this long is abandoned."""
 MIN_INTERVAL_MS = 200
-"""Least time between this side's comparisons. It doubles with each `stale` answer."""
+"""Minimum time between two comparisons that this side starts.
+
+The time doubles with each `stale` answer, which says that the lists of wanted authors are out of date.
+"""
 BURST = 10
-"""Comparisons that each side may start at once, before `ONE_IN_MS` limits their rate."""
+"""The number of comparisons that each side may start in a burst, before `ONE_IN_MS` limits the rate."""
 ONE_IN_MS = 2_000
-"""Rate limit for each side's comparisons, since the peer triggers them and each may read all rows. Only the
-newest one over the limit waits."""
+"""The rate limit for comparisons: each side may start one in this time.
+
+The limit is needed because the peer can trigger comparisons, and each may read all rows. Of the comparisons
+over the limit, only the newest waits for its turn.
+"""
 STALE_OFTEN = 2
-"""This many stale comparisons in a row mean that a want message was lost."""
+"""After this many `stale` comparisons in a row, a message with wanted authors is taken to be lost."""
 MAX_INSTANT_SKEW_MS = 2 * HOUR_MS
-"""Releases up to 0.4 answer `stale` to an instant that is farther from their own."""
+"""The largest difference between two sides' comparison times that releases up to 0.4 accept.
+
+These releases answer `stale` if the difference is larger.
+"""
 MAX_QUEUED_MESSAGES = 256
-"""Limit of messages that wait for the store before reading from the peer pauses."""
+"""Limit on the messages that wait for a store read. At the limit, reading from the peer pauses."""
 
 ComparisonMessage: TypeAlias = (
     m.Compare | m.Same | m.Stale | m.Rows | m.MoreIds | m.Lacks | m.MoreRows | m.Groups | m.Parts
@@ -69,7 +82,11 @@ class _ActiveComparison:
 
 @value_class
 class _RootJob:
-    """A job that reads rows to compute the cached root, or a root for the peer's `compare` if given."""
+    """A job that reads rows from the store and computes their root hash.
+
+    Without `compare`, the root is for the cache. With `compare`, it only serves to answer that message from
+    the peer.
+    """
 
     query: RowsQuery
     compare: m.Compare | None = None
@@ -84,7 +101,10 @@ class _ComparisonJob:
 
 
 class Comparisons:
-    """The scheduler of one connection's comparisons (set reconciliation), one at a time for each side."""
+    """The scheduler of one connection's comparisons (set reconciliation).
+
+    Each side may have one comparison of its own in progress at a time.
+    """
 
     def __init__(self, meeting: ConnectionInfo, agreement: Agreement, out: Outbox) -> None:
         self._connection = meeting
@@ -111,9 +131,12 @@ class Comparisons:
         self.is_pending = True
         """Whether a comparison requested by `set_due` has yet to end. Periodic checks do not count."""
         self.want_was_lost = False
-        """Whether the peer seems to have missed this side's want. The negotiation resends it."""
+        """Whether the peer seems to have missed this side's list of wanted authors.
+
+        `Negotiation` then sends the list again.
+        """
         self.results: list[Lacking | Ended] = []
-        """Results of finished comparisons, for the download to take."""
+        """The results of finished comparisons, which `Download` collects."""
 
     @property
     def is_full(self) -> bool:
@@ -128,11 +151,14 @@ class Comparisons:
         self._not_before = max(self._not_before, not_before)
 
     def check_within(self, wait: int, now: int) -> None:
-        """Schedule a check after `wait` ms. Unlike `set_due`, this delays no other comparison."""
+        """Schedule a routine comparison after `wait` ms.
+
+        Unlike `set_due`, this does not delay any other comparison.
+        """
         self._next_check = now + min(wait, COMPARE_EVERY_MS)
 
     def wants_changed(self) -> None:
-        """Discard the cached root, since other rows are compared now."""
+        """Discard the cached root hash, because the set of rows to compare has changed."""
         self._root_cache.forget()
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
@@ -151,7 +177,7 @@ class Comparisons:
         return min(times, default=None)
 
     def work(self, now: int) -> None:
-        """Abandon a stalled comparison, and start those that are due."""
+        """Abandon a stalled comparison, and start any comparison that is due."""
         if self._outgoing is not None and now >= self._outgoing.last_activity + PATIENCE_MS:
             self._outgoing = None
             self._next_check = now + COMPARE_EVERY_MS
@@ -200,7 +226,10 @@ class Comparisons:
             self._apply_effects(comparison, comparison.machine.receive(message), now)
 
     def answered(self, number: int, answer: RowsRead | IdsRead | Computed, now: int) -> None:
-        """Handle the result of a read or computation. Raises ChannelError for the peer's fault."""
+        """Handle the result of a store read or a computation.
+
+        Raises ChannelError if the result shows that the peer broke the protocol.
+        """
         job = self._jobs.pop(number, None)
         if isinstance(answer, Computed) and isinstance(answer.result, ChannelError):
             raise answer.result
@@ -268,7 +297,10 @@ class Comparisons:
             self._read_rows(_RootJob(self._agreement.query(compare.at), compare))
 
     def _is_stale(self, compare: m.Compare) -> bool:
-        """Tell whether a `compare` is based on outdated wants, and note if the peer keeps lagging."""
+        """Tell whether a `compare` message is based on outdated lists of wanted authors.
+
+        If the peer repeatedly does not know this side's current list, set `want_was_lost`.
+        """
         self._peer_behind_count = (
             0 if compare.yours == self._agreement.want_number else self._peer_behind_count + 1
         )

@@ -8,7 +8,10 @@ from pkn_protocol.sync.facts import ConnectionId
 
 
 class Deadlines:
-    """A heap with one deadline for each connection. Replaced entries stay in it until they reach the top."""
+    """A heap with one deadline for each connection.
+
+    A deadline that was replaced stays in the heap until it reaches the top, and is discarded there.
+    """
 
     def __init__(self) -> None:
         self._times: dict[ConnectionId, int] = {}

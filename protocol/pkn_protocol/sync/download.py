@@ -21,25 +21,33 @@ from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 
 MAX_UNSTORED_RECORDS = 4096
-"""Most requested or received records of one peer that are not on disk. It covers the batches in progress and
-the next one."""
+"""Limit on one peer's records that are requested or received, but not yet on disk.
+
+The limit leaves room for the batches in progress and for the next batch.
+"""
 PASSED_OVER_MS = 1000
-"""Delay before checking that other connections delivered the records left to them. It doubles while they have
-not."""
+"""Delay before checking on records that were skipped because another connection was fetching them.
+
+The delay doubles for as long as these records have not arrived.
+"""
 MAX_BACKOFF_DOUBLINGS = 6
-"""Limit of the doublings of `PASSED_OVER_MS`. They reach about a minute, when other claims expire."""
+"""Limit on how often `PASSED_OVER_MS` is doubled.
+
+The delay then reaches about a minute, by which time other connections' claims on the records expire.
+"""
 NOT_STORED_MS = 5000
 """Delay before retrying a failed write, as on a full disk. It doubles each time."""
 MAX_STORE_RETRY_MS = 60_000
 UNKNOWN_DEVICE = "its device is not known"
+"""The reason given to the peer when a record is refused because its signing device is unknown."""
 _MAX_REASON_CHARS = 200
 
 
 class Download:
     """The fetching and storing of the records that one connection receives.
 
-    A round starts after a comparison. It ends when each missing record is stored or left to another
-    connection.
+    Fetching goes in rounds. A round starts after a comparison has found the missing records. It ends when
+    each of them is either stored or left for another connection to fetch.
     """
 
     def __init__(
@@ -90,7 +98,10 @@ class Download:
         self._queue.end()
 
     def pushed(self, push: m.Push) -> AuthorId | None:
-        """Queue a push's records for storing and return their author, or None if the author is unwanted."""
+        """Queue the records of a push for storing, and return their author.
+
+        If the author is not wanted, ignore the records and return None.
+        """
         # Check the author's hash first, so that unwanted records cost no decoding.
         author = self._agreement.author_of(push.author)
         if author is not None:
@@ -99,7 +110,7 @@ class Download:
         return author
 
     def replied(self, number: int, records: m.Records, now: int) -> None:
-        """Queue the records of a reply to a fetch for storing."""
+        """Take the peer's reply to a fetch, and queue its records for storing."""
         standing = self._queue.replied(number, len(records.blocks), now, more=records.more)
         if standing is not None:
             self.received_count += len(records.blocks)
@@ -113,7 +124,10 @@ class Download:
         return self._arrivals.how(number)
 
     def stored(self, number: int, outcome: Stored) -> bool:
-        """Handle a batch's outcome, and tell whether it made the peer's device known."""
+        """Handle the outcome of storing a batch, and tell whether the batch was the connection's first.
+
+        The first batch holds the peer's `device` record, so the peer's device is known from then on.
+        """
         self._arrivals.stored(number)
         self._store_retry_ms = NOT_STORED_MS
         is_first = not self._device_is_stored
@@ -132,7 +146,11 @@ class Download:
         return is_first
 
     def not_stored(self, number: int, now: int) -> None:
-        """Handle a batch that could not be written: drop all claims, and compare again after a backoff."""
+        """Handle a batch that could not be written.
+
+        All claims on records are dropped, so that any connection may fetch them. A new comparison follows
+        after a backoff.
+        """
         wait = self._store_retry_ms
         self._store_retry_ms = min(2 * wait, MAX_STORE_RETRY_MS)
         self._arrivals.stored(number)
@@ -143,14 +161,21 @@ class Download:
         self._comparisons.set_due(not_before=now + wait)
 
     def now_held(self, records: Sequence[RecordFacts]) -> None:
-        """Forget orphans that are stored now, and retry the rest if standing records arrived."""
+        """Update the orphans (records from unknown devices) after any connection has stored records.
+
+        Orphans that are now stored are forgotten. The other orphans are tried again if standing records, such
+        as `device` records, have arrived.
+        """
         self._orphans.now_held(records)
         if any(record.standing for record in records):
             self._arrivals.put(self._orphans.try_again(), ArrivalMode.PUSHED, ordered=True)
             self._store_next_batches()
 
     def horizon_changed(self) -> None:
-        """Stop fetching authors who are no longer wanted. The fetches of a paused author are finished."""
+        """Stop fetching the records of authors who are no longer wanted.
+
+        Fetches that are already queued for a paused author still run to their end.
+        """
         if not self._queue.idle:
             self._queue.drop_unwanted(self._agreement.wanted.keys() | self._shared.horizon.paused)
 
@@ -166,7 +191,7 @@ class Download:
         return min((time for time in times if time is not None), default=None)
 
     def work(self, now: int) -> None:
-        """Advance the round by taking results, storing and fetching."""
+        """Advance the round: collect the results of comparisons, store batches and send fetches."""
         self._take_results()
         self._store_next_batches()
         self._send_next_fetches(now)

@@ -33,7 +33,7 @@ class Send:
 
 @value_class
 class Request:
-    """A request for records to send to the peer.
+    """An order to ask the peer for records.
 
     Each reply is passed back as an answer. If the last reply never arrives, the answer is `RequestFailed`.
     """
@@ -65,19 +65,22 @@ class Close:
 class StoreBatch:
     """A batch of records to verify and store; answered with `Stored` or `NotStored`.
 
-    Batches of a connection that are in progress at the same time do not depend on each other. `wanted` has
-    the wanted authors, and does not change while it is read.
+    A connection may have several batches in progress, and these do not depend on each other.
     """
 
     conn: ConnectionId
     number: int
     blocks: tuple[bytes, ...]
     wanted: Collection[AuthorId]
+    """The authors whose records are wanted. The collection does not change while the caller reads it."""
 
 
 @value_class
 class ReadRows:
-    """Rows to read from the store; answered with `RowsRead`."""
+    """An order to read the rows of a comparison from the store; answered with `RowsRead`.
+
+    A row sums up one author's records in one scope and period.
+    """
 
     conn: ConnectionId
     number: int
@@ -86,7 +89,10 @@ class ReadRows:
 
 @value_class
 class ReadIds:
-    """A read of the ids in rows, newest first; answered with `IdsRead`. Rows outside the query have none."""
+    """An order to read the ids of the records in some rows, newest first; answered with `IdsRead`.
+
+    A row that `query` does not cover gives no ids.
+    """
 
     conn: ConnectionId
     number: int
@@ -96,7 +102,10 @@ class ReadIds:
 
 @value_class
 class Compute:
-    """Up to 0.1 s of pure computation, in a thread or inline; answered with the result of `run`."""
+    """An order to run a pure computation of up to 0.1 s; answered with the result of `run`.
+
+    The caller may run it in a thread or inline.
+    """
 
     conn: ConnectionId
     number: int
@@ -104,7 +113,7 @@ class Compute:
     """The computation. It raises ChannelError if the peer is at fault."""
 
     def run(self) -> Computed:
-        """Do the work, and return a peer's fault as its result."""
+        """Run the computation. If it raises ChannelError, return that error as the result."""
         try:
             return Computed(self.work())
         except ChannelError as fault:
@@ -113,24 +122,25 @@ class Compute:
 
 @value_class
 class ReadRecords:
-    """A store read of records that the peer may see; answered with `RecordsRead`.
-
-    The records are given by full `ids`, or in `named` by author and short ids. `devices` adds the authors'
-    `device` records. `scopes` are the peer's scopes, and `bare_scopes` those of which it has only the key.
-    """
+    """An order to read records that the peer may see from the store; answered with `RecordsRead`."""
 
     conn: ConnectionId
     number: int
     ids: tuple[Cid, ...]
+    """The records that are requested by full id."""
     named: tuple[tuple[AuthorId, tuple[ShortId, ...]], ...]
+    """The records that are requested by author and short id."""
     devices: bool
+    """Whether to add the `device` records of the authors."""
     scopes: frozenset[bytes]
+    """The scopes that the peer may see: the public scope, and the tags of circle epochs."""
     bare_scopes: frozenset[bytes] = frozenset()
+    """The circle epochs of which the peer has only the key, without knowing their members."""
 
 
 @value_class
 class Place:
-    """A lookup of the row in which each record is compared; answered with `Placed`."""
+    """An order to look up the comparison row that each record belongs to; answered with `Placed`."""
 
     conn: ConnectionId
     number: int
@@ -139,7 +149,7 @@ class Place:
 
 @value_class
 class LookUpShorts:
-    """Short ids of an author's records to look up in the store; answered with `LookedUp`."""
+    """An order to check which of an author's short record ids are in the store; answered with `LookedUp`."""
 
     conn: ConnectionId
     number: int
@@ -149,7 +159,10 @@ class LookUpShorts:
 
 @value_class
 class ReadGrants:
-    """A read of the user's grants for this peer; answered with `GrantsRead`."""
+    """An order to read the grants that the user made for this peer; answered with `GrantsRead`.
+
+    A grant is a circle's key, encrypted for one member.
+    """
 
     conn: ConnectionId
     number: int
@@ -157,9 +170,9 @@ class ReadGrants:
 
 @value_class
 class OpenGrants:
-    """Grants (encrypted circle keys) from the peer to decrypt; answered with `GrantsOpened`.
+    """An order to decrypt grants (encrypted circle keys) from the peer; answered with `GrantsOpened`.
 
-    For a new key, call `SyncNode.circles_changed` first.
+    If a grant yields a new key, the caller must call `SyncNode.circles_changed` before it answers.
     """
 
     conn: ConnectionId
@@ -169,14 +182,17 @@ class OpenGrants:
 
 @value_class
 class InStep:
-    """A notice that both sides have the same records, or that this side has stored all that it missed."""
+    """A notice that this side has caught up with the peer.
+
+    Either both sides had the same records, or this side has now stored all the records that it lacked.
+    """
 
     conn: ConnectionId
 
 
 @value_class
 class WakeAt:
-    """Time (ms) at which to call `SyncNode.timer`; replaces the one before."""
+    """An order to call `SyncNode.timer` at a time in ms. It replaces the previous `WakeAt`."""
 
     time: int
 
@@ -184,6 +200,7 @@ class WakeAt:
 LocalWork: TypeAlias = (
     ReadRows | ReadIds | Compute | ReadRecords | Place | LookUpShorts | ReadGrants | OpenGrants
 )
+"""The effects that have an answer and need no network, apart from `StoreBatch`."""
 WorkEffect: TypeAlias = Request | StoreBatch | LocalWork
 """Effects that take time and have an answer."""
 ConnectionEffect: TypeAlias = Send | Reply | Close | InStep | WorkEffect
@@ -209,17 +226,18 @@ class IdsRead:
 
 @value_class
 class Computed:
-    """Result of the work of `Compute`, or the peer's fault."""
+    """The answer to `Compute`: the computation's result, or a ChannelError if the peer broke the protocol."""
 
     result: Effects | RootsRead | ChannelError
 
 
 @value_class
 class RecordsRead:
-    """Blocks that the peer may have. `missing` lists full ids that are absent or not for this peer."""
+    """The answer to `ReadRecords`: the encoded records that may be sent to the peer."""
 
     blocks: Sequence[bytes]
     missing: Sequence[Cid] = ()
+    """The requested full ids whose records are not stored, or may not be sent to this peer."""
 
 
 @value_class
@@ -231,11 +249,13 @@ class Placed:
 
 @value_class
 class LookedUp:
-    """The answer to `LookUpShorts`: the short ids that were `asked` for, and in `held` the stored ones."""
+    """The answer to `LookUpShorts`: which of an author's records are stored."""
 
     author: AuthorId
     asked: tuple[ShortId, ...]
+    """The short ids that were looked up."""
     held: Collection[ShortId]
+    """Those of the short ids whose records are stored."""
 
 
 @value_class

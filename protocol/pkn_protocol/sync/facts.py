@@ -23,7 +23,11 @@ PUBLIC_SCOPE = b""
 
 
 class RowName(NamedTuple):
-    """The name of a row: one author's records in one scope and period. It is the same on all connections."""
+    """The identifier of a row, which is the same on all connections.
+
+    A row is the unit of comparison: one author's records in one scope and one period. The scope is empty for
+    public records, or else a circle's tag. The period is a month, or 0 for standing records.
+    """
 
     scope: bytes
     author: AuthorId
@@ -32,41 +36,47 @@ class RowName(NamedTuple):
 
 @value_class
 class RecordFacts:
-    """The facts needed to relay a record. `scope` is empty or a circle's tag."""
+    """The facts about a record that are needed to relay it."""
 
     id: Cid
     author: AuthorId
     scope: bytes
+    """Empty for a public record, or else the tag of the record's circle."""
     time: int
     standing: bool
+    """Whether the record is a profile, device, vouch or retraction, which others may depend on."""
     block: bytes
 
 
 @value_class
 class Horizon:
-    """The user's trust horizon.
-
-    `distances` includes the user at 0. `floors` limit authors to their newest records. `paused` authors are
-    temporarily unwanted.
-    """
+    """The user's trust horizon, with all else that decides whose records this device keeps."""
 
     me: AuthorId
     distances: Mapping[AuthorId, int]
+    """The trust distance of each person within the horizon, including the user at 0."""
     blocked: frozenset[AuthorId] = frozenset()
     floors: Mapping[AuthorId, Floor] = field(default_factory=dict)
+    """The cut-off of each author of whom only the newest records are kept."""
     paused: frozenset[AuthorId] = frozenset()
+    """The authors whose records are temporarily not wanted."""
     partners: Partners = field(default_factory=Partners)
 
     def is_lead_record(self, record: RecordFacts) -> bool:
-        """Tell whether a record is public, and by a person beyond the horizon whom a partner has named."""
+        """Tell whether a record is a public one by a lead.
+
+        A lead is a person beyond the horizon whom a partner (a friend or close colleague) has named as a
+        friend.
+        """
         if record.scope != PUBLIC_SCOPE or record.author == self.me or record.author in self.distances:
             return False
         return any(record.author in leads for leads in self.partners.lead_lists.values())
 
     def less_kept_than(self, before: Horizon) -> set[AuthorId]:
-        """Return the authors whose records may have been deleted since the horizon `before`.
+        """Return the authors whose records may have been deleted since the earlier horizon `before`.
 
-        They left the horizon or a partner's list of leads, were blocked, or got a new floor.
+        These authors have left the horizon, were dropped from a partner's list of friends, were blocked, or
+        got a new floor (a cut-off for old records).
         """
         lists = self.partners.lead_lists
         unlisted = (
@@ -82,81 +92,91 @@ class Horizon:
 
 @value_class
 class Circle:
-    """One epoch of a circle whose key this device has, with the circle's owner.
-
-    `members` are all members but the owner, or None if only the owner knows them. In an `open` circle every
-    member writes, so members want each other's records, and those of `former` members.
-
-    An `ended` epoch may date from before a change of members. With `has_bare_key`, the key came from another
-    device of the user, without that change of members.
-    """
+    """One epoch (key period) of a circle, for which this device has the key."""
 
     key: EpochKey
     owner: AuthorId
     members: frozenset[AuthorId] | None = None
+    """All members except the owner, or None if only the owner knows who they are."""
     open: bool = False
+    """Whether every member writes in the circle.
+
+    Members then want each other's records, and also those of `former` members.
+    """
     former: frozenset[AuthorId] = frozenset()
     ended: bool = False
+    """Whether the epoch is no longer in use, and so may date from before a change of members."""
     has_bare_key: bool = False
+    """Whether the key came from another device of the user, without the epoch's change of members."""
 
     def may_include(self, author: AuthorId) -> bool:
-        """Tell whether a person can hold the key."""
+        """Tell whether a person may be in the circle, and so may have its key."""
         return self.members is None or author == self.owner or author in self.members
 
 
 Circles: TypeAlias = Mapping[bytes, Circle]
-"""The circles that are shared with members, by tag."""
+"""The circle epochs whose keys are shared with members, by the epoch's tag."""
 
 
 @value_class
 class ConnectionInfo:
-    """The facts about an authenticated connection: the peer's identity and the handshake's results.
-
-    `outbound` is true if this side dialled. `transcript` covers both nonces. `device_block` is the peer's
-    `device` record.
-    """
+    """The facts about an authenticated connection: the peer's identity and the handshake's results."""
 
     device: DeviceId
     author: AuthorId
     outbound: bool
+    """Whether this side dialled."""
     transcript: bytes
+    """The handshake's transcript, which covers the nonces of both sides."""
     pair: PairKey
+    """The key with which the two devices hash authors."""
     device_block: bytes
+    """The peer's encoded `device` record."""
 
 
 @value_class
 class RowChange:
-    """A change of a row's sum over all its synced records, ignoring floors and instants.
+    """A change of a row's checksum.
 
-    An `even` row has no expired or future record at the current instant, so it is compared as stored.
+    The checksum covers all the row's synced records, regardless of floors and of the time of a comparison.
     """
 
     name: RowName
     old: RowSum | None
     new: RowSum | None
     even: bool = True
+    """Whether the row's stored checksum can be compared as it is.
+
+    That is so if the row has no record that is expired, or dated in the future, at the current instant.
+    """
 
 
 @dataclass(frozen=True)
 class RowsQuery:
-    """The rows that a connection compares at an instant.
-
-    They cover each author's public and own scopes from the floor on, without refused records. Any author may
-    have rows in `open_scopes`.
-    """
+    """A description of the rows that a connection compares as of the time `at`."""
 
     at: int
     authors: Mapping[AuthorId, Floor | None]
+    """The authors to compare, each with the floor below which their records are left out, or None.
+
+    Each author's public rows are always compared.
+    """
     scopes: Mapping[AuthorId, tuple[bytes, ...]]
+    """For each author, the tags of the circles that they own, whose rows are compared too."""
     refused: Mapping[RowName, frozenset[Cid]]
+    """The refused records of each row, which are left out."""
     pair: PairKey
     open_scopes: tuple[bytes, ...] = ()
+    """The tags of the circles in which any author may have rows."""
 
     def scopes_of(self, author: AuthorId) -> tuple[bytes, ...]:
         return (PUBLIC_SCOPE, *self.scopes.get(author, ()), *self.open_scopes)
 
     def covers(self, scope: bytes, author: AuthorId) -> bool:
-        """Tell whether a scope is in `scopes_of`, without listing an old circle's hundreds of scopes."""
+        """Tell whether `scopes_of(author)` includes a scope.
+
+        This is quicker than building that list, since an old circle has hundreds of scopes.
+        """
         return scope in self._common_scopes or scope in self.scopes.get(author, ())
 
     @cached_property
@@ -166,42 +186,41 @@ class RowsQuery:
 
 @value_class
 class RowsRead:
-    """The answer to a `RowsQuery`.
-
-    `version` counts the snapshot's commits that changed rows, or is None if unknown. `uneven` authors have a
-    row that is not compared as stored.
-    """
+    """The answer to a `RowsQuery`."""
 
     table: SumTable
     version: int | None = None
+    """The number of commits that had changed rows when the store was read, or None if unknown."""
     uneven: frozenset[AuthorId] = frozenset()
+    """The authors who have a row whose stored checksum cannot be compared as it is."""
 
 
 @value_class
 class Stored:
-    """The outcome of verifying and storing a batch of records.
-
-    `added` are the new records that take part in sync, standing ones first, and `known` were already stored.
-    `refused` has the ids of refused records by reason. `retractions` are blocks that retract records of the
-    batch, and `unknown` are valid blocks from unknown devices.
-
-    `fault` is the sender's violation, if any. The good records are still stored.
-    """
+    """The outcome of verifying and storing a batch of records."""
 
     added: tuple[RecordFacts, ...] = ()
+    """The new records that take part in sync. Standing records, such as `device` records, come first."""
     known: tuple[Cid, ...] = ()
+    """The ids of the records that were already stored."""
     refused: Mapping[str, tuple[Cid, ...]] = field(default_factory=dict)
+    """The ids of the refused records, by reason."""
     retractions: tuple[bytes, ...] = ()
+    """The encoded retractions that apply to records of the batch."""
     unknown: tuple[bytes, ...] = ()
+    """The encoded records that are valid, but were signed by unknown devices."""
     fault: ChannelError | None = None
+    """The sender's violation of the protocol, if any. The batch's good records are stored anyway."""
 
 
 @value_class
 class Progress:
-    """Records found missing (`known`) and received (`come`) since the sides were last in step."""
+    """The progress of fetching since this side last caught up with the peer."""
 
     come: int = 0
+    """The number of missing records that have been received."""
     known: int = 0
+    """The number of records that were found missing, including those received since."""
 
     def __add__(self, other: Progress) -> Progress:
         return Progress(self.come + other.come, self.known + other.known)

@@ -15,37 +15,45 @@ from pkn_protocol.sync.facts import Progress
 from pkn_protocol.values import dataclass
 
 MAX_CONCURRENT_FETCHES = 4
-"""Concurrent fetches per connection, so that transfer and verification overlap. A channel allows 32 requests
-of all kinds."""
+"""Limit on the fetches that one connection has in progress.
+
+With several fetches, transfer and verification overlap. A channel allows 32 requests of all kinds.
+"""
 PATIENCE_MS = 30_000
 """Timeout for a reply to a fetch."""
 CLAIM_MS = 60_000
-"""Time in which a record requested from one peer is not requested from another. It outlasts a request, but
-expires so that a peer cannot withhold a record."""
+"""How long a record that was requested from one peer is not requested from another.
+
+Such a claim outlasts the timeout of a request. It still expires, so that a peer cannot withhold a record.
+"""
 
 COME_MS = 60_000
 """Time for which a received record is remembered, and not fetched again."""
 MAX_RECENT_RECORDS = 16_384
-"""Limit of the recently received records that are remembered.
+"""Limit on the recently received records that are remembered.
 
-They are not fetched, even if an earlier comparison found them missing.
+A remembered record is not fetched, even if an earlier comparison found it missing.
 """
 
 ASKED_MS = 2_000
-"""Time for which a record that a graft (a request for an announced record) asked for is not fetched.
+"""How long a record is not fetched after it was requested by a graft.
 
-The time starts at the first request and does not restart within `CLAIM_MS`. Otherwise repeated empty
-announcements could block a record for ever.
+A graft is the gossip protocol's request for a record that a neighbour has announced. The time starts at the
+first graft, and does not restart within `CLAIM_MS`. If it restarted, a neighbour could block a record for
+ever by announcing it again and again without sending it.
 """
 MAX_GRAFTED_RECORDS = 4096
-"""Limit of the records that are remembered as requested by a graft."""
+"""Limit on the records that are remembered as requested from a neighbour that announced them."""
 
 Name: TypeAlias = tuple[AuthorId, bytes]
 """The name of a record: its author, and its short or full id."""
 
 
 class Claims:
-    """Register of the records that any connection is fetching, so that no other fetches them too."""
+    """A register of the records that are being fetched, shared by all connections.
+
+    A connection claims a record before fetching it, so that no other connection fetches the same record.
+    """
 
     def __init__(self) -> None:
         # In order of expiry.
@@ -100,7 +108,7 @@ class Claims:
         return True
 
     def forget(self, authors: Collection[AuthorId]) -> None:
-        """Forget these authors' deleted records, so that they can be fetched again."""
+        """Allow these authors' records to be fetched again, because some of them may have been deleted."""
         if authors:
             self._recently_received.clear()
             self._claim_expiry = OrderedDict(
@@ -152,14 +160,20 @@ class FetchQueue:
         self._queued_count = 0
         self._open_requests: dict[int, _OpenRequest] = {}
         self._answered_claims: deque[Name] = deque(maxlen=MAX_RECENT_RECORDS)
-        """The newest claims of answered requests. Their records may still fail to be stored."""
+        """The newest claims on records whose requests have been answered.
+
+        The claims are kept because storing these records may still fail.
+        """
         self._received_in_round = 0
         self.received_since_comparison = 0
         """Records received since the last comparison."""
         self.left_to_other_peer = False
-        """Whether a record was left to another connection. A comparison must check that it arrived."""
+        """Whether a record was left for another connection to fetch.
+
+        A later comparison must check that the record has arrived.
+        """
         self.left_to_graft = False
-        """Whether a record was left to a graft."""
+        """Whether a record was skipped because the gossip protocol had just requested it (a "graft")."""
 
     @property
     def idle(self) -> bool:
@@ -167,7 +181,10 @@ class FetchQueue:
 
     @property
     def standing_under_way(self) -> bool:
-        """Whether standing records, which others may depend on, are being fetched."""
+        """Whether standing records, such as `device` records, are being fetched.
+
+        Other records may depend on them.
+        """
         return any(request.standing for request in self._open_requests.values())
 
     @property
@@ -195,7 +212,8 @@ class FetchQueue:
     ) -> None:
         """Replace the queue with the missing records that a comparison found.
 
-        Standing records come first, then the nearest authors, newest records first.
+        Standing records, such as `device` records, come first. The rest are ordered by their author's trust
+        distance, and then newest first.
         """
         self.received_since_comparison = 0
         prioritised: list[tuple[tuple[bool, int, int], _MissingRow]] = []
@@ -211,14 +229,20 @@ class FetchQueue:
         self._queued_count = sum(len(missing_row.ids) for missing_row in self._queue)
 
     def drop_unwanted(self, wanted_authors: Collection[AuthorId]) -> None:
-        """Remove unwanted authors from the queue. Thousands of refused records would end the connection."""
+        """Remove the records of unwanted authors from the queue.
+
+        If fetched, these records would be refused, and thousands of refusals end the connection.
+        """
         self._queue = deque(
             missing_row for missing_row in self._queue if missing_row.author in wanted_authors
         )
         self._queued_count = sum(len(missing_row.ids) - missing_row.next_index for missing_row in self._queue)
 
     def next_fetch(self, number: int, now: int, most: int) -> Fetch | None:
-        """Return a request for up to `most` records, or None if enough are open or none is needed."""
+        """Return the next request, for up to `most` records.
+
+        Return None if enough requests are open already, or if there is nothing to request.
+        """
         if len(self._open_requests) >= MAX_CONCURRENT_FETCHES or most <= 0:
             return None
         ids: list[Cid] = []
@@ -242,9 +266,10 @@ class FetchQueue:
         )
 
     def replied(self, number: int, blocks: int, now: int, *, more: bool) -> bool | None:
-        """Count a reply's blocks, and tell whether the request was for standing records.
+        """Count the records of a reply, and tell whether the request was for standing records.
 
-        Return None for an unknown request.
+        Standing records are those that others depend on, such as `device` records. Return None if the request
+        is unknown.
         """
         request = self._open_requests.get(number)
         if request is None:
@@ -259,7 +284,7 @@ class FetchQueue:
         return request.standing
 
     def failed(self, number: int) -> bool:
-        """Release a failed request's claims. Return False if it was not open."""
+        """Release the claims of a failed request. Return False if no request with this number was open."""
         request = self._open_requests.pop(number, None)
         if request is None:
             return False
@@ -271,7 +296,10 @@ class FetchQueue:
         return [number for number, request in self._open_requests.items() if request.deadline <= now]
 
     def end_round(self) -> None:
-        """End a round whose records are stored. Other peers may be asked for the rest."""
+        """End a round of fetching, after the received records have been stored.
+
+        The round's claims are released, so that other peers may be asked for records that did not arrive.
+        """
         self._claims.release(self._answered_claims)
         self._answered_claims.clear()
         self._received_in_round = 0

@@ -1,8 +1,11 @@
-"""Cache of a connection's root, the hash over all rows that it compares (SPEC, Sync).
+"""Cache of a connection's root: the hash over all the rows that the connection compares (SPEC, Sync).
 
-The cache is updated without reading the store. Most authors are "even": their rows are compared as stored, so
-a change is one subtraction and one addition. "Odd" authors have a floor, or expired, future or refused
-records. Each of them has a separate root, which is read again when one of its rows changes.
+The cache is updated without reading the store. Most authors are called "even", which means that their rows
+are compared exactly as stored. A change to such a row costs one subtraction and one addition.
+
+An author is "odd" if some stored records are left out of the comparison: records that are below a floor,
+expired, dated in the future or refused. Each odd author has a separate root, which is read again whenever one
+of that author's rows changes.
 """
 
 from __future__ import annotations
@@ -17,13 +20,13 @@ from pkn_protocol.sync.facts import RowChange, RowsQuery, RowsRead
 from pkn_protocol.values import value_class
 
 MAX_BUFFERED_CHANGES = 10_000
-"""Most row changes buffered during a read. More cause a full reread."""
+"""Limit on the row changes that are buffered during a read. With more changes, all rows are read again."""
 
 
 class KeptRoot:
-    """The cached root hash of a connection, empty until the first `read`.
+    """The cached root hash of a connection. The cache is empty until the first `read`.
 
-    Changes must arrive in version order.
+    Row changes must be passed to `change` in the order of their version numbers.
     """
 
     def __init__(self) -> None:
@@ -37,7 +40,7 @@ class KeptRoot:
         self._buffered_count = 0
 
     def at(self, instant: int) -> ConnectionRoot | None:
-        """Return the root at an instant, or None if the store must be read first.
+        """Return the root for a comparison as of `instant`, or None if the store must be read first.
 
         Later changes modify the returned root, so take its digest at once.
         """
@@ -55,7 +58,10 @@ class KeptRoot:
         self._buffered_count = 0
 
     def ask(self, everything: RowsQuery) -> RowsQuery:
-        """Begin a read, and return the part of the query `everything` that is needed to know the root."""
+        """Begin a store read, and return the query for the rows that the cache lacks.
+
+        `everything` is the query for all rows that the connection compares.
+        """
         query = everything
         if self._total_root is not None and self._total_root.at == everything.at:
             stale_authors = {
@@ -73,9 +79,11 @@ class KeptRoot:
         return query
 
     def read(self, query: RowsQuery, roots: RootsRead) -> ConnectionRoot | None:
-        """Apply a read. Return the root over all rows, or None if it is still incomplete.
+        """Update the cache with the result of the store read that `ask` began.
 
-        A full read is returned even if an unknown version or too many changes prevent caching it.
+        Return the root over all rows, or None if a further read is needed. After a read of all rows, the root
+        is returned even if it cannot be cached. That happens if the store's version is unknown, or if too
+        many rows changed meanwhile.
         """
         if query is not self._pending_query:
             return None
@@ -147,10 +155,12 @@ class KeptRoot:
 
 @value_class
 class RootsRead:
-    """The common root and the odd authors' roots, computed from a read."""
+    """The root hashes that were computed from one store read."""
 
     even: ConnectionRoot
+    """The joint root of all authors whose rows are compared exactly as stored."""
     odd: Mapping[AuthorId, ConnectionRoot]
+    """A separate root for each of the other authors."""
     version: int | None
 
 

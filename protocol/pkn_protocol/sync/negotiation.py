@@ -1,4 +1,8 @@
-"""Exchange of wants, leads and circle proofs, with retransmission."""
+"""The exchange that settles what two devices sync, with retransmission of lost messages.
+
+The devices send each other their wanted authors ("wants"), lists of friends ("leads") and proofs of circle
+keys.
+"""
 
 from __future__ import annotations
 
@@ -17,16 +21,20 @@ from pkn_protocol.sync.wants import Wanted
 from pkn_protocol.values import dataclass
 
 TELL_AGAIN_MS = 10_000
-"""Minimum time between retransmissions of the complete want."""
+"""Minimum time between two retransmissions of the complete list of wanted authors."""
 PROVE_EVERY_MS = 300_000
-"""Proofs are resent this often, since a lost one would silently exclude a circle from sync."""
-PROOFS_AN_INTERVAL = 8
-"""The interval between resends grows by `PROVE_EVERY_MS` for this many proofs.
+"""Interval at which the proofs of circle keys are sent again.
 
-So the many epochs of an old circle add no idle traffic.
+A lost proof would otherwise silently exclude a circle from sync.
+"""
+PROOFS_AN_INTERVAL = 8
+"""The number of proofs for which the interval between resends grows by one `PROVE_EVERY_MS`.
+
+An old circle has many epochs, each with its own proof. The longer interval keeps them from adding to the
+traffic of an idle connection.
 """
 WANT_PATIENCE_MS = 30_000
-"""Timeout for the peer's first want, which every comparison needs."""
+"""Timeout for the peer's first list of wanted authors, without which no comparison can start."""
 
 
 @dataclass(slots=True)
@@ -37,9 +45,14 @@ class Shared:
     circles: Circles
     claims: Claims = field(default_factory=Claims)
     _near: tuple[Horizon, Wanted] | None = None
+    """The cached result of `wanted_from` for peers within the horizon, and the horizon it is for."""
 
     def wanted_from(self, author: AuthorId) -> Wanted:
-        """Return the authors wanted from a peer. Near peers without circles or leads share one mapping."""
+        """Return the authors whose records are wanted from a peer, each with their floor.
+
+        One cached mapping serves all peers within the horizon that share no open circle with the user, and
+        have sent no list of friends.
+        """
         horizon = self.horizon
         in_circle = any(circle.open and circle.may_include(author) for circle in self.circles.values())
         is_near = author in horizon.distances and author not in horizon.blocked
@@ -50,7 +63,10 @@ class Shared:
         return self._near[1]
 
     def knows_other_people(self, author: AuthorId, wanted: Wanted) -> bool:
-        """Tell whether `wanted` omits friends or colleagues of the user. Always False for a stranger."""
+        """Tell whether the user has friends or colleagues who are not in `wanted`.
+
+        The answer is for the peer `author`, and is always False if that peer is a stranger.
+        """
         horizon = self.horizon
         teams = [circle for circle in self.circles.values() if circle.open]
         people = {team.owner for team in teams}.union(*{team.members or frozenset() for team in teams})
@@ -86,13 +102,16 @@ class Negotiation:
         self._sent_leads: tuple[AuthorId, ...] = ()
 
     def start(self, now: int) -> None:
-        """Send this side's proofs and want."""
+        """Send this side's proofs of circle keys and its list of wanted authors."""
         self._want_deadline = now + WANT_PATIENCE_MS
         self._send_proofs(now)
         self._send_wants()
 
     def heard_want(self, want: Want, now: int) -> None:
-        """Handle the peer's want message, and schedule a comparison if it changes an earlier want."""
+        """Handle a message that lists the authors whom the peer wants.
+
+        If the message changes an earlier list, schedule a comparison.
+        """
         self._want_deadline = now + WANT_PATIENCE_MS
         if self._agreement.hear(want):
             self._comparisons.wants_changed()
@@ -100,7 +119,7 @@ class Negotiation:
                 self._comparisons.set_due()
 
     def heard_circles(self, proofs: CirclesShown) -> bool:
-        """Handle the peer's proofs, and tell whether its proven circles changed."""
+        """Handle the peer's proofs of circle keys, and tell whether the set of proven keys has changed."""
         self._agreement.shown(proofs)
         return self._verify_proofs()
 
@@ -120,7 +139,7 @@ class Negotiation:
         self.horizon_changed()
 
     def work(self, now: int) -> None:
-        """Resend wants and proofs that may be lost."""
+        """Send the wanted authors and the proofs of circle keys again, if they may have been lost."""
         if self._comparisons.want_was_lost and now >= self._resend_want_at:
             self._comparisons.want_was_lost = False
             self._resend_want_at = now + TELL_AGAIN_MS

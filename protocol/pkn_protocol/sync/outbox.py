@@ -11,7 +11,10 @@ from pkn_protocol.sync.facts import ConnectionId
 
 
 class Outbox:
-    """A queue that all parts of a session fill, and the node drains after each input."""
+    """The queue of one connection's effects.
+
+    All parts of the connection's session add effects, and the sync node takes them out after each input.
+    """
 
     def __init__(self, conn: ConnectionId) -> None:
         self.conn = conn

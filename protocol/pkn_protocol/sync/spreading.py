@@ -23,7 +23,10 @@ class ArrivalMode(Enum):
 
 @value_class
 class Eager:
-    """An order to push records to a neighbour, as far as it wants and may read them."""
+    """An order to push records to a neighbour at once.
+
+    Only the records that the neighbour wants and may read are sent.
+    """
 
     conn: ConnectionId
     records: tuple[RecordFacts, ...]
@@ -69,7 +72,7 @@ Spread: TypeAlias = Eager | Give | LookUp | Say | CompareDue
 
 
 class Neighbours(Protocol):
-    """The broadcast's view of the connections."""
+    """The interface through which the broadcast algorithm asks about the node's connections."""
 
     def may_have(self, conn: ConnectionId, record: RecordFacts) -> bool:
         """Tell whether the neighbour wants a record and may read it."""
@@ -84,11 +87,11 @@ class Neighbours(Protocol):
         ...
 
     def asked(self, author: AuthorId, shorts: Sequence[ShortId], now: int) -> None:
-        """Note a request for announced records, to delay fetching them."""
+        """Note that announced records were requested from a neighbour, so that sync delays fetching them."""
         ...
 
     def hash_of(self, conn: ConnectionId, author: AuthorId) -> bytes:
-        """Return an author's hash on a connection."""
+        """Return the hash that stands for an author in the messages of a connection."""
         ...
 
     def author_of(self, conn: ConnectionId, hashed: bytes) -> AuthorId | None:
@@ -101,15 +104,15 @@ class Spreading(Protocol):
 
     @property
     def messages(self) -> tuple[type[Message], ...]:
-        """The message types that it handles."""
+        """The message types that the algorithm handles."""
         ...
 
     def attach(self, neighbours: Neighbours) -> None:
-        """Connect to the node, once and before any other call."""
+        """Give the algorithm access to the node's connections. Call this once, before any other method."""
         ...
 
     def joined(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> Sequence[Spread]:
-        """Add a connection after both sides sent their wants."""
+        """Add a connection, after both sides have sent their lists of wanted authors."""
         ...
 
     def left(self, conn: ConnectionId, now: int) -> Sequence[Spread]: ...
@@ -117,17 +120,26 @@ class Spreading(Protocol):
     def pushed(
         self, conn: ConnectionId, author: AuthorId, blocks: Sequence[bytes], hops: int, now: int
     ) -> Sequence[Spread]:
-        """Note unchecked pushed blocks. `fresh` or `settled` follows for valid ones."""
+        """Note that a neighbour has pushed records, which are not yet checked.
+
+        For each valid record, a call of `fresh` or `settled` follows.
+        """
         ...
 
     def fresh(
         self, records: Sequence[RecordFacts], source: ConnectionId | None, how: ArrivalMode, now: int
     ) -> Sequence[Spread]:
-        """Relay newly stored records. `source` is None for the user's own."""
+        """Relay newly stored records.
+
+        `source` is the connection that they came from, or None for the user's own records.
+        """
         ...
 
     def settled(self, ids: Collection[Cid], source: ConnectionId, now: int) -> Sequence[Spread]:
-        """Note pushed records that are not relayed, being known, refused or a stranger's."""
+        """Note pushed records that will not be relayed.
+
+        Such records were already stored, were refused, or were written by a stranger.
+        """
         ...
 
     def received(self, conn: ConnectionId, message: Message, now: int) -> Sequence[Spread]:

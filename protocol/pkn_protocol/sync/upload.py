@@ -99,7 +99,7 @@ class Upload:
 
 
 def in_parts(blocks: Sequence[bytes]) -> Iterable[tuple[bytes, ...]]:
-    """Divide blocks among messages of bounded size."""
+    """Split encoded records into groups that each fit into one message."""
     part: list[bytes] = []
     size = 0
     for block in blocks:

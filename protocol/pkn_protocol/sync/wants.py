@@ -1,9 +1,8 @@
 """Wants: the lists of authors whose records a device asks its peers for (SPEC, Sync).
 
-A peer recognises a listed author only if it knows that author already.
-
-An author is sent as an 8-byte hash, keyed by the X25519 agreement of the two device keys. That key is the
-same on every connection, and neither side stores it.
+An author is sent as an 8-byte keyed hash, so a peer recognises only authors whom it already knows. The hash
+key comes from the X25519 key agreement of the two device keys. It is the same on every connection between the
+two devices, and neither side stores it.
 """
 
 from __future__ import annotations
@@ -22,13 +21,14 @@ from pkn_protocol.values import value_class
 
 TOO_FAR_AHEAD = "its time lies more than a day ahead"
 BELOW_FLOOR = "older than what is kept of its author"
-"""Reason for not storing a record."""
+"""The reason for not storing a record that is older than its author's `Floor`."""
 
 Floor: TypeAlias = tuple[int, Cid]
-"""The lowest (time, id) that is wanted of an author."""
+"""The cut-off for an author's records: the (time, id) of the oldest record that is still wanted."""
 Wanted: TypeAlias = Mapping[AuthorId, Floor | None]
+"""The authors whose records are wanted, each with their `Floor`, or None if all their records are wanted."""
 MAX_AUTHORS = 65_536
-"""Maximum number of authors in a peer's want, several times a horizon of 10,000."""
+"""Limit on the authors whom a peer may want. It is several times a trust horizon of 10,000 people."""
 _ENTRIES_PER_MESSAGE = 4096
 _HASH_PERSONALISATION = b"pkn want author1"
 _KEY_PERSONALISATION = b"pkn want key   1"
@@ -51,17 +51,20 @@ class PairKey:
 
 @value_class
 class PeerWant:
-    """The authors whose records a peer wants, as a map from each author's hash to the floor.
-
-    The version `number` is 0 until a want arrives. `partial` means that more messages of this version follow.
-    """
+    """The list of authors whose records a peer wants."""
 
     number: int = 0
+    """The version number of the list, or 0 until a list arrives."""
     floors: Mapping[bytes, Floor | None] = field(default_factory=dict)
+    """A map from each wanted author's hash to the author's `Floor`, or to None."""
     partial: bool = False
+    """Whether more messages of this version will follow."""
 
     def covers(self, author: bytes, time: int, cid: Cid, *, standing: bool) -> bool:
-        """Tell whether the peer wants a record. Floors do not apply to a `standing` record."""
+        """Tell whether the peer wants a record.
+
+        A `standing` record, such as a `device` record, is wanted even if it is older than the author's floor.
+        """
         if author not in self.floors:
             return False
         floor = self.floors[author]
@@ -69,9 +72,12 @@ class PeerWant:
 
 
 def changed_by(known: PeerWant, message: Want) -> PeerWant:
-    """Return a peer's want with a `Want` message applied. Raises ChannelError for too many authors.
+    """Apply a `Want` message to the list of authors whom a peer wants, and return the new list.
 
-    A change to an unknown version is ignored. Comparisons then go stale, and the peer resends its whole want.
+    A message that changes an unknown version of the list is ignored. Comparisons are then answered with
+    `stale`, which makes the peer send its whole list again.
+
+    Raises ChannelError if the peer wants too many authors.
     """
     if known.partial and message.number == known.number:
         floors = dict(known.floors)
@@ -90,7 +96,7 @@ def changed_by(known: PeerWant, message: Want) -> PeerWant:
 
 
 def whole_want(number: int, wanted: Wanted, key: PairKey) -> Iterator[Want]:
-    """Yield the messages that list all wanted authors, as version `number` of the want."""
+    """Yield the messages that list all wanted authors. `number` is the version number of the list."""
     entries = [WantEntry(key.hash(author), floor) for author, floor in wanted.items()]
     # Hash order reveals nothing about the authors.
     entries.sort(key=lambda entry: entry.author)
@@ -100,7 +106,10 @@ def whole_want(number: int, wanted: Wanted, key: PairKey) -> Iterator[Want]:
 
 
 def want_changes(base: int, before: Wanted, after: Wanted, key: PairKey) -> Want | None:
-    """Return one message with the changes since version `base` of a want, or None if they do not fit."""
+    """Return one message with the changes to the wanted authors since version `base` of the list.
+
+    Return None if there are too many changes for one message.
+    """
     add = [
         WantEntry(key.hash(author), floor)
         for author, floor in after.items()
@@ -113,7 +122,7 @@ def want_changes(base: int, before: Wanted, after: Wanted, key: PairKey) -> Want
 
 
 def common(wanted: Wanted, peer: PeerWant, key: PairKey) -> dict[AuthorId, Floor | None]:
-    """Return the authors that both sides want, each with the higher floor."""
+    """Return the authors whom both sides want, each with the later of the two sides' floors (cut-offs)."""
     shared_floors: dict[AuthorId, Floor | None] = {}
     for author, own_floor in wanted.items():
         author_hash = key.hash(author)

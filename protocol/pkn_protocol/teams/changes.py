@@ -1,4 +1,7 @@
-"""The records of kind `change`: reading, signing and verifying (SPEC, Several admins, Changes)."""
+"""Reading, signing and verifying of `change` records (SPEC, Several admins, Changes).
+
+A change is one entry in the log that defines a team's members. What a change does is called its act.
+"""
 
 from __future__ import annotations
 
@@ -33,41 +36,52 @@ CHANGE_BYTES = 2048
 A `device` record that is sent with a change has the same limit.
 """
 RETRACTION_BYTES = 768
-"""Maximum size of the device retraction in a change. One without a list needs less than half of it."""
+"""Maximum size of a device retraction that is embedded in a change.
+
+A retraction that lists no records needs less than half of this size.
+"""
 MAX_HINT_BYTES = 200
 """Maximum size of the sentence that tells members where a mailbox is."""
 ADMIN, WRITER, READER = ROLES = "admin", "writer", "reader"
-"""The field `role` holds one of the last two, since `admin` has its own."""
+"""The roles of members.
+
+`Add.role` is only ever writer or reader, because `Add` has a separate field `admin`.
+"""
 
 
 @value_class
 class Add:
-    """Act that admits a person to the circle. Each such admission is called a seat.
-
-    With `past` the person reads the circle's history. Otherwise they read the rosters' epochs from the number
-    `first` on, if that is given. Anybody may write a first change that `continues` the circle. Without
-    `role`, the person keeps their role.
-    """
+    """Act that admits a person to the circle. Each such admission is called a seat."""
 
     person: AuthorId
     name: str = ""
     admin: bool = False
     past: bool = True
+    """Whether the person may read the circle's history."""
     first: int | None = None
+    """The number of the first old epoch that a person without `past` may read.
+
+    Old epochs are those from before the circle's first change, when rosters listed the members. With None,
+    such a person may read no old epoch.
+    """
     continues: bool = False
+    """Whether this is the first change of a continuation: a new beginning of the circle.
+
+    Anybody may write such a change.
+    """
     role: str | None = None
+    """The person's new role, or None if they keep their role."""
 
 
 @value_class
 class Remove:
-    """Act that removes a person from the circle by ending their seats.
-
-    `quit` and `asked` both say that the person wanted to leave. With `quit`, invitation links stay open.
-    """
+    """Act that removes a person from the circle by ending all their seats (admissions)."""
 
     person: AuthorId
     quit: bool = False
+    """Whether the person wanted to leave, in the form that keeps invitation links open."""
     asked: bool = False
+    """Whether the person wanted to leave. Unlike `quit`, this does not keep invitation links open."""
 
 
 @value_class
@@ -101,29 +115,34 @@ class ReaderLink:
 
 @value_class
 class Follows:
-    """Act that makes the circle a section of another circle, whose audience is `team`."""
+    """Act that makes the circle a section (a restricted part) of a team. `team` is that team's audience."""
 
     team: str
 
 
 @value_class
 class SetMailbox:
-    """Act that gives the circle a mailbox. `hint` tells members where it is, or ends it if empty."""
+    """Act that sets up, moves or ends the circle's mailbox (its encrypted files on a shared drive)."""
 
     hint: str
+    """The sentence that tells members where the mailbox is. An empty hint ends the mailbox."""
     moves: bool = False
-    """Whether members must leave the mailbox's former place. Release 0.5 reads a move as an end."""
+    """Whether the mailbox has moved, so that members must stop using its former location.
+
+    Release 0.5 reads a move as the end of the mailbox.
+    """
 
 
 @value_class
 class Lost:
-    """Act that announces the removal of a device, with the device's `retraction` as proof.
-
-    With `final`, the device's person declares void all of its changes that this change does not know.
-    """
+    """Act that announces the removal of a device, with the device's `retraction` as proof."""
 
     retraction: Record
     final: bool = False
+    """Whether the device's owner also voids the device's unseen changes.
+
+    These are the changes that the device signed and that are not ancestors of this change.
+    """
 
     @property
     def device(self) -> tuple[AuthorId, DeviceId]:
@@ -154,7 +173,10 @@ class Former:
 
 @value_class
 class Merge:
-    """Act that only joins its change's parents. Unknown acts of later releases are read as a merge."""
+    """Act with no effect of its own: its change only joins several branches of the log.
+
+    An unknown act from a later release is read as a merge.
+    """
 
 
 Act: TypeAlias = (
@@ -164,19 +186,21 @@ Act: TypeAlias = (
 
 @value_class
 class Change:
-    """One signed entry in a circle's log: an act, its author and device (`by`), and its parents.
-
-    `circle` is the circle's audience. `seat` is the id of the `Add` change that entitles the author. A
-    circle's first change has no seat.
-    """
+    """One signed entry in a circle's log."""
 
     id: Cid
     circle: str
+    """The circle's audience."""
     author: AuthorId
     by: DeviceId
+    """The device that signed the change."""
     time: int
     parents: tuple[Cid, ...]
     seat: Cid | None
+    """The id of the `Add` change that admitted the author, and so entitles them to this change.
+
+    It is None for a circle's first change.
+    """
     act: Act
     block: bytes
 
@@ -190,7 +214,10 @@ def secret_hash(secret: bytes) -> bytes:
 
 
 def epoch_key(secret: bytes, change: Cid) -> EpochKey:
-    """Derive the key of a `key` change. No other change can stand for the same epoch."""
+    """Derive an epoch's key from its secret and from the id of the `Key` change that announces it.
+
+    Since the key depends on that id, no other change can claim the same epoch.
+    """
     return EpochKey(blake2b(change, digest_size=KEY_BYTES, key=secret, person=b"pkn team epoch 1").digest())
 
 
@@ -247,10 +274,12 @@ def read_change(record: Record) -> Change:
 def verified_changes(blocks: Iterable[bytes], held: Container[Cid] = ()) -> dict[Change, bytes]:
     """Verify the changes among `blocks`, except for those whose ids are in `held`.
 
-    Return a map from each change to its signer's `device` record, which must precede it in `blocks`.
+    Return a map from each change to its signer's `device` record. In `blocks`, the `device` record must come
+    before the change.
 
     Raises:
-        RecordError, BadEncoding: a block is neither, or is not valid.
+        RecordError,
+        BadEncoding: a block is invalid, or is neither a change nor a `device` record.
     """
     device_records: dict[tuple[AuthorId, DeviceId], bytes] = {}
     verified = {}

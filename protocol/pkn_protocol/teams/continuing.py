@@ -1,4 +1,7 @@
-"""Rules for continuing a circle whose admins have gone (SPEC, Several admins, Continuing)."""
+"""Rules for continuing a circle whose admins have gone (SPEC, Several admins, Continuing).
+
+A continuation is a new log for the same circle, begun by a new founder.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +36,10 @@ def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str
 
 
 def may_offer(new: Team, held: AnyCircle | None, person: AuthorId) -> bool:
-    """Tell whether a person may be asked to join the continuation `new` of the stored circle `held`.
+    """Tell whether a person may be invited to follow `new`, a continuation (new beginning) of a circle.
 
-    A removed member must not lure anybody out of a circle that still has an admin.
+    `held` is the circle as it is stored now, if it is known. A removed member must not be able to lure
+    anybody out of a circle that still has an admin.
     """
     if person not in new.people or (held is not None and held.root == new.root):
         return False

@@ -1,7 +1,10 @@
-"""Rules for removals by admins who were removed themselves (SPEC, Several admins, Late removals).
+"""Rules for removals by admins who were themselves removed (SPEC, Several admins, Late removals).
 
-The changes cannot show which of two removals was first, so a machine goes by their order of arrival. It
-accepts a late removal of an admin only from a witness, who is a recent member, and never from its author.
+The changes cannot show which of two removals came first, so each machine goes by the order in which they
+arrived. A removal is late if its author's own removal arrived first.
+
+A machine accepts a late removal of an admin only if a witness (a current or recent member) sends it. The
+machine never accepts such a removal from the removal's own author.
 """
 
 from __future__ import annotations
@@ -14,24 +17,32 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.values import value_class
 
 WITNESS_PERIOD_MS = 30 * 24 * 3_600_000
-"""How long a removed person still counts as a witness. It outlasts the other members' holidays."""
+"""How long a removed person still counts as a witness, whose reports of removals are accepted.
+
+The period is meant to outlast the other members' holidays.
+"""
 
 
 @value_class
 class Judgement:
-    """The result of judging a peer's changes: the new `log`, and the `refused` removals.
-
-    Removals are refused if they are stale and would cost somebody the admin role.
-    """
+    """The result of judging the changes that a peer has sent."""
 
     log: ChangeLog
+    """The log with the accepted changes."""
     refused: tuple[Change, ...] = ()
+    """The removals that were refused.
+
+    Removals are refused if they are stale (see `_stale_seats`) and would cost somebody the admin role.
+    """
 
 
 def judge_changes(
     stored_log: ChangeLog, changes: Sequence[Change], sender: AuthorId, device: DeviceId, *, is_witness: bool
 ) -> Judgement:
-    """Decide which changes from another person's device to accept (rules 7 to 9). See `is_witness`."""
+    """Decide which changes from another person's device to accept (rules 7 to 9).
+
+    `is_witness` says whether the sender is a current or recent member; see the function of that name.
+    """
     if not any(isinstance(change.act, Remove) and change.id not in stored_log for change in changes):
         return Judgement(stored_log.received(changes, sender, device))
     if not stored_log.changes:
@@ -59,9 +70,10 @@ def judge_changes(
 
 
 def is_witness(log: ChangeLog, person: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
-    """Tell whether this machine has recently counted a person as a member.
+    """Tell whether this machine counts a person as a member, or has done so recently.
 
-    `arrivals` has the time at which each change arrived. All changes of one answer have the same time.
+    `arrivals` has the time at which each change arrived. Changes that arrived in the same answer from a peer
+    have the same time.
     """
     return any(
         (end := log.first_end_cause(seat.id)) is None
@@ -75,7 +87,10 @@ def is_witness(log: ChangeLog, person: AuthorId, arrivals: Mapping[Cid, int], no
 
 
 def must_notify_members(log: ChangeLog, me: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
-    """Tell whether a user who is out by a disputed removal must still notify the members (rule 10)."""
+    """Tell whether the user was recently removed by a disputed removal (see `is_disputed`).
+
+    If so, the user's machine must keep telling the members about its changes (rule 10).
+    """
     return any(
         abs(now - arrivals.get(removal.id, 0)) <= WITNESS_PERIOD_MS
         for removal in disputed_removals_of(log, me)
@@ -83,13 +98,16 @@ def must_notify_members(log: ChangeLog, me: AuthorId, arrivals: Mapping[Cid, int
 
 
 def find_removed_inviter(log: ChangeLog, person: AuthorId) -> AuthorId | None:
-    """Find the admin who added a person while being removed, if the person is out for that alone."""
+    """Find the admin whose own removal made a person's admission void.
+
+    Return None unless this is the only reason why the person is not a member.
+    """
     seats = [seat for seat, _ in log.all_seats(person) if not log.has_ended(seat.id)]
     return seats[-1].author if seats and not log.seats(person) else None
 
 
 def removers_of(log: ChangeLog, person: AuthorId) -> set[AuthorId]:
-    """Find the authors of a person's latest removals. There are none if the person asked to leave."""
+    """Find the people who most recently removed a person. Removals that the person asked for do not count."""
     removals = log.removals(person)
     seats = log.all_seats(person)
     superseded_ids = {
@@ -102,7 +120,10 @@ def removers_of(log: ChangeLog, person: AuthorId) -> set[AuthorId]:
 
 
 def is_disputed(log: ChangeLog, removal: Change) -> bool:
-    """Tell whether a removal's author was removed too, by somebody who did not know of this removal."""
+    """Tell whether a removal is disputed.
+
+    A removal is disputed if its author was removed too, by somebody who had not seen this removal.
+    """
     act = removal.act
     seat = removal.seat
     if not isinstance(act, Remove) or act.quit or act.asked or seat is None:
@@ -114,7 +135,7 @@ def is_disputed(log: ChangeLog, removal: Change) -> bool:
 
 
 def disputed_removals_of(log: ChangeLog, person: AuthorId) -> list[Change]:
-    """List the disputed removals without which a former member would still be a member."""
+    """List the disputed removals (see `is_disputed`) that alone keep a person out of the circle."""
     disputed: list[Change] = []
     for seat, _ in () if log.seats(person) else log.all_seats(person):
         causes = _removals_ending_seat(log, seat)
@@ -126,7 +147,7 @@ def disputed_removals_of(log: ChangeLog, person: AuthorId) -> list[Change]:
 
 
 def disputed_people(log: ChangeLog) -> dict[AuthorId, frozenset[AuthorId]]:
-    """Map each person who is out only through disputed removals to the authors of these removals."""
+    """Map each person whom only disputed removals keep out of the circle to the authors of those removals."""
     if not any(is_disputed(log, removal) for removal, _ in log.acts(Remove)):
         return {}
     people = dict.fromkeys(add.person for _, add in log.acts(Add))
@@ -137,7 +158,10 @@ def disputed_people(log: ChangeLog) -> dict[AuthorId, frozenset[AuthorId]]:
 
 
 def find_unsettled_removals(log: ChangeLog) -> list[tuple[Change, Remove]]:
-    """List the disputed removals of admins, unless an admin has added or removed somebody since."""
+    """List the disputed removals of admins that are not yet settled.
+
+    A removal is settled once a current admin who has seen it adds or removes somebody.
+    """
     disputed = [
         (removal, act)
         for removal, act in log.acts(Remove)
@@ -156,7 +180,10 @@ def find_unsettled_removals(log: ChangeLog) -> list[tuple[Change, Remove]]:
 
 
 def find_forgettable_removals(log: ChangeLog, me: AuthorId) -> list[tuple[Change, Remove]]:
-    """List the user's disputed removals, which may be forgotten once members have refused them."""
+    """List the disputed removals that the user wrote and that no other member has built on.
+
+    The user may delete such removals from the log once members have refused them.
+    """
     return [(removal, act) for removal, act in _unsupported_removals(log, me) if removal.author == me]
 
 
@@ -168,7 +195,10 @@ def without_changes(log: ChangeLog, change_ids: Collection[Cid]) -> ChangeLog:
 
 
 def _unsupported_removals(log: ChangeLog, person: AuthorId) -> list[tuple[Change, Remove]]:
-    """List the disputed removals by a person, or under void seats, on which no other member has built."""
+    """List the suspect disputed removals that no other member's change has as an ancestor.
+
+    A change is suspect if `person` wrote it, or if its author's admission (seat) is void.
+    """
 
     def is_suspect(change: Change) -> bool:
         return change.author == person or (change.seat is not None and log.is_void(change.seat))
@@ -189,9 +219,10 @@ def _removals_ending_seat(log: ChangeLog, seat: Change) -> list[Change]:
 
 
 def _stale_seats(stored_log: ChangeLog, merged_log: ChangeLog, sender: AuthorId) -> set[Cid]:
-    """Find the ended or void seats under which a sender's changes count as stale.
+    """Find the seats (admissions) that make a change from this sender stale if it was made under them.
 
-    Only the changes of `stored_log` can end a seat or make it void here.
+    These are the sender's own seats that have ended or are void, and the void seats granted under those. Only
+    the changes in `stored_log` count as ending or voiding a seat.
     """
     finally_lost_devices = {loss.device for _, loss in stored_log.acts(Lost) if loss.final}
     dead_seats: set[Cid | None] = set()
@@ -215,9 +246,10 @@ def _stale_seats(stored_log: ChangeLog, merged_log: ChangeLog, sender: AuthorId)
 def _extend_if_admin_is_lost(
     stored_log: ChangeLog, merged_log: ChangeLog, removals: Iterable[Change]
 ) -> ChangeLog:
-    """Add removals and their ancestors to the log, but only if somebody then ceases to be an admin.
+    """Add removals and their ancestors to the stored log, but only if somebody then stops being an admin.
 
-    Otherwise return `stored_log` itself. The specification calls such removals grave.
+    If all admins would remain, return `stored_log` itself. The specification calls removals "grave" if they
+    cost somebody the admin role.
     """
     log = stored_log.extended(merged_log.between(stored_log.heads, [removal.id for removal in removals]))
     return log if log is not stored_log and _admins(stored_log) - _admins(log) else stored_log

@@ -1,9 +1,10 @@
 """The log of a circle's changes, and the memberships that follow from it (SPEC, Several admins, Rules).
 
-A seat is one admission of a person. A change "knows" all its ancestors. A seat that has ended or is void
-never counts again. So each change only sets marks, and any order of arrival gives the same marks.
+A seat is one admission of a person, and each change is made under one of its author's seats. A change "knows"
+all its ancestors. A seat that has ended or is void never counts again. So applying a change only ever sets
+flags, and every order of arrival leads to the same flags.
 
-A set of changes is a bit mask, with one bit for each change by its position (`place`) in the order of
+A set of changes is stored as a bit mask. A change's bit is given by its position (`place`) in the order of
 arrival.
 """
 
@@ -39,17 +40,32 @@ A = TypeVar("A", bound=Act)
 K = TypeVar("K")
 
 ORIGINAL = b""
-"""The `root` of the log that the circle's owner began, as opposed to a continuation."""
+"""The `root` of a circle's original log, which the circle's owner began.
+
+Any other root belongs to a continuation: a new beginning of the circle under another founder.
+"""
 MAX_PEOPLE = 500
-"""Limit beyond which an admin adds nobody. Each epoch costs a proof on every connection."""
+"""Limit on a circle's people, beyond which an admin adds nobody.
+
+The limit is low because each of the circle's key epochs costs a proof on every connection.
+"""
 MAX_CHANGES = 20_000
-"""Enough for decades of a full circle. The masks of all changes' ancestors then take 27 MB."""
+"""Limit on the changes in a log, which is enough for decades of a full circle.
+
+At the limit, the bit masks of all changes' ancestors take 27 MB.
+"""
 MAX_PLAIN_PER_SENDER = 256
 """Limit on a sender's own changes as a non-admin, so that one member cannot fill the log."""
 MAX_PLAIN_CHANGES = 2_000
-"""Limit on all changes under non-admin ("plain") seats. The rest of the log is kept for admins."""
+"""Limit on all changes by members who are not admins ("plain" members).
+
+The rest of the log's capacity is reserved for admins.
+"""
 MAX_LINK_GUESTS = 2 * MAX_PEOPLE
-"""New seats after which a link is suspended. Guests who come and go would make admins fill the log."""
+"""The number of admissions after which an invitation link is suspended.
+
+Without this limit, guests who keep joining and leaving could make the admins fill the log.
+"""
 MAX_SUMMARY_IDS = 64
 """Maximum number of change ids with which a peer describes its log."""
 
@@ -59,37 +75,52 @@ class NotEntitled(ValueError):
 
 
 class ChangeLog:
-    """An immutable set of a circle's valid changes and all their ancestors. `changes` has parents first."""
+    """An immutable set of a circle's valid changes, which includes the ancestors of each change."""
 
     def __init__(self, circle: str, root: bytes = ORIGINAL) -> None:
         self.circle = circle
         self.root = root
-        """The id of a continuation's first change, or `ORIGINAL`."""
+        """The id of the first change if the log is a new beginning of the circle, or else `ORIGINAL`."""
         self.changes: list[Change] = []
+        """The changes in the order of arrival, with each change after its parents."""
         self.heads: set[Cid] = set()
+        """The ids of the changes that have no children."""
         self.lost: set[tuple[AuthorId, DeviceId]] = set()
+        """The devices that a `Lost` act has announced as removed, each with its owner."""
         self._places: dict[Cid, int] = {}
         """The position of each change in `changes`, by its id."""
         self._knows: list[int] = []
-        """The mask of each change's ancestors, by its position."""
+        """For the change at each position, the bit mask of its ancestors."""
         self._acts: dict[type, int] = {}
         self._seats: dict[AuthorId, int] = {}
         self._removals: dict[AuthorId, int] = {}
         self._losses: dict[tuple[AuthorId, DeviceId], int] = {}
         self._voidable: dict[int | tuple[AuthorId, DeviceId], int] = {}
-        """Masks of the changes that can become void, by the position of their seat and by their device."""
+        """Bit masks of the changes that can become void.
+
+        Each such change is listed under two keys: the position of its author's seat, and its signing device.
+        """
         self._ended: dict[int, int] = {}
-        """The position of each ended seat, mapped to that of the first removal that ended it."""
+        """A map from the position of each ended seat to the position of the first removal that ended it."""
         self._void: dict[int, int] = {}
-        """The position of each void change, mapped to that of the first removal or loss that voided it."""
+        """A map from the position of each void change to the position of its cause.
+
+        The cause is the first removal or device loss that made the change void.
+        """
         self._admin_seats = 0
         self._plain = 0
-        """Mask of the changes under seats that are not an admin's."""
+        """Bit mask of the changes that were made under a seat without admin rights."""
         self._final_losses = 0
         self._ending_keys = 0
-        """Mask of the changes that retire every key which does not know them."""
+        """Bit mask of the changes that retire keys.
+
+        A key stays in use only if all these changes are its ancestors.
+        """
         self._ending_links = 0
-        """Mask of the changes that suspend every invitation link which does not know them."""
+        """Bit mask of the changes that suspend invitation links.
+
+        A link stays open only if all these changes are its ancestors.
+        """
 
     def __contains__(self, change: object) -> bool:
         return change in self._places
@@ -115,7 +146,10 @@ class ChangeLog:
         return log if len(log.changes) > len(self.changes) else self
 
     def received(self, changes: Sequence[Change], sender: AuthorId, device: DeviceId) -> ChangeLog:
-        """Return the log with a peer's changes, if the peer is a member before or after them (rule 7)."""
+        """Return the log with the changes that a peer has sent added (rule 7).
+
+        The changes are taken only if the peer is a member, either before they are applied or afterwards.
+        """
         log = self.extended(changes)
         if log._exceeds_plain_limits(self, sender):
             by_admins = (change.id for place, change in enumerate(log.changes) if not log._plain >> place & 1)
@@ -131,9 +165,12 @@ class ChangeLog:
         return log if {seat.id for seat, _ in log.seats(sender)} - log.made_under(doubtful) else self
 
     def signed(self, act: Act, *, author: AuthorId, key: SigningKey, time: int) -> ChangeLog:
-        """Sign an act, and return the log with it as the newest change. Raises NotEntitled.
+        """Sign an act, and return the log with the act added as the newest change.
 
-        The new change knows all others. If there are too many heads for that, merges are signed first.
+        All other changes become ancestors of the new change. If the log has more heads than a change may have
+        parents, `Merge` changes are signed first.
+
+        Raises NotEntitled if the author may not make the change, or if the log has no room for it.
         """
         seats = sorted(self.seats(author), key=lambda seat: not seat[1].admin)
         if self.changes and not seats:
@@ -167,27 +204,39 @@ class ChangeLog:
         return self._changes_in_mask(self._acts.get(kind, 0), kind)
 
     def admin_acts(self, kind: type[A]) -> list[tuple[Change, A]]:
-        """List those results of `acts` that were made under an admin's seat. Void ones are included."""
+        """List the changes with one type of act that were made by admins, each paired with its act.
+
+        Void changes are included.
+        """
         return self._changes_in_mask(self._acts.get(kind, 0) & ~self._plain, kind)
 
     def all_seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
-        """List the seats that a person has or had."""
+        """List all of a person's seats (admissions), including those that have ended or are void."""
         return self._changes_in_mask(self._seats.get(person, 0), Add)
 
     def seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
-        """List a person's live seats, the admissions that make them a member (rule 4)."""
+        """List a person's live seats: the admissions that have not ended and are not void.
+
+        A person with a live seat is a member (rule 4).
+        """
         return [seat for seat in self.all_seats(person) if self.cause(seat[0].id) is None]
 
     def removals(self, person: AuthorId) -> list[tuple[Change, Remove]]:
         return self._changes_in_mask(self._removals.get(person, 0), Remove)
 
     def cause(self, seat: Cid) -> Cid | None:
-        """Return the id of a change that ended a seat or made it void, or None if the seat is live."""
+        """Return the id of a change that ended a seat (an admission) or made it void.
+
+        Return None if the seat still counts.
+        """
         place = self._ended.get(self._places[seat], self._void.get(self._places[seat]))
         return None if place is None else self.changes[place].id
 
     def first_end_cause(self, seat: Cid) -> Cid | None:
-        """Return the id of the first change to arrive that ended a seat or made it void, if any."""
+        """Return the id of the earliest change that ended a seat (an admission) or made it void, if any.
+
+        Earliest means by the order of arrival.
+        """
         place = self._places[seat]
         causes = [marks[place] for marks in (self._ended, self._void) if place in marks]
         return self.changes[min(causes)].id if causes else None
@@ -196,7 +245,10 @@ class ChangeLog:
         return self._places[change] < self._places[other]
 
     def made_under(self, changes: Iterable[Cid]) -> set[Cid]:
-        """Return the given ids, plus those of all seats granted under them, directly or indirectly."""
+        """Return the given change ids, plus the ids of all admissions that depend on them.
+
+        An admission depends on the admission of the admin who granted it, and so on up the chain.
+        """
         change_ids = set(changes)
         for seat, _ in self.acts(Add):
             if seat.seat in change_ids:
@@ -219,17 +271,26 @@ class ChangeLog:
         return self._knows[self._places[change]].bit_count(), change
 
     def may_write_under(self, key: Cid) -> bool:
-        """Tell whether a key may seal new records: all members may have it, and nobody else (rule 5)."""
+        """Tell whether a key may be used to encrypt new records (rule 5).
+
+        It may if all members are allowed to have the key, and nobody else is.
+        """
         change = self[key]
         is_fresh = not self._ending_keys & ~self._knows[self._places[key]]
         return is_fresh and bool(self.seats(change.author)) and (change.author, change.by) not in self.lost
 
     def may_read(self, person: AuthorId, key: Cid) -> bool:
-        """Tell whether a person gets the key of a `key` or `epoch` change (rule 6)."""
+        """Tell whether a person may have an epoch's key (rule 6).
+
+        `key` is the id of the `Key` or `OldEpoch` change that announces the epoch.
+        """
         return any(self.entitles(seat.id, key) for seat, _ in self.seats(person))
 
     def entitles(self, seat: Cid, key: Cid) -> bool:
-        """Tell whether a seat, as long as it is live, gives its person the right to a key."""
+        """Tell whether a seat (an admission) gives the admitted person the right to a key.
+
+        Whether the seat has ended or is void is not checked.
+        """
         add = self[seat].act
         act = self[key].act
         if not isinstance(add, Add):
@@ -239,21 +300,25 @@ class ChangeLog:
         return add.past or self.knows(key, seat)
 
     def is_suspended(self, link: Cid) -> bool:
-        """Tell whether an invitation link is suspended, since an unwelcome person may have its text."""
+        """Tell whether an invitation link is suspended, because an unwelcome person may know the link."""
         unknown = ~self._knows[self._places[link]]
         is_used_up = (self._acts[Add] & unknown).bit_count() >= MAX_LINK_GUESTS
         return self.is_void(link) or is_used_up or bool(self._ending_links & unknown)
 
     def summary(self) -> tuple[Cid, ...]:
-        """Return change ids that tell a peer what this log has.
+        """Return some change ids from which a peer can tell what this log has.
 
-        They are the heads, and ever older changes in case the peer does not have the heads.
+        The ids are those of the heads, and of older changes at growing intervals. The older ids help a peer
+        that does not have the heads.
         """
         older = [self.changes[-(1 << step)].id for step in range(len(self.changes).bit_length())]
         return tuple(dict.fromkeys([*older, *sorted(self.heads)]))[:MAX_SUMMARY_IDS]
 
     def heads_for(self, person: AuthorId) -> frozenset[Cid]:
-        """Return the newest changes to send a person: all heads, or a non-member's own removals."""
+        """Return the ids of the newest changes that may be sent to a person.
+
+        A member gets all heads of the log. Anybody else gets only the changes that ended their membership.
+        """
         if self.seats(person):
             return frozenset(self.heads)
         return frozenset(filter(None, (self.cause(seat.id) for seat, _ in self.all_seats(person))))
@@ -282,7 +347,7 @@ class ChangeLog:
         return [(change, change.act) for change in changes if isinstance(change.act, kind)]
 
     def _ancestor_mask(self, changes: Iterable[Cid]) -> int:
-        """Return the mask of the given changes and all their ancestors. Unknown ids are skipped."""
+        """Return the bit mask of the given changes and all their ancestors. Unknown ids are skipped."""
         mask = 0
         for change in changes:
             if (place := self._places.get(change)) is not None:
@@ -329,9 +394,10 @@ class ChangeLog:
         return is_for_members or bool(self._admin_seats >> seat & 1)
 
     def _index_voidable(self, change: Change, place: int) -> None:
-        """Index a change that can become void, and void it now if its seat or device no longer counts.
+        """Register a new change as one that can become void.
 
-        No stored removal or loss can know a change that arrives after it.
+        The change is made void at once if its author's seat or its device no longer counts. No further check
+        is needed: a removal or loss that is already stored cannot have the new change as an ancestor.
         """
         _set_bit(self._voidable, (change.author, change.by), place)
         for loss in _bit_positions(self._losses.get((change.author, change.by), 0) & self._final_losses):
@@ -367,7 +433,10 @@ class ChangeLog:
             self._mark_void(self._voidable.get(loss.device, 0), place)
 
     def _mark_void(self, mask: int, cause: int) -> None:
-        """Void the changes in `mask` that the cause does not know, and all changes made under them."""
+        """Make the changes in `mask` void, except for the ancestors of the change at position `cause`.
+
+        If a voided change is an admission, the changes made under that admission become void too.
+        """
         pending = list(_bit_positions(mask & ~self._knows[cause]))
         while pending:
             if (place := pending.pop()) not in self._void:
@@ -376,7 +445,10 @@ class ChangeLog:
 
 
 def root_begun_by(first: Change) -> bytes:
-    """Return the root of the log that a first change begins: its id for a continuation, else `ORIGINAL`."""
+    """Return the `root` of the log that begins with the change `first`.
+
+    The root is the change's id if it begins a continuation of the circle, and `ORIGINAL` if it does not.
+    """
     return first.id if isinstance(first.act, Add) and first.act.continues else ORIGINAL
 
 

@@ -9,18 +9,19 @@ from pkn_protocol.teams.changes import Add, Change, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
 
 _SAME_COMMAND_MS = 60_000
-"""Bound on the time between the changes of one command."""
+"""Two changes that are at most this far apart in time may have been written by the same command."""
 
 
 def followed_team(circle: AnyCircle | None) -> str | None:
-    """Return the audience of a section's team; None for any other circle."""
+    """Return the audience of the team that a section belongs to, or None if the circle is not a section."""
     return circle.followed_team_id if isinstance(circle, Team) else None
 
 
 def people_due_for_removal(section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
-    """Find the members of a section who must be removed because they do not belong to its team.
+    """Find the members of a section who must be removed because they are not in the section's team.
 
-    They are former members of the team, or outsiders whom no member of the team has added.
+    Such a person is either a former member of the team, or an outsider whom no member of the team added to
+    the section.
     """
     if team is None:
         return frozenset()
@@ -39,10 +40,10 @@ def people_to_remove(admin: AuthorId, section: AnyCircle, team: AnyCircle | None
 
 
 def is_added_by_team_admin(section: AnyCircle, team: AnyCircle, person: AuthorId) -> bool:
-    """Tell whether a team's admin added a person to a section, or founded that section.
+    """Tell whether an admin of the team added a person to a section, or founded the section.
 
-    The founder may also be a former admin who is still a member. The check is needed because anybody can
-    write `followed_team_id`.
+    A founder also counts if they are a former admin who is still a member of the team. The check is needed
+    because anybody can declare their circle a section of any team (`followed_team_id`).
     """
     return section.owner in team.removers & team.people or not team.admins.isdisjoint(
         section.added_by(person)

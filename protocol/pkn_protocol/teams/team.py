@@ -27,18 +27,22 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.values import dataclass
 
 MAX_RETURNS = 3
-"""How often release 0.3 lets a leaver come back unasked. Only the released `Team.leavers` uses it."""
+"""How often release 0.3 readmits a person who has left, without asking an admin.
+
+Only `Team.leavers` uses the limit, and that property remains because it is part of a released API.
+"""
 
 
 @dataclass(frozen=True)
 class Team:
-    """A circle whose members follow from a log of changes, where `NamedCircle` has rosters.
+    """A circle whose members are defined by a log of changes.
 
-    `epochs` maps the tag of each epoch whose key is stored to the id of that key's change.
+    In a `NamedCircle`, by contrast, the members are defined by rosters (member lists).
     """
 
     log: ChangeLog
     epochs: Mapping[bytes, Cid]
+    """A map from the tag of each epoch whose key is stored to the id of the change that announces it."""
     has_changes: ClassVar[bool] = True
 
     @property
@@ -118,13 +122,13 @@ class Team:
 
     @cached_property
     def mailbox_changes(self) -> list[Change]:
-        """The valid changes of the mailbox, in order. The last one decides."""
+        """The admins' changes of the mailbox that are not void, in order. The last change is in force."""
         changes = (change for change, _ in self.log.admin_acts(SetMailbox) if not self.log.is_void(change.id))
         return sorted(changes, key=lambda change: self.log.order(change.id))
 
     @property
     def mailbox_update(self) -> Cid | None:
-        """The id of the last mailbox change, if it may have changed the place without being a move."""
+        """The id of the last mailbox change, if it may have set a new location without declaring a move."""
         if len(changes := self.mailbox_changes) < 2 or not self.mailbox_hint:
             return None
         return None if self.last_mailbox_move in (changes[-1].id, *changes[-1].parents) else changes[-1].id
@@ -143,7 +147,10 @@ class Team:
 
     @cached_property
     def voided(self) -> frozenset[AuthorId]:
-        """The people who are out only because the admin or device that added them was removed meanwhile."""
+        """The people who are not members only because their admission is void.
+
+        The admin or device that added them was being removed at the same time.
+        """
         return (
             frozenset(add.person for seat, add in self.log.acts(Add) if not self.log.has_ended(seat.id))
             - self.people
@@ -151,17 +158,20 @@ class Team:
 
     @cached_property
     def never_seated(self) -> frozenset[AuthorId]:
-        """The people all of whose seats are void."""
+        """The people who never validly joined, because all their admissions are void."""
         return self.former - {act.person for change, act in self._person_acts if not self.log.is_void(change)}
 
     @cached_property
     def names(self) -> Mapping[AuthorId, str]:
-        """The names in the circle, those of former members too."""
+        """The name that each present or former member has in the circle."""
         return {act.person: act.name for _, act in self._person_acts if act.name}
 
     @cached_property
     def leavers(self) -> Mapping[AuthorId, bool]:
-        """The former non-admins whom release 0.3 lets come back, and whether each had the history."""
+        """The people who left and whom release 0.3 would readmit. Former admins are not included.
+
+        Each person is mapped to whether they could read the circle's history.
+        """
         log = self.log
         former_non_admins = self.former - self.removers
         return {
@@ -179,7 +189,7 @@ class Team:
 
     @cached_property
     def links(self) -> Mapping[bytes, tuple[int, bool]]:
-        """The expiry time of each invitation link and whether it is suspended, by its public key."""
+        """A map from each invitation link's public key to (expiry time, whether the link is suspended)."""
         links: dict[bytes, tuple[int, bool]] = {}
         for change, link in self._link_acts:
             until, suspended = links.get(link.key, (link.until, False))
@@ -193,7 +203,10 @@ class Team:
 
     @cached_property
     def writing_tag(self) -> bytes | None:
-        """The tag of the epoch whose key seals new records, or None if the next writer must make one."""
+        """The tag of the epoch whose key encrypts new records.
+
+        It is None if no stored key may be used, so that the next writer must make a new key.
+        """
         keys = ((tag, key) for tag, key in self.epochs.items() if isinstance(self.log[key].act, Key))
         return min((tag for tag, key in keys if self.log.may_write_under(key)), default=None)
 
@@ -206,14 +219,18 @@ class Team:
         return ADMIN if person in self.admins else READER if person in self.readers else WRITER
 
     def last_role(self, person: AuthorId) -> str | None:
-        """Find the `role` with which a former member comes back."""
+        """Return the `role` that a former member gets if they are added again."""
         seats = sorted(self.log.all_seats(person), key=lambda seat: self.log.order(seat[0].id))
         # A void seat cannot lift a role.
         adds = [add for seat, add in seats if add.role == READER or not self.log.is_void(seat.id)]
         return next((add.role for add in reversed(adds) if add.role or add.admin), None)
 
     def reader_seats(self, person: AuthorId) -> list[Cid]:
-        """List a person's live seats with the role `reader` that no later live seat with a role overrides."""
+        """List the ids of the admissions that currently give a person the role `reader`.
+
+        An admission is left out if it has ended or is void. It is also left out if a later admission that
+        still counts sets a role.
+        """
         seats = [(seat.id, add.role) for seat, add in self.log.seats(person) if add.role]
         return [
             seat
@@ -222,7 +239,7 @@ class Team:
         ]
 
     def epochs_before_demotion(self, person: AuthorId) -> frozenset[bytes]:
-        """Find the tags of the stored epochs under which a reader may still have written as a writer."""
+        """Find the tags of the stored epochs in which a member who is now a reader may have been a writer."""
         log = self.log
         seats = sorted(log.all_seats(person), key=lambda seat: log.order(seat[0].id))
         if seats[0][1].role == READER and not any(add.admin or add.role == WRITER for _, add in seats):
@@ -249,7 +266,7 @@ class Team:
         return [key for key in self.links if self.link_state(key, now) is JoinState.ADMITTED]
 
     def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
-        """Return the admins who granted a person's live seats."""
+        """Return the admins who admitted a person. Admissions that have ended or are void do not count."""
         return frozenset(seat.author for seat, _ in self.log.seats(person))
 
     def epoch_tags_in_order(self) -> list[bytes]:
@@ -268,7 +285,10 @@ class Team:
         ]
 
     def ever_readable_by(self, person: AuthorId) -> set[bytes]:
-        """Find the tags of the stored epochs whose keys a person may have got, also before a removal."""
+        """Find the tags of the stored epochs whose keys a person may ever have received.
+
+        This includes keys that the person received before being removed.
+        """
         log = self.log
         seats = [(seat.id, log.cause(seat.id)) for seat, _ in log.all_seats(person)]
         return {
@@ -297,7 +317,10 @@ class Team:
 
     @cached_property
     def _person_acts(self) -> list[tuple[Cid, Add | Former]]:
-        """The ids and acts of all `Add` and `Former` changes. Later entries take precedence."""
+        """The ids and acts of the `Add` and `Former` changes.
+
+        If a person has several entries, the later entry takes precedence.
+        """
         log = self.log
         mentions: list[tuple[Cid, Add | Former]] = [(change.id, act) for change, act in log.acts(Add)]
         mentions += [(change.id, act) for change, act in log.acts(Former) if not log.is_void(change.id)]
@@ -305,11 +328,14 @@ class Team:
 
 
 AnyCircle: TypeAlias = NamedCircle | Team
-"""A named circle, whether a roster or changes say who is in it."""
+"""A named circle, whose members are defined either by rosters (member lists) or by a log of changes."""
 
 
 def readers_of(circle: AnyCircle | None) -> frozenset[AuthorId]:
-    """Return the members with the role `reader`. Rosters know no roles."""
+    """Return the members who have the role `reader`.
+
+    A circle that is defined by rosters (member lists) has no roles, and so no readers.
+    """
     return circle.readers if isinstance(circle, Team) else frozenset()
 
 

@@ -1,6 +1,6 @@
 """Spellings of a word with other accents (SPEC, Search, Accents).
 
-Stemmers tell endings by their accents, so `sécurité` and `securite` have different stems.
+Stemmers recognise word endings by their accents, so `sécurité` and `securite` have different stems.
 """
 
 from __future__ import annotations
@@ -21,7 +21,10 @@ _ACCENTED_LETTERS = {
     "it": ("à", "è", "é", "ì", "ò", "ù"),
     "pt": ("á", "â", "ã", "é", "ê", "í", "ó", "ô", "õ", "ú", "ç", "çã", "çõ"),
 }
-"""The letters that can change a stem, by language. One per word yields the stems of all dictionary words."""
+"""The accented letters that can change a word's stem, by language.
+
+Trying one such letter at a time is enough to reach the stems of all dictionary words.
+"""
 _ENDING_CHARS = 11
 
 
@@ -34,9 +37,9 @@ class Respelling(NamedTuple):
 
 
 def accented_spellings(word: str, langs: Collection[str]) -> list[Respelling]:
-    """List the accented spellings of a normalised word whose stems differ from the unaccented word's.
+    """List the ways of adding an accent to a normalised word that give it a different stem.
 
-    Most of them are not real words.
+    Most of these spellings are not real words.
     """
     accented_langs = sorted(_ACCENTED_LETTERS.keys() & map(primary, langs))
     return [

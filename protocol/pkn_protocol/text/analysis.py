@@ -1,7 +1,8 @@
 """Text analysis version 1 (SPEC, Text): from a text to the 24-bit hashes of its stems.
 
-The order of steps is part of the format: normal form, words by general category, stop words, stems by
-language, accents folded, the hash.
+The order of the steps is part of the format. First the text is normalised, and split into words by Unicode
+general category. Then stop words are dropped, and the other words are stemmed in the text's language. Last,
+each stem loses its accents and is hashed.
 """
 
 from __future__ import annotations
@@ -18,9 +19,9 @@ from pkn_protocol.text.snowball import stemmer
 from pkn_protocol.values import value_class
 
 ANALYSER = 1
-"""The version of this text analysis, which sketches carry."""
+"""The version number of this text analysis. Each sketch states the version that made it."""
 WORD_CHARS = 64
-"""Longer words are cut to this many code points: they are keys or noise, and cost memory."""
+"""Longer words are cut to this many code points, since they are keys or noise and would cost memory."""
 STEM_BITS = 24
 _STEM_BYTES = STEM_BITS // 8
 
@@ -46,13 +47,13 @@ _FINAL_SEPARATOR = " "
 class Word:
     """A word's position in a text, from code point `start` up to but not including `end`.
 
-    `stems` has the hash of its stem, and is empty for a stop word. In scripts without spaces each bigram is a
-    word, so that neighbours overlap by one character.
+    In a script without spaces each bigram counts as a word, so adjacent words overlap by one character.
     """
 
     start: int
     end: int
     stems: tuple[int, ...]
+    """The hash of the word's stem. It is empty for a stop word."""
 
 
 def analyse(text: str, lang: str) -> list[int]:
@@ -80,10 +81,10 @@ def words(text: str, lang: str) -> Iterator[Word]:
 
 
 def query_stems(word: str, langs: Iterable[str]) -> frozenset[int]:
-    """Return the stem hashes that a query's word may have: in each of `langs`, and unstemmed.
+    """Return the stem hashes under which a query word may be indexed: in each of `langs`, and unstemmed.
 
-    A language adds nothing for its stop words, but their unstemmed form remains. A word in a script without
-    spaces yields its bigrams.
+    A language in which the word is a stop word adds no stem. The unstemmed form is always included. A word in
+    a script without spaces gives the hashes of its bigrams.
     """
     languages = {analysed_as(lang) for lang in langs} | {UNSTEMMED}
     return frozenset(stem for lang in languages for stem in analyse(word, lang))
@@ -104,7 +105,7 @@ def normal_words(text: str) -> list[str]:
 def is_single_unspaced(word: str) -> bool:
     """Tell whether a normalised word is a single character of a script without spaces.
 
-    Texts in such scripts yield bigrams.
+    Such a word is special because texts in these scripts are analysed as pairs of characters.
     """
     return len(word) == 1 and UNSPACED.fullmatch(word) is not None
 
@@ -113,7 +114,7 @@ def is_single_unspaced(word: str) -> bool:
 def stem_hash(stem: str) -> int:
     """Return the 24-bit hash of a stem: the first three bytes of the SHA-256 of its UTF-8, big-endian.
 
-    The language is not in it, so that a name is found in texts of all languages.
+    The hash does not depend on the language, so that a name is found in texts of all languages.
     """
     return int.from_bytes(sha256(stem.encode("utf-8")).digest()[:_STEM_BYTES], "big")
 
@@ -126,6 +127,7 @@ class Analyser:
     def __init__(self, language: str) -> None:
         self._language = language
         self.known = _TOKEN_CACHES[language]
+        """The cache from tokens to their stem hashes, which all analysers of this language share."""
         self._stop_words = STOP_WORDS.get(language, frozenset())
         # Created at the first uncached word (a quarter of a microsecond).
         self._stemmer: Callable[[str], str] | None = None

@@ -19,7 +19,8 @@ V = TypeVar("V", bound=Hashable)
 class Ancestry(Generic[V]):
     """The graph of a text's versions.
 
-    `parents` maps each version to the versions that it was written from, and may include earlier ancestors.
+    `parents` maps each version to the versions that it was written from. These lists may also include earlier
+    ancestors.
     """
 
     def __init__(self, parents: Mapping[V, Collection[V]]) -> None:
@@ -37,7 +38,7 @@ class Ancestry(Generic[V]):
         return ancestors
 
     def newest(self, versions: Iterable[V]) -> list[V]:
-        """Return the given versions that are not ancestors of another one of them, in the given order."""
+        """Filter out each version that is an ancestor of another of `versions`. The order is kept."""
         candidates = list(dict.fromkeys(versions))
         ancestors = self.upto(parent for version in candidates for parent in self._parents.get(version, ()))
         return [version for version in candidates if version not in ancestors]
@@ -70,27 +71,32 @@ class Ancestry(Generic[V]):
 
 
 MergePlan: TypeAlias = tuple[tuple[V, "MergePlan[V]"], ...]
-"""Versions in the order of their merge, each with the plan of its base. An empty plan means no base."""
+"""The versions to merge, in the order of merging.
+
+Each version is paired with a nested plan that yields its merge base (the common ancestor's text). An empty
+nested plan means that there is no base.
+"""
 
 
 @value_class
 class MergedVersions:
-    """The result of merging several versions of a text.
-
-    `is_based` means that the text of each common ancestor was available. Otherwise every difference has
-    conflict markers.
-    """
+    """The result of merging several versions of a text."""
 
     merged: MergedText
     is_based: bool
+    """Whether the text of each common ancestor was available.
+
+    Without an ancestor's text, every difference is marked as a conflict.
+    """
 
 
 def plan_merge(
     ancestry: Ancestry[V], versions: Iterable[V], age: Callable[[V], tuple[int, bytes]]
 ) -> MergePlan[V]:
-    """Plan a merge in the order of age, so that every machine gets the same text.
+    """Plan the merge of versions, oldest first, so that every machine gets the same text.
 
-    Where two people merged the same versions, there are several nearest ancestors. Their merge is the base.
+    If two people have merged the same versions before, there are several nearest common ancestors. These
+    ancestors are then merged first, and the result serves as the merge base.
     """
     bases_left = MAX_BASES
 
@@ -125,7 +131,7 @@ def run_merge(
     """Merge the texts of a plan. `text_of` gives None for an ancestor whose text is missing.
 
     Raises:
-        TooDifferent: comparing them would take too long.
+        TooDifferent: comparing the texts would take too long.
     """
     (first, _), *others = plan
     text = text_of(first) or ""

@@ -1,4 +1,4 @@
-"""The words of a search query, each with the forms in which a text may have it."""
+"""Splitting of a search query into words, each with the other spellings under which a text may have it."""
 
 from __future__ import annotations
 
@@ -32,19 +32,22 @@ _PREFIX_QUERY = re.compile(r"([^\W_]{2,})\*[,.;:!?)]*")
 
 
 class AskedWord(NamedTuple):
-    """A word of a search query, in its normal form.
-
-    `analysed` is the part that text analysis 1 reads. `forms` are other spellings of the same word. `names`
-    are hashed without stemming. `exact` has the names of precisely this thing, and texts with them are found
-    before texts that only may mean it. `is_beginning` marks a prefix, as in postg*.
-    """
+    """A word of a search query, in its normalised form."""
 
     word: str
     analysed: str
+    """The part of the word that the shared text analysis (version 1) reads."""
     forms: tuple[str, ...] = ()
+    """Other spellings of the same word."""
     names: tuple[str, ...] = ()
+    """The names that the word may stand for, which are hashed without stemming."""
     exact: tuple[str, ...] = ()
+    """The names that mean precisely this thing, such as C# as opposed to C.
+
+    Texts with such a name rank above texts that only might mean the same thing.
+    """
     is_beginning: bool = False
+    """Whether the word is a prefix, as in postg*."""
 
 
 def asked_words(text: str) -> list[AskedWord]:

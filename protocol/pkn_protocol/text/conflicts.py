@@ -13,12 +13,16 @@ BEGIN_MARKER = "<" * 7
 MIDDLE_MARKER = "=" * 7
 END_MARKER = ">" * 7
 MAX_WORDINGS = 16
-"""Limit on the wordings of one conflict, and on the nesting of conflicts. No merge has more versions."""
+"""Limit on the alternative wordings in one conflict, and on how deeply conflicts nest.
+
+No merge involves more versions than this.
+"""
 _LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
 NAMED_MARKER = re.compile(rf"^({BEGIN_MARKER}|{END_MARKER}) (.*)", re.MULTILINE)
 """Matches a conflict marker that is followed by an author's name.
 
-A merge that the user asks for writes such markers. In a stored text, such a line is only a quotation.
+Such markers are written by a merge that the user asks for. In a stored text, such a line is only a quotation
+and does not mark a conflict.
 """
 _Wordings = list[list[int]]
 
@@ -41,7 +45,10 @@ def split_lines(text: str) -> list[str]:
 
 
 def find_conflicts(lines: Sequence[str]) -> list[ConflictBlock]:
-    """Find the merge conflicts in a text. The markers of three versions nest, and count as one conflict."""
+    """Find the merge conflicts in a text.
+
+    A merge of three versions can leave nested markers. These count as one conflict.
+    """
     conflicts: list[ConflictBlock] = []
     # Each open block has its first line and its sides. A side is one wording, unless it has a nested
     # conflict.
@@ -88,9 +95,9 @@ def find_two_way_conflicts(lines: Sequence[str]) -> list[tuple[ConflictBlock, li
 
 
 def _find_separators(bare_lines: Sequence[str]) -> set[int]:
-    """Find the numbers of the lines that separate a conflict's wordings.
+    """Find the numbers of the `=======` lines that separate the wordings of a conflict.
 
-    Underlines of headings and the markers of quoted conflicts look the same.
+    Not every such line is a separator: it may also underline a heading, or belong to a quoted conflict.
     """
     separators = set[int]()
     is_quoted = False
@@ -117,9 +124,9 @@ def _extend_wordings(side: _Wordings, additions: _Wordings) -> None:
 
 
 def conflicts_by_name(lines: Sequence[str]) -> dict[str, ConflictBlock]:
-    """Map a stable name to each conflict, so that the user's choice still finds it after edits.
+    """Map a stable name to each conflict, so that the conflict can be found again after other edits.
 
-    The name has a hash of the conflict's text, and its position among identical conflicts.
+    The name consists of a hash of the conflict's text, and the conflict's position among identical conflicts.
     """
     by_digest = defaultdict(list)
     for conflict in find_conflicts(lines):
@@ -145,9 +152,10 @@ def resolve_conflict(text: str, name: str, choice: int | None) -> str | None:
 
 
 def resolve_conflicts(lines: Sequence[str], choices: Sequence[tuple[ConflictBlock, int | None]]) -> str:
-    """Return the text with several conflicts resolved. They must be given in the order of the text.
+    """Return the text with several conflicts resolved.
 
-    Each choice is the index of the wording to keep. None keeps all wordings.
+    `choices` must list the conflicts in the order of the text. Each conflict is paired with the index of the
+    wording to keep, or with None to keep all wordings.
     """
     resolved = list(lines)
     for conflict, choice in reversed(choices):

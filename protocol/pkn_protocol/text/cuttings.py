@@ -1,4 +1,4 @@
-"""Comparison of a cutting (an excerpt) with its source, which tells real edits from mere omissions."""
+"""Comparison of a cutting (an excerpt) with its source, to tell real edits from mere omissions."""
 
 from __future__ import annotations
 
@@ -21,10 +21,12 @@ def has_lines(text: str, part: str) -> bool:
 
 
 def with_left_out(whole: str, cutting: str) -> str:
-    """Return the source text `whole` with a cutting's edits applied. Lines that the cutting omits stay.
+    """Apply the edits made in a cutting (an excerpt) to its source text `whole`, and return the result.
+
+    Lines that the cutting merely omits stay in the result.
 
     Raises:
-        TooDifferent: comparing them would take too long.
+        TooDifferent: comparing the texts would take too long.
     """
     (before, trailing_blanks), (after, _) = _non_blank_lines(whole), _non_blank_lines(cutting)
     merged: list[_Line] = []
@@ -43,7 +45,7 @@ def with_left_out(whole: str, cutting: str) -> str:
 
 
 class _Line(NamedTuple):
-    """A non-empty line, with the number of empty lines above it and the number that it needs below."""
+    """A non-empty line, with the number of empty lines that it has above and needs below."""
 
     text: str
     blanks_above: int
@@ -62,7 +64,10 @@ def _non_blank_lines(text: str) -> tuple[list[_Line], int]:
 
 
 def _apply_rewordings(old: Sequence[_Line], new: Sequence[_Line]) -> list[_Line]:
-    """Return the old lines, with each new line replacing the line that it rewords, or else inserted."""
+    """Merge new lines into old lines, and return the result.
+
+    A new line that rewords an old line replaces it. Any other new line is inserted.
+    """
     old_words = [] if len(old) * len(new) > _MAX_LINE_PAIRS else [_word_set(line) for line in old]
     merged: list[_Line] = []
     position = 0

@@ -1,7 +1,8 @@
 """Three-way merge of sequences (diff3).
 
-An element of the base that both sides have kept is stable. Between two stable elements lies one chunk of each
-sequence. A chunk that one side changed is taken, and one that both changed differently is a conflict.
+The base is the sequence from which both sides started. An element of the base is "stable" if both sides have
+kept it. The stable elements cut all three sequences into corresponding chunks. If only one side changed a
+chunk, its version is taken. If both sides changed a chunk differently, the chunk is a conflict.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from pkn_protocol.values import value_class
 
 @value_class
 class Conflict:
-    """A chunk of the base, and the two different chunks that replace it."""
+    """A chunk of the original sequence (`base`), and the two different chunks that the sides put there."""
 
     base: list[str]
     one: list[str]
@@ -48,7 +49,10 @@ def diff3(base: list[str], one: list[str], other: list[str]) -> Iterator[list[st
 
 
 def narrowed(conflict: Conflict) -> Iterator[list[str] | Conflict]:
-    """Split a conflict at the elements that both sides share: these need no decision."""
+    """Split a conflict into smaller conflicts at the elements that both sides have in common.
+
+    The common elements need no decision, and are yielded as plain chunks.
+    """
     left = conflict.one
     right = conflict.other
     for tag, left_from, left_to, right_from, right_to in LineMatcher(None, left, right).get_opcodes():

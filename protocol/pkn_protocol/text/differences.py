@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from pkn_protocol.text.matching import LineMatcher, lines_of
 
 _CONTEXT_LINES = 3
-"""Unchanged lines before and after a change, as diff has them."""
+"""The number of unchanged lines shown before and after a change, the same as in the `diff` tool."""
 
 
 def unified_diff(before: str, after: str, names: tuple[str, str]) -> str:
     """Return the unified diff of two texts, empty if no line differs. A final newline is ignored.
 
     Raises:
-        TooDifferent: comparing them would take too long.
+        TooDifferent: comparing the texts would take too long.
     """
     lines = list(_diff_lines(_split_lines(before), _split_lines(after)))
     return "\n".join([f"--- {names[0]}", f"+++ {names[1]}", *lines, ""]) if lines else ""
@@ -38,5 +38,8 @@ def _diff_lines(a: list[str], b: list[str]) -> Iterator[str]:
 
 
 def _format_range(start: int, end: int) -> str:
-    """Format a range of lines as diff does: counted from 1, and an empty range from the line before it."""
+    """Format a range of lines for a hunk header, as the `diff` tool does.
+
+    Lines are counted from 1. An empty range is given by the number of the line before it.
+    """
     return str(end) if end - start == 1 else f"{start + 1 if end > start else start},{end - start}"

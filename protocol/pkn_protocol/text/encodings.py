@@ -97,9 +97,10 @@ def _text_codec(name: str) -> str | None:
 
 
 def decode_non_utf8(data: bytes) -> tuple[str, str] | None:
-    """Detect the encoding of bytes that are not UTF-8, and decode them. Return None if they are not text.
+    """Detect the encoding of bytes that are not UTF-8, and decode them.
 
-    Return the text and a message for the user, such as "converted from UTF-16 to UTF-8".
+    Return the text and a message for the user, such as "converted from UTF-16 to UTF-8". Return None if the
+    bytes are not text.
     """
     for bom, codec in _BYTE_ORDER_MARKS:
         if data.startswith(bom):
@@ -176,7 +177,10 @@ def _decode_declared_charset(data: bytes) -> tuple[str, str] | None:
 
 
 def _decode_damaged_utf8(data: bytes) -> tuple[str, str] | None:
-    """Decode UTF-8 that has a few invalid bytes. Return the text and a warning, or None if there are many."""
+    """Decode UTF-8 that has a few invalid bytes, and return the text with a warning for the user.
+
+    Return None if too many bytes are invalid.
+    """
     text = data.decode("utf-8", errors="surrogateescape")
     invalid_bytes = _INVALID_BYTE.findall(text)
     valid_chars = [char for char in set(text) if char > "\x7f" and not _INVALID_BYTE.match(char)]

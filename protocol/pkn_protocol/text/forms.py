@@ -14,21 +14,30 @@ from pkn_protocol.text.analysis import pieces
 from pkn_protocol.text.languages import STOP_WORDS
 
 AMBIGUOUS_WORDS = frozenset({"c", "f", "g", "j", "net"})
-"""Words that are also part of names such as C# and .NET. Analysis 1 confuses them with those names."""
+"""Words that are also part of names such as C# and .NET.
+
+The shared text analysis (version 1) drops symbols, so it cannot tell these words from the names.
+"""
 ALIASES = {"cpp": "c++", "csharp": "c#", "dotnet": ".net", "fsharp": "f#", "golang": "Go"}
 """Spelt-out aliases, mapped to the names with symbols or capitals that they stand for."""
 CASED_NAMES = frozenset({"Go", "R"})
-"""Names that become a different word in lower case."""
+"""Names that are distinguished from ordinary words only by their capital letter."""
 _GIVEN_NAMES = ("Al", "Don", "Ella", "Will")
 STOP_WORD_NAMES = frozenset(
     {*_GIVEN_NAMES, *(word.upper() for words in STOP_WORDS.values() for word in words)}
     - {"A", "AND", "I", "NOT", "OF", "OR", "THE"}
 )
-"""Stop words that are names if they are capitalised like this. They are hashed in upper case."""
+"""Stop words in the capitalisation that makes them names, such as IT and Will.
+
+Such a name is hashed in upper case.
+"""
 _DOTNET_PREFIXES = ("ado", "asp", "ml", "vb")
 
 _MAX_COMPOUND_PARTS = 4
-"""Longer compounds are addresses and paths, which people type with their separators."""
+"""Limit on the parts of a compound word that is also indexed without its separators.
+
+Longer compounds are addresses and paths, which people type with their separators.
+"""
 _SEPARATORS = "-_.'’‐‑"
 _SEPARATOR = re.compile(f"[{_SEPARATORS}]")
 # These begin only where a word does. A try from each letter of a long word would take quadratic time.
@@ -52,14 +61,23 @@ _VOWEL_POINTS = re.compile(
 _LETTER_VARIANTS = str.maketrans(
     "\u0671\u0649\u06cc\u06a9\u0629\u06c1\u06d5", "\u0627\u064a\u064a\u0643\u0647\u0647\u0647"
 )
-"""Table that unifies letters which keyboards and habits exchange: alef, yeh, kaf and heh."""
+"""Translation table that unifies the variants of the Arabic letters alef, yeh, kaf and heh.
+
+People use these variants interchangeably, depending on keyboard and habit.
+"""
 _HEBREW_AND_LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
-"""Matches words in the scripts from Hebrew on. No earlier script has vowel points or its own digits."""
+"""Matches words in Hebrew and in the scripts that follow Hebrew in Unicode.
+
+No earlier script has vowel points or digits of its own.
+"""
 _DIGIT = re.compile(r"\d")
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
 _TYPED_UMLAUT = re.compile("(?<![aeiou])([aou])e(?![aeiou])")
 _MIN_UMLAUT_CHARS = 5
-"""Shorter words with ae, oe or ue are mostly from languages without umlauts."""
+"""Minimum length of a word in which ae, oe or ue is read as an umlaut.
+
+Shorter words with these pairs are mostly from languages without umlauts.
+"""
 
 
 class PieceKind(Enum):
@@ -67,7 +85,7 @@ class PieceKind(Enum):
 
     WORD = auto()
     NAME = auto()
-    """Hashed as it is: neither stemmed nor a stop word."""
+    """A name such as C#, which is hashed as it is. It is never stemmed or dropped as a stop word."""
     RUN = auto()
     """Characters of a script without spaces, which may be several words."""
 
@@ -114,7 +132,10 @@ def _piece_at(normal: str, start: int, end: int) -> Piece:
 
 
 def in_run(run: Piece) -> Iterator[Piece]:
-    """Yield the search terms of a run without spaces: bigrams, and characters that are words alone."""
+    """Yield the search terms in a run of a script without spaces.
+
+    The terms are all bigrams, and the single characters that can be words by themselves.
+    """
     is_single_char = run.end - run.start == 1
     for position, char in enumerate(run.word, run.start):
         if position + 1 < run.end:
@@ -129,12 +150,15 @@ def in_run(run: Piece) -> Iterator[Piece]:
 
 
 def exact_name(word: str) -> str:
-    """Return the string to hash for one of `AMBIGUOUS_WORDS` where it is not part of a name such as C#."""
+    """Return the string to hash for one of `AMBIGUOUS_WORDS` when it stands alone, such as C but not C#."""
     return f"{word}="
 
 
 def without_points(word: str) -> str:
-    """Respell a normalised word as usually typed: no vowel points, one form of each letter, ASCII digits."""
+    """Respell a normalised word as people usually type it.
+
+    Vowel points are removed, variants of a letter are unified, and digits become ASCII digits.
+    """
     if word.isascii():
         return word
     return normalize("NFC", _HEBREW_AND_LATER_SCRIPTS.sub(_simplify_spelling, normalize("NFD", word)))
@@ -158,7 +182,10 @@ def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator
 
 
 def numbers(normal: str) -> Iterator[str]:
-    """Yield the versions, dates and amounts that have separators: `3.11`, and `1000` for 1,000."""
+    """Yield the numbers with separators in a text, such as versions, dates and amounts.
+
+    Thousands separators are removed, so 1,000 gives `1000`. Other numbers stay as they are, such as `3.11`.
+    """
     for match in _NUMBERS.finditer(normal):
         number = match.group()
         yield re.sub(r"\D", "", number) if _GROUPED_DIGITS.fullmatch(number) else number
@@ -181,7 +208,10 @@ def stop_word_names(token: str) -> list[str]:
 
 
 def umlauts(word: str) -> Iterator[str]:
-    """Yield a word's other spelling, if any: ä as ae, or ae as a, and likewise for ö and ü."""
+    """Yield a word's other spelling with regard to umlauts, if it has one.
+
+    An ä is respelt as ae, and an ae as a plain a. The same goes for ö and ü.
+    """
     if not word.isascii():
         typed = word.translate(_UMLAUTS)
         if typed != word:

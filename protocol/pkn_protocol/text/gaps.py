@@ -17,6 +17,6 @@ FRONT_MATTER = re.compile(r"\ufeff?---[ \t]*\r?\n.*?\n(?:---|\.\.\.)", re.DOTALL
 def split_at_gaps(line: str, *, is_front_matter: bool) -> list[str]:
     """Split a line of text or of front matter at the placeholders for erased words.
 
-    In plain prose, "(erased)" in round brackets is the writer's own text and no placeholder.
+    In plain prose, "(erased)" in round brackets is not a placeholder, but the writer's own text.
     """
     return (ANY_GAP if is_front_matter or "[[" in line or "[^" in line else _BRACKETED_GAP).split(line)

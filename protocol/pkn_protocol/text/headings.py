@@ -1,4 +1,4 @@
-"""The headings of a Markdown text, as the local index counts them (SPEC, Search, Headings)."""
+"""Detection of a Markdown text's headings, and their weight in the local index (SPEC, Search, Headings)."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from collections.abc import Collection, Iterable, Iterator
 from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, MIDDLE_MARKER
 
 HEADING_WEIGHT = 0.3
-"""Weight of a word in a heading, which is added to its weight in the text."""
+"""The extra weight of a word that is in a heading, on top of the word's weight in the text."""
 _HEADING_KEY_MASK = 0x696969
-"""An arbitrary mask that separates the stems of headings from the same stems in texts."""
+"""An arbitrary XOR mask that turns a stem into the index key for its occurrences in headings."""
 _FREQUENCY_BY_LENGTH = {1: 8, 2: 3, 3: 2}
 """The term frequency that a heading's word gets, by the number of stems in the heading.
 
@@ -31,7 +31,7 @@ _CLOSING_FENCE_OR_LINE = re.compile(rf"{_CLOSING_FENCE.pattern}|\n( *+)\S")
 _LIST_ITEM = re.compile(
     rf"\n( ?{_LIST_MARKER})[^\n]*+(?>(?:\n[^\W\d]|(?>\n[ \t\r]*+(?=\n))*+\n(?:  |\t))[^\n]*+)*+"
 )
-"""A list item, with its indented and blank lines and those that continue a paragraph."""
+"""Matches a whole list item, including its indented lines, blank lines and continuation lines."""
 _SETEXT_HEADING_START = re.compile(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^\s#>|<~]")
 
 
@@ -95,10 +95,14 @@ def heading_keys(stems: Iterable[int]) -> frozenset[int]:
 
 
 def heading_frequencies(headings: Iterable[Collection[int]], title: Collection[int]) -> dict[int, int]:
-    """Map the index key of each stem in the headings to the frequency that its shortest heading gives.
+    """Map the index key of each stem in the headings to a term frequency.
 
-    Stems of a short `title` count as much as any heading, and those of a long one once if a heading has them.
-    Otherwise the headings of "Security policy" would lift it above the page "Security".
+    The frequency depends on the shortest heading that has the stem. If the `title` is short, its stems get
+    the highest frequency. If the title is long, its stems get the frequency 1, and only if they are in a
+    heading.
+
+    Without these rules for titles, the page "Security policy" could outrank the page "Security" through its
+    headings.
     """
     sizes = {stem: len(stems) for stems in sorted(headings, key=len, reverse=True) for stem in stems}
     sizes |= dict.fromkeys(title, 1) if len(title) <= 2 else dict.fromkeys(sizes.keys() & title, 0)

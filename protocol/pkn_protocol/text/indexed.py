@@ -17,21 +17,26 @@ from pkn_protocol.values import value_class
 
 @value_class
 class IndexedText(Sketch):
-    """All that the local index stores about a text: a sketch without a size limit, and more.
+    """Everything that the local index stores about a text.
 
-    `words` has the text's `listed_words`, one per line. `title` has `both_stems` of the item's title, if they
-    were computed with the others. `headings` has the frequency classes of the `heading_keys`.
+    It extends a sketch (the text's stems with their frequencies), but has no limit on the number of stems.
     """
 
     vector: TermVector
     words: str = ""
+    """The text's `listed_words`, one per line."""
     title: BothStems | None = None
+    """The result of `both_stems` for the item's title, if it was computed along with the text's stems."""
     passages: PassageIndex | None = None
     headings: Mapping[int, int] = field(default_factory=dict)
+    """The frequency class of each of the text's `heading_keys`."""
 
 
 def stems_for_index(stems: TextStems, words: Collection[str], title: BothStems | None = None) -> IndexedText:
-    """Build an `IndexedText` by counting a text's `whole_stems`. Its length is that of analysis 1."""
+    """Build an `IndexedText` by counting a text's `whole_stems`.
+
+    The text's length counts only the stems of the shared text analysis (version 1).
+    """
     sketch = sketch_of_counts(Counter(stems.whole).items(), len(stems.analysed))
     return IndexedText(
         sketch.analyser, sketch.length, sketch.classes, term_vector(stems), "\n".join(words), title

@@ -1,4 +1,7 @@
-"""Stemming for the local index in languages that analysis 1 does not stem (SPEC, Text, The local index)."""
+"""Stemming of further languages, for the local index only (SPEC, Text, The local index).
+
+The text analysis that all peers share (version 1) does not stem these languages.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,7 @@ LOCAL_STEMMERS = {
     "tr": "turkish",
     "yi": "yiddish",
 }
-"""Language to Snowball algorithm."""
+"""The name of the Snowball algorithm for each language that only the local index stems."""
 
 
 def read_as(lang: str) -> str:
@@ -62,7 +65,10 @@ def word_stems(word: str, langs: Collection[str]) -> frozenset[int]:
 
 @word_cache(maxsize=1024)
 def unhashed_stems(word: str, lang: str) -> frozenset[str]:
-    """Return a normalised word and its stem in a language as strings, which cannot collide as hashes do."""
+    """Return a normalised word and its stem in a language, as strings.
+
+    Unlike stem hashes, the strings cannot collide.
+    """
     forms = {word[:WORD_CHARS], without_points(word[:WORD_CHARS])}
     if algorithm := STEMMERS.get(primary(lang)) or LOCAL_STEMMERS.get(primary(lang)):
         forms |= set(map(stemmer(algorithm), forms))
@@ -70,7 +76,7 @@ def unhashed_stems(word: str, lang: str) -> frozenset[str]:
 
 
 class LocalStemmer:
-    """The stemmer of one of `LOCAL_STEMMERS`. Threads must not share it."""
+    """The stemmer for one of the languages in `LOCAL_STEMMERS`. Threads must not share a stemmer."""
 
     def __init__(self, language: str) -> None:
         self._algorithm = LOCAL_STEMMERS[language]
@@ -81,9 +87,9 @@ class LocalStemmer:
         return self._hash_stem(self._stem_word(word[:WORD_CHARS]) or word)
 
     def asked_by(self, word: str) -> tuple[int, int]:
-        """Return the hashes to search for a query's word: of its stem, and of the unstemmed word.
+        """Return the two hashes to look up for a query word: that of its stem, and that of the word itself.
 
-        The word itself is often the stem of its other forms.
+        The word itself is included because it is often the stem of its inflected forms.
         """
         return self.stem_of(word), self._hash_stem(word)
 

@@ -15,11 +15,11 @@ from pkn_protocol.text.stop_words import STOP_WORDS as STOP_WORDS
 from pkn_protocol.text.telltales import guess_by_telltale_words
 
 STEMMERS = {"de": "german", "en": "english", "es": "spanish", "fr": "french", "ru": "russian"}
-"""Language to Snowball algorithm; words of other languages are not stemmed."""
+"""The name of the Snowball algorithm for each language that the shared text analysis stems."""
 LANGUAGES = tuple(sorted(STEMMERS))
 """The languages with stemmer and stop words."""
 UNSTEMMED = ""
-"""The code under which the analysis treats all other languages alike."""
+"""The language code that stands for every language without a stemmer."""
 
 # Frequent words of languages without a stemmer, so that they are not taken for a neighbour. Used by the guess
 # alone; no analysis depends on them.
@@ -73,13 +73,22 @@ _SCRIPT_RANGES = sorted(
 )
 _SCRIPT_STARTS = [first for first, _, _ in _SCRIPT_RANGES]
 _SAMPLE_CHARS = 300
-"""Characters sampled from a text's beginning, and again from its middle: a hundred words together."""
+"""Length of each of the two samples of a text, from its beginning and from its middle.
+
+Together the samples have about a hundred words.
+"""
 _SCRIPT_SHARE_DIVISOR = 3
-"""A script decides the language if at least one letter in this many belongs to it."""
+"""A script decides the language if at least one in this many of the text's letters is in that script."""
 _OWN_LETTERS_DIVISOR = 50
-"""A language's own letters decide if they are at least one in this many of the script's letters."""
+"""The threshold for telling apart languages that share a script, such as Ukrainian and Russian.
+
+A language is chosen if the text has at least one of its special letters for every this many shared letters.
+"""
 _MIN_WORDS = 3
-"""Fewer words are often names, or in another language than the note that will grow from them."""
+"""Minimum number of distinct words from which a language is guessed.
+
+The first words of a new note are often names, or in another language than the finished note.
+"""
 _FREQUENT_WORD_SCORE = 6
 """The score that a frequent word adds to its language, on the scale of the module `letters`."""
 _DEFAULT_LANGUAGE_SCORE = 6
@@ -88,9 +97,12 @@ _FENCED_CODE = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
 _CODE = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
 _WORD = re.compile(r"[^\W\d_]+")
 _PACKED_SCORES = Struct(f"<{len(LATIN_LANGUAGES)}H")
-"""The scores of all languages packed together, with 16 bits for each."""
+"""The layout of the integer that holds the scores of all languages, with 16 bits for each."""
 _NON_LETTERS_TO_SPACES = {code: " " for code in range(128) if not chr(code).isalpha()}
-"""Table that leaves only the words of an ASCII text, which is quicker than searching for them."""
+"""Translation table that turns all ASCII characters except letters into spaces.
+
+Splitting the translated text is quicker than searching for its words.
+"""
 
 
 def primary(lang: str) -> str:
@@ -99,7 +111,10 @@ def primary(lang: str) -> str:
 
 
 def analysed_as(lang: str) -> str:
-    """Return the language whose stemmer and stop words serve for a tag: one of LANGUAGES, or UNSTEMMED."""
+    """Return the language whose stemmer and stop words are used for a language tag.
+
+    The result is one of `LANGUAGES`, or `UNSTEMMED`.
+    """
     subtag = primary(lang)
     return subtag if subtag in STEMMERS else UNSTEMMED
 
@@ -107,7 +122,7 @@ def analysed_as(lang: str) -> str:
 def guess_language(text: str, default: str) -> str:
     """Guess a text's language by its script, or else by its words and letters. Fall back on `default`.
 
-    The guess is a hint for the writer's own machine. On the wire, only the record's `lang` counts.
+    Only the writer's own machine uses the guess. Peers go by the record's `lang` field alone.
     """
     prose = _FENCED_CODE.sub(" ", text) if "```" in text else text
     sample = prose

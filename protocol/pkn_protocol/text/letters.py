@@ -1,8 +1,10 @@
 """Frequencies of letter trigrams in the languages of the Latin script, for guessing a text's language.
 
-`python -m tests.protocol.text.make_letters` prints the table. An entry is three letters, where `_` is the
-start or end of a word, and one digit for each language. The digit says how many times the trigram's share
-doubles above the smallest share that counts. No text analysis depends on the table.
+`python -m tests.protocol.text.make_letters` prints the table. Each entry has three letters, followed by one
+digit for each language. A `_` stands for the start or end of a word. The digit is the trigram's frequency on
+a binary log scale: the number of doublings above the lowest frequency that counts.
+
+No text analysis depends on the table.
 """
 
 from __future__ import annotations
@@ -10,7 +12,10 @@ from __future__ import annotations
 from functools import lru_cache
 
 LANE_BITS = 16
-"""Width of each language's bit field ("lane") in one large integer, so that all scores add at once."""
+"""Width in bits of each language's field ("lane") in a packed integer of scores.
+
+With the scores packed, a single addition adds the scores of all languages.
+"""
 
 
 def triples(word: str) -> list[str]:

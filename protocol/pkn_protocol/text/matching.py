@@ -1,4 +1,4 @@
-"""Comparison of two texts line by line, in bounded time: texts come from peers."""
+"""Line-by-line comparison of two texts, with a limit on the work because the texts may come from peers."""
 
 from __future__ import annotations
 
@@ -9,20 +9,20 @@ from itertools import accumulate
 from pkn_protocol.aliases import add_aliases
 
 MAX_STEPS = 10_000_000
-"""Limit on the pairs of equal lines that one comparison examines, which take some seconds.
+"""Limit on the pairs of equal lines that one comparison examines.
 
-Texts that people write need only thousands.
+Reaching the limit takes a few seconds. Texts that people write need only thousands of pairs.
 """
 
 
 class TooDifferent(ValueError):
-    """Two texts that repeat so many lines that comparing them would take minutes."""
+    """Error for two texts that have so many repeated lines that comparing them would take minutes."""
 
 
 class LineMatcher(SequenceMatcher[str]):
-    """`difflib`'s matcher, which gives up after `MAX_STEPS`.
+    """A `difflib.SequenceMatcher` that gives up after `MAX_STEPS`.
 
-    All methods raise TooDifferent.
+    Any method may raise TooDifferent.
     """
 
     a: Sequence[str]

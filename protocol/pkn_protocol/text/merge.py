@@ -35,12 +35,12 @@ class MergedText:
 def merge_texts(
     base: str | None, one: str, other: str, names: tuple[str, str] = ("one version", "the other")
 ) -> MergedText:
-    """Merge two texts that were both written from `base`. `names` label the conflict markers.
+    """Merge two texts that were both edited from the text `base`. `names` label the conflict markers.
 
-    Without a base it is unknown who changed a line, so every difference becomes a conflict.
+    If `base` is None, nothing shows who changed a line, so every difference becomes a conflict.
 
     Raises:
-        TooDifferent: comparing them would take too long.
+        TooDifferent: comparing the texts would take too long.
     """
     parts = list(_merge_chunks(base, one, other))
     if base is not None and (duplicated := _find_duplicated_lines(parts, base, one, other)):
@@ -56,7 +56,7 @@ def merge_texts(
 
 
 def count_conflicts(text: str) -> int:
-    """Count the conflicts in a text whose markers carry no names."""
+    """Count the merge conflicts in a text. Only conflicts whose markers carry no names are counted."""
     return len(find_conflicts(split_lines(text))) if BEGIN_MARKER in text else 0
 
 
@@ -70,10 +70,10 @@ def merge_cleanly(base: str, one: str, other: str) -> str | None:
 
 
 def merge_bases(base: str | None, one: str, other: str) -> str:
-    """Merge two common ancestors into the base for a further merge.
+    """Merge two common ancestors into one text, which serves as the base of a further merge.
 
-    A conflict becomes a placeholder line that no version has. So both sides count as having changed it,
-    whatever they say.
+    A conflict is replaced by a placeholder line that no real version has. In the further merge, both sides
+    therefore count as having changed that line, whatever their wording.
     """
     lines: list[str] = []
     for part in _merge_chunks(base, one, other):
@@ -99,7 +99,10 @@ def merge_values(base: _Value | None, values: Sequence[_Value]) -> tuple[_Value,
 
 
 def merge_tags(base: Sequence[str], versions: Sequence[Sequence[str]]) -> tuple[str, ...]:
-    """Merge the tags of several versions. Tags that any version added stay, and removed tags go."""
+    """Merge the tags of several versions that were edited from the tags `base`.
+
+    A tag that any version added is kept. A tag that any version removed is dropped.
+    """
     all_tags = dict.fromkeys(tag for tags in versions for tag in tags)
     return tuple(tag for tag in all_tags if tag not in base or all(tag in tags for tags in versions))
 
@@ -132,7 +135,10 @@ def _conflict_free_lines(parts: Iterable[Sequence[str] | Conflict]) -> Iterator[
 
 
 def _find_duplicated_lines(parts: Iterable[Sequence[str] | Conflict], *texts: str) -> set[str]:
-    """Find the lines that each text has once and the merge twice, because both sides moved them."""
+    """Find the lines that occur twice in the merge result, but only once in each of `texts`.
+
+    Such a line is duplicated because both sides moved it.
+    """
     duplicated = {
         line for line, count in Counter(_conflict_free_lines(parts)).items() if count == 2 and line.strip()
     }

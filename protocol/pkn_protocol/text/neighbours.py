@@ -1,4 +1,4 @@
-"""Merge of changes to neighbouring lines, and of two insertions at one place."""
+"""Automatic merging of changes to adjacent lines, and of two insertions at the same position."""
 
 from __future__ import annotations
 
@@ -63,9 +63,9 @@ def _join_insertions(left: list[str], right: list[str]) -> list[str]:
 
 
 def _split_entries(lines: list[str]) -> list[str] | None:
-    """Group lines into list items or table rows, with their indented and blank lines.
+    """Group lines into list items or table rows, each with the indented and blank lines that follow it.
 
-    Return None if there is any other text.
+    Return None if any line belongs to neither a list item nor a table row.
     """
     entries: list[list[str]] = []
     leading_blanks: list[str] = []

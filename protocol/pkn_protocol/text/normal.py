@@ -1,4 +1,4 @@
-"""Normalisation of text, with the origin of each resulting code point in the source (SPEC, Text)."""
+"""Unicode normalisation of text for searching, with a map back to the original positions (SPEC, Text)."""
 
 from __future__ import annotations
 
@@ -30,10 +30,11 @@ _JOINING_JAMO = re.compile("[\u1161-\u1175\u11a8-\u11c2]")
 
 
 def normal_form(text: str) -> str:
-    """Normalise a text for searching: NFKC, case-folded, without invisible characters or loose accents.
+    """Normalise a text for searching: apply NFKC and case folding, and remove invisible characters.
 
-    Unassigned code points become spaces. Nothing composes across white space, so the parts between white
-    space can be normalised separately.
+    Accents that do not combine with a letter are removed too, and unassigned code points become spaces.
+    Characters never combine across white space, so the parts between white space can be normalised
+    separately.
     """
     if text.isascii():
         return text.lower()
@@ -61,7 +62,10 @@ def without_accents(word: str) -> str:
 
 
 def normal_form_with_places(text: str) -> tuple[str, list[int], list[int]]:
-    """Return a text's normal form, and the start and end in `text` of each resulting code point."""
+    """Return a text's normal form, with two lists that map it back to the original.
+
+    For each code point of the normal form, the lists give the start and the end of its source in `text`.
+    """
     if text.isascii():
         return text.lower(), list(range(len(text))), list(range(1, len(text) + 1))
     parts: list[str] = []
@@ -93,7 +97,7 @@ def _independent_parts(text: str) -> Iterator[tuple[int, int]]:
 
 @lru_cache(maxsize=4096)
 def _joins_previous(char: str) -> bool:
-    """Tell whether a code point may change, or be changed by, the one before it."""
+    """Tell whether normalisation may combine a code point with the one before it, or change either."""
     if char.isascii():
         return False
     if _INVISIBLE.match(char) or _JOINING_JAMO.match(char):

@@ -1,7 +1,8 @@
-"""Splitting of a text into passages, so that a search reads only a few sentences of it (SPEC, On disk).
+"""Splitting of a text into passages, so that a search needs to read only a few sentences (SPEC, On disk).
 
-A passage is a heading, or about two sentences below one. Each begins at the start of a token. Its words are
-hashed as they are rendered, and also as the source has them if that differs.
+A passage is either a heading or about two sentences of body text. Each passage begins at the start of a
+token. A passage's words are hashed in their rendered form. If the Markdown source has different words, these
+are hashed too.
 """
 
 from __future__ import annotations
@@ -29,22 +30,27 @@ _REST_OF_MARKUP = re.compile(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
 """Matches the rest of a link, tag or comment, which must stay in one passage."""
 _CLAUSE_END = re.compile("[、。，：；（）]")
 _CONTEXT_BYTES = 8 * HASH_BYTES
-"""How far a phrase in the source text may reach into an adjacent passage that has no markup."""
+"""Bytes of word hashes that are kept at the edge of a passage without markup, next to one with markup.
+
+They set how far a phrase in the source text may reach into the passage without markup.
+"""
 
 
 class PassageStarts(NamedTuple):
-    """Parallel arrays with the start offsets of each passage, and the end of the last one.
-
-    `tokens` and `stems` are offsets in the term vector, `words` and `source_words` in the word hashes.
-    `headings` has 0 for a passage of text, and n for the nth heading with the same words.
-    """
+    """Parallel arrays with the start offsets of each passage, and the end of the last one."""
 
     chars: NDArray[np.intp]
+    """The offsets in the text."""
     tokens: NDArray[np.intp]
+    """The offsets among the tokens of the term vector."""
     stems: NDArray[np.intp]
+    """The offsets among the stems of the term vector."""
     words: NDArray[np.intp]
+    """The offsets in the word hashes, for the rendered passages."""
     headings: NDArray[np.intp]
+    """Not an offset: 0 for a passage of body text, and n for the nth heading with the same words."""
     source_words: NDArray[np.intp]
+    """The offsets in the word hashes, for the passages' source text."""
 
 
 class PassageIndex(NamedTuple):
@@ -62,7 +68,7 @@ class PassageIndex(NamedTuple):
         return PassageStarts(*numbers.reshape(len(PassageStarts._fields), -1))
 
     def find(self, hashes: bytes, starts: PassageStarts) -> Iterator[tuple[int, int]]:
-        """Yield the first and the last passage of each occurrence of a sequence of word hashes."""
+        """Find a sequence of word hashes. Yield the first and the last passage that each occurrence spans."""
         for word_starts in (starts.words, starts.source_words):
             position = HASH_BYTES * word_starts.item(0)
             end = HASH_BYTES * word_starts.item(-1)
@@ -76,16 +82,15 @@ class PassageIndex(NamedTuple):
 
 
 class DividedText(NamedTuple):
-    """The result of `index_passages`: a text's passages, and the stems of each heading.
-
-    `stems` include those of the `rendered_tokens`, which only the rendered text has, such as CO2 for
-    `CO<sub>2</sub>`.
-    """
+    """The result of `index_passages`."""
 
     passages: PassageIndex
     headings: list[set[int]]
+    """The stems of each heading."""
     stems: TextStems
+    """The text's stems, including the stems of `rendered_tokens`."""
     rendered_tokens: list[str]
+    """The tokens that only the rendered text has, such as CO2 for `CO<sub>2</sub>`."""
 
 
 def index_passages(
@@ -179,7 +184,11 @@ def _rendered_only_tokens(plain: str, source: str) -> str:
 
 
 def _keep_differing_hashes(source_hashes: list[bytes], rendered_hashes: list[bytes]) -> list[bytes]:
-    """Keep the source hashes only of passages that render differently, and the edges of their neighbours."""
+    """Drop the source word hashes that the rendered hashes make redundant.
+
+    A passage keeps its source hashes if they differ from its rendered hashes. An adjacent passage keeps only
+    the hashes at its edge, so that a phrase can cross the boundary.
+    """
     differs = [*map(bytes.__ne__, source_hashes, rendered_hashes), False]
     return [
         passage_hashes
@@ -197,7 +206,10 @@ def without_title_heading(text: str, title: str) -> str:
 
 
 def _split_passages(text: str, position: int, *, is_markdown: bool) -> Iterator[tuple[int, int, str]]:
-    """Yield each passage from `position` on as its start, its end, and its text if it is a heading."""
+    """Yield each passage from `position` on, as (start, end, heading).
+
+    `heading` is the heading's text if the passage is a heading, and is empty for any other passage.
+    """
     page_breaks = (
         (page_break.end(), page_break.end(), "") for page_break in re.finditer(f"{PAGE_BREAK}+", text)
     )

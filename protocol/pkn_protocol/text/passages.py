@@ -1,7 +1,7 @@
-"""Quoting of a text's passages, and finding them again after edits (SPEC, Records, Quotes).
+"""Quoting of passages in a text, and finding the quoted passages again after edits (SPEC, Records, Quotes).
 
-A quote that lands on another sentence is worse than one that is lost. So each rule gives up when in doubt. A
-quote's "twins" are the other occurrences of the same words.
+Attaching a quote to the wrong sentence is worse than losing the quote, so each rule gives up when in doubt.
+The other occurrences of a quote's words in the same text are called the quote's "twins".
 """
 
 from __future__ import annotations
@@ -22,11 +22,15 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.model import Quote, QuoteOccurrence
 
 _MIN_DISTINCTIVE_BYTES = 32
-"""Less text than this may well occur in an unrelated sentence."""
+"""The length from which a match is distinctive. A shorter match may well be in an unrelated sentence."""
 _MARGIN_BYTES = 8
-"""An occurrence must share this much more context with a quote than its twins did. Less may be chance."""
+"""The extra context that an occurrence must match, to be told apart from identical words elsewhere.
+
+The occurrence must match this many more bytes of the quote's context than any other occurrence did when the
+quote was made. A smaller lead may be chance.
+"""
 _COINCIDENCE_BYTES = 4
-"""Any two contexts may share fewer bytes than this by chance."""
+"""A match of fewer bytes than this between two contexts is treated as a coincidence."""
 _MAX_OCCURRENCES = 1000
 _ANCHOR_CHARS = 10
 """Length of the pieces of context that are searched for, to locate a reworded passage."""
@@ -34,13 +38,17 @@ _MAX_WINDOWS = 3
 _MAX_WORD_PAIRS = 20_000
 """Limit on the pairs of equal words in one comparison, since quotes and texts come from peers."""
 _MIN_UNCHANGED_SHARE = 0.6
-"""The share of a passage, and of its sentence, that must be unchanged for a match."""
+"""The share of a quoted passage that must be unchanged for a match.
+
+The same share of the sentence around the passage must be unchanged too.
+"""
 _MIN_CONTEXT_SHARE = 0.8
 """The share of the context that must match on each side of a reworded passage.
 
-Entries of a list are often much alike.
+The share is high because the entries of a list are often much alike.
 """
 UNSPACED_RANGES = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
+"""The character ranges of the scripts without spaces, for use in a regular expression's character class."""
 _TOKEN = lazy_pattern(rf"[^\W{UNSPACED_RANGES}]+|\S")
 _SENTENCE_END = re.compile(r"\n|(?<=[.?!]) |(?<=[。！？])")
 _TWO_LETTERS = lazy_pattern(rf"[^\W{UNSPACED_RANGES}]{{2}}")
@@ -58,9 +66,9 @@ def remove_whitespace(text: str) -> str:
 
 
 class QuotableText:
-    """A text as its reader sees it, in which passages can be quoted and quotes found again.
+    """A rendered text, in which passages can be quoted and earlier quotes can be found again.
 
-    Line feeds separate its blocks.
+    The text's blocks, such as paragraphs, are separated by line feeds.
     """
 
     def __init__(self, text: str) -> None:
@@ -70,7 +78,10 @@ class QuotableText:
         self._word_starts = [0, *accumulate(map(len, words))]
 
     def occurrences(self, selection: str, before: str = "", after: str = "") -> list[Span]:
-        """Find words that a user typed or selected. Keep the occurrences that fit the context best."""
+        """Find the occurrences of words that a user typed or selected.
+
+        If the context `before` or `after` is given, return only the occurrences that fit it best.
+        """
         spans = self._find_exact(Quote(selection, before, after))
         if before or after:
             before = remove_whitespace(before)
@@ -145,13 +156,16 @@ class QuotableText:
         )
 
     def _find_in_similar_sentences(self, quote: Quote) -> dict[Span, float]:
-        """Map each occurrence of a quote in a sentence like its own to the overlap of the sentences."""
+        """Find the occurrences of a quote's words whose sentence resembles the quote's original sentence.
+
+        Map each occurrence to the share of words that the two sentences have in common.
+        """
         quote_words = Counter(_sentence_words(quote))
         overlaps = {span: self._sentence_overlap(quote_words, span) for span in self._find_exact(quote)}
         return {span: overlap for span, overlap in overlaps.items() if overlap >= _MIN_UNCHANGED_SHARE}
 
     def _sentence_overlap(self, sentence: Counter[str], span: Span) -> float:
-        """Return the share of a sentence's words that occur in the sentence around a span."""
+        """Return the share of the words in `sentence` that also occur in the sentence around `span`."""
         span_words = Counter(self._sentence_at(span))
         # A sentence may grow, but a few words within a long one are something else.
         return (sentence & span_words).total() / max(sentence.total(), span_words.total() / 2, 1)
@@ -165,7 +179,10 @@ class QuotableText:
         return before, _truncate_utf8(self.text[span.end : span.end + limit], limit)
 
     def _find_reworded(self, quote: Quote) -> Span | None:
-        """Find a passage with most of the quote's words, between most of its context on both sides."""
+        """Find a quote's passage after it was reworded.
+
+        The passage must still have most of the quote's words, and most of the quote's context on each side.
+        """
         has_words = any(map(str.isalnum, quote.exact))
         if not has_words or (quote.twins is not None and quote.twins.likeness > _MIN_DISTINCTIVE_BYTES):
             return None
@@ -191,7 +208,10 @@ class QuotableText:
         return None if spans and not quote.twins else matches[0]
 
     def _candidate_windows(self, quote: Quote) -> Iterator[Span]:
-        """Yield the regions of the text around those pieces of a quote's context that occur only once."""
+        """Yield the regions of the text in which a reworded quote may lie.
+
+        Each region surrounds a short piece of the quote's context that occurs exactly once in the text.
+        """
         radius = 2 * len(quote.before + quote.exact + quote.after)
         windows = list[Span]()
         for side in (remove_whitespace(quote.before), remove_whitespace(quote.after)):
@@ -209,7 +229,10 @@ class QuotableText:
                     yield Span(max(offset - radius, 0), offset + radius)
 
     def _align_in_window(self, quote: Quote, window: Span, intact: Span | None) -> Span | None:
-        """Align a quote and its context with the words in a window. Return its span if enough matches."""
+        """Align a quote and its context with the words in a region of the text.
+
+        Return the span of the quoted passage if enough words match, or else None.
+        """
         old_text = quote.before + quote.exact + quote.after
         new_tokens = list(_TOKEN.finditer(self.text, *window))
         old_tokens = list(_TOKEN.finditer(old_text))
@@ -248,7 +271,10 @@ class QuotableText:
         return span if is_mostly_unchanged or span == intact else None
 
     def _find_exact(self, quote: Quote) -> list[Span]:
-        """Find a quote's exact words. Very common words count only together with their nearest context."""
+        """Find all occurrences of a quote's exact words.
+
+        If the words occur very often, only occurrences that also have the quote's nearest context count.
+        """
         words = remove_whitespace(quote.exact)
         if len(offsets := _find_offsets(self._compact_text, words)) == _MAX_OCCURRENCES:
             before = remove_whitespace(quote.before)[-_ANCHOR_CHARS:]
@@ -259,7 +285,7 @@ class QuotableText:
         return [self._from_compact_offsets(offset, offset + len(words)) for offset in offsets]
 
     def _find_loosely(self, words: str) -> list[Span]:
-        """Find words by their letters and digits alone, in any case."""
+        """Find words by their letters and digits alone, ignoring upper and lower case."""
         letters, offsets = self._folded_letters
         pattern = "".join(map(_fold_char, words))
         return [
@@ -299,9 +325,10 @@ def _find_offsets(text: str, pattern: str, limit: int = _MAX_OCCURRENCES) -> lis
 
 
 def _is_unambiguous(quote: Quote, scores: tuple[int, int], index: int, count: int) -> bool:
-    """Tell whether an occurrence's context proves that it is the quoted one.
+    """Tell whether the context of an occurrence proves that it is the occurrence that was quoted.
 
-    It is number `index` of `count` occurrences. `scores` has the matching bytes before and after it.
+    The text has `count` occurrences, and this one has the index `index`. `scores` has the numbers of context
+    bytes that match before and after the occurrence.
     """
     sizes = (_utf8_size(remove_whitespace(quote.before)), _utf8_size(remove_whitespace(quote.after)))
     twins = quote.twins
@@ -327,7 +354,7 @@ def _is_unambiguous(quote: Quote, scores: tuple[int, int], index: int, count: in
 
 
 def _sentence_context(quote: Quote) -> tuple[str, str]:
-    """Cut a quote's context down to the parts that belong to its sentences."""
+    """Return a quote's context before and after it, cut down to the sentences that the quote lies in."""
     full_text = quote.before + quote.exact + quote.after
     end = len(quote.before + quote.exact)
     ends = [match.start() for match in _SENTENCE_END.finditer(full_text)]
@@ -338,7 +365,7 @@ def _sentence_context(quote: Quote) -> tuple[str, str]:
 
 
 def _sentence_words(quote: Quote) -> list[str]:
-    """List the words of a quote's sentences, as far as its context has them."""
+    """List the words of the sentences that a quote lies in, as far as the stored context reaches."""
     tokens = _TOKEN.findall(quote.exact.join(_sentence_context(quote)).casefold())
     return [token for token in tokens if token[0].isalnum()] or tokens
 

@@ -13,18 +13,19 @@ _HUNK_HEADER = re.compile(r"@@ -([0-9]{1,9})(,[0-9]{1,9})? \+[0-9]{1,9}(?:,[0-9]
 
 @value_class
 class Hunk:
-    """One hunk of a diff: its `old` and `new` lines with context. `at` is its first line, counted from 0."""
+    """One hunk of a diff. Its `old` and `new` lines include the unchanged context lines."""
 
     at: int
+    """The number of the hunk's first line in the old text, counted from 0."""
     old: list[str]
     new: list[str]
 
 
 def diff_of(before: str, after: str) -> str:
-    """Return the unified diff of two texts, without the two header lines that name them.
+    """Return the unified diff of two texts, without the two header lines that name the texts.
 
     Raises:
-        TooDifferent: comparing them would take too long.
+        TooDifferent: comparing the texts would take too long.
     """
     return unified_diff(before, after, ("", "")).split("\n", 2)[-1]
 
@@ -47,7 +48,10 @@ def hunks_of(diff: str) -> list[Hunk] | None:
 
 
 def patched(text: str, diff: str) -> str | None:
-    """Apply a diff to a text, or return None if it does not fit. A moved hunk must fit exactly once."""
+    """Apply a diff to a text, or return None if the diff does not fit.
+
+    If a hunk does not fit at its stated line, it must fit at exactly one other position.
+    """
     if (hunks := hunks_of(diff)) is None:
         return None
     lines = lines_of(text)

@@ -1,7 +1,8 @@
-"""Sketches: compact lists of a text's words, at some 2.6 bytes per distinct stem (SPEC, Sketch).
+"""Sketches: compact lists of a text's words, at about 2.6 bytes per distinct stem (SPEC, Sketch).
 
-A sketch holds the analyser's number, the document's length, and the set of its stem hashes with a frequency
-class each, Golomb-Rice coded (the coding of BIP 158). Every sketch has exactly one encoding.
+A sketch holds the version of the text analysis, the text's length, and the set of the text's stem hashes.
+Each stem has a frequency class, which says roughly how often it occurs. The stems are Golomb-Rice coded, as
+in BIP 158. Every sketch has exactly one encoding.
 """
 
 from __future__ import annotations
@@ -16,15 +17,27 @@ from pkn_protocol.text.analysis import ANALYSER, STEM_BITS, analyse
 from pkn_protocol.values import value_class
 
 MAX_STEMS = 1024
-"""Limit on a sketch's distinct stems. At some 2 KiB each, summaries of many books stay affordable."""
+"""Limit on a sketch's distinct stems.
+
+A full sketch takes about 2 KiB, so the summaries of many books stay affordable.
+"""
 FIRST_STEMS = 32
-"""The first so many distinct stems, which are the title's, are kept however rare they are."""
+"""The number of distinct stems at the start of a text that a sketch keeps, however rare they are.
+
+The text starts with the item's title, so these include the title's stems.
+"""
 MAX_BYTES = 4 + 2304
-"""No sketch is longer: 1,024 entries of 17 bits, and gaps that sum to less than 1,024 more."""
+"""The largest possible size of an encoded sketch.
+
+After the header come 1,024 entries of 17 bits. The gaps between the stems add fewer than 1,024 more bits.
+"""
 MIN_COUNT = (1, 2, 3, 5)
-"""The minimum number of occurrences for each frequency class: 1, 2, 3 to 4, 5 and more."""
+"""The minimum number of occurrences for each frequency class.
+
+The four classes stand for 1, 2, 3 to 4, and 5 or more occurrences.
+"""
 CLASS_FREQUENCY = (1.0, 2.0, 3.4, 8.0)
-"""The term frequency that each class stands for in scoring (SPEC, Search)."""
+"""The term frequency that each frequency class stands for in scoring (SPEC, Search)."""
 HEADER_BYTES = 4
 LENGTH_CODES = 256
 CLASS_BITS = 2
@@ -41,15 +54,17 @@ class BadSketch(ValueError):
 
 @value_class
 class Sketch:
-    """A decoded sketch.
-
-    `length` is the number of stems in the text, repetitions and those left out included, rounded down on a
-    log scale; `classes` maps a stem's hash to its frequency class, 0 to 3.
-    """
+    """A decoded sketch: the compact list of a text's words."""
 
     analyser: int
+    """The version of the text analysis that made the sketch."""
     length: int
+    """The number of stems in the text, rounded down on a log scale.
+
+    Repetitions count, and so do stems that the sketch leaves out.
+    """
     classes: Mapping[int, int]
+    """A map from each stem's hash to its frequency class, from 0 to 3."""
 
 
 def make_sketch(stems: Sequence[int]) -> bytes:
@@ -58,16 +73,20 @@ def make_sketch(stems: Sequence[int]) -> bytes:
 
 
 def sketch_of(stems: Sequence[int]) -> Sketch:
-    """Build the sketch of a text's stems, exactly as decoding its encoded form would give it.
+    """Build the sketch of a text's stems, in the same form that encoding and decoding it would give.
 
-    Of more than 1,024 distinct stems it keeps the first 32 and the most frequent others. Ties go by first
-    occurrence. This needs no knowledge of other texts, so every reader can check it.
+    If the text has more than 1,024 distinct stems, the first 32 and the most frequent others are kept. Among
+    equally frequent stems, the earlier one wins. The choice needs no knowledge of other texts, so every
+    reader can check it.
     """
     return sketch_of_counts(sorted(_select_stems(Counter(stems))), len(stems))
 
 
 def sketch_of_counts(counts: Iterable[tuple[int, int]], length: int) -> Sketch:
-    """Build a sketch from any number of (stem, count) pairs. `length` counts stems by analysis 1."""
+    """Build a sketch from (stem, count) pairs, without a limit on their number.
+
+    `length` is the number of stems that the shared text analysis (version 1) finds in the text.
+    """
     classes = {stem: CLASS_OF_COUNT[count] if count < 5 else 3 for stem, count in counts}
     return Sketch(ANALYSER, length_of_code(length_code(length)), classes)
 
@@ -105,8 +124,8 @@ def decode_sketch(blob: bytes) -> Sketch:
     """Decode a sketch from its bytes.
 
     Raises:
-        BadSketch: another analyser, not the one encoding of its content, or a length below what the classes
-            imply.
+        BadSketch: the sketch is from another version of the text analysis, is not in its canonical encoding,
+            or states a length that is too small for its stems.
     """
     return sketch_with(blob, _decode_stems(blob[HEADER_BYTES:], stem_count(blob)))
 
@@ -115,7 +134,7 @@ def stem_count(blob: bytes) -> int:
     """Return the number of stems that the header of an encoded sketch announces.
 
     Raises:
-        BadSketch: no header of a sketch by this analyser.
+        BadSketch: the header is invalid, or is from another version of the text analysis.
     """
     if len(blob) < HEADER_BYTES:
         raise BadSketch("shorter than its header")
@@ -130,10 +149,10 @@ def stem_count(blob: bytes) -> int:
 
 
 def sketch_with(blob: bytes, classes: Mapping[int, int]) -> Sketch:
-    """Build a sketch from the header of `blob` and its already decoded stems.
+    """Build a sketch from the header of the encoded sketch `blob`, and from stems that are already decoded.
 
     Raises:
-        BadSketch: a length below what the classes imply.
+        BadSketch: the length in the header does not fit the stems and their frequency classes.
     """
     min_length = sum(map(MIN_COUNT.__getitem__, classes.values()))
     if longest_of_code(blob[1]) < min_length:
@@ -180,7 +199,7 @@ def agrees_with_text(blob: bytes, title: str, content: str, lang: str, url: str 
 
 
 def length_code(length: int) -> int:
-    """Return the one-byte code for a length in stems: the largest code whose value is not above it."""
+    """Encode a text's length in stems as one byte, rounding down to the nearest length that has a code."""
     return bisect_right(_LENGTH_BY_CODE, length) - 1
 
 

@@ -26,7 +26,7 @@ MAX_BATCH_STEMS = 256 * 1024
 _CLASS_OF_COUNT = np.array(CLASS_OF_COUNT, dtype=np.int64)
 _WINDOW_BYTES = 8
 _MAX_ENTRY_BITS = 57
-"""An entry of this length lies within one window wherever in a byte it begins."""
+"""The longest entry that always fits into an 8-byte window, at whichever bit of a byte it begins."""
 
 
 def make_sketches(texts: Sequence[Sequence[int]]) -> list[bytes]:
@@ -72,7 +72,7 @@ def _encode_entries(
 ) -> list[bytes | None]:
     """Encode the entries of each text's sketch, without the header.
 
-    A text gets None if it has too many stems, or an entry that is too long for a window.
+    The result is None for a text that has too many stems, or an entry longer than `_MAX_ENTRY_BITS`.
     """
     if not len(stems):
         return [b""] * len(sizes)

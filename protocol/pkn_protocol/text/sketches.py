@@ -1,7 +1,8 @@
 """Batch decoding of sketches with NumPy. It gives the stems of `decode_sketch` in a fraction of the time.
 
-Only the ends of the entries must be found in order, and each step does so for all sketches. The entries are
-then read all at once. They stay arrays, which is the form that an index needs.
+Only one part of decoding is sequential: finding where each entry ends. Each step of that search advances all
+sketches by one entry. The entries are then read all at once. They are returned as arrays, which is the form
+that an index needs.
 """
 
 from __future__ import annotations
@@ -32,9 +33,12 @@ from pkn_protocol.text.sketch import (
 from pkn_protocol.values import value_class
 
 MAX_BATCH_SKETCHES = 64
-"""Limit on the sketches of one batch. The arrays take some 20 MB if all have the maximum length."""
+"""Limit on the sketches in one batch.
+
+The arrays take about 20 MB if all sketches have the maximum length.
+"""
 _QUOTIENT_LIMIT = 2 * MAX_STEMS
-"""An entry whose unary quotient has this many ones has a stem that is too large."""
+"""Bound on the unary quotient of an entry. With this many one bits, the entry's stem would be too large."""
 _WINDOW_BYTES = 8
 _WINDOW_BITS = 64
 _MIN_COUNT = np.array(MIN_COUNT, np.int64)
@@ -44,13 +48,13 @@ _IntArray: TypeAlias = NDArray[np.int64]
 
 @value_class
 class Entries:
-    """The entries of several sketches, as parallel arrays.
+    """The entries (stem and frequency class) of several sketches, as parallel arrays.
 
-    A sketch's entries are adjacent, with ascending stems. `owners` has the index of each entry's sketch in
-    the input.
+    The entries of one sketch are adjacent, and are sorted by stem.
     """
 
     owners: NDArray[np.intp]
+    """For each entry, the index of its sketch in the input."""
     stems: NDArray[np.uint32]
     classes: NDArray[np.uint8]
 
@@ -109,7 +113,10 @@ def _concatenate_entries(parts: Sequence[Entries]) -> Entries:
 
 
 def _entry_count(blob: bytes) -> int:
-    """Return a sketch's number of entries, or 0 if its header is invalid or they cannot fit."""
+    """Return the number of entries that an encoded sketch announces.
+
+    Return 0 if the header is invalid, or if the sketch is too short to hold that many entries.
+    """
     try:
         count = stem_count(blob)
     except BadSketch:
@@ -120,7 +127,9 @@ def _entry_count(blob: bytes) -> int:
 def _find_entry_bounds(data: bytes, sizes: _IntArray, widths: _IntArray, steps: int) -> _IntArray:
     """Return a row of bit offsets for each sketch: where each entry begins, and where the last one ends.
 
-    An entry is ones, a zero, and its sketch's width in bits. `data` has sketches of `sizes` bits, then zeros.
+    An entry consists of a run of one bits, a zero bit, and a fixed number of further bits. `widths` has that
+    number for each sketch. `data` holds the sketches one after another, followed by zero bytes. `sizes` has
+    the size of each sketch in bits.
     """
     # For each bit, how long an entry is that begins there. First its ones, counted in doubling spans.
     lengths = np.unpackbits(np.frombuffer(data, np.uint8)).astype(np.uint16)
@@ -141,7 +150,10 @@ def _find_entry_bounds(data: bytes, sizes: _IntArray, widths: _IntArray, steps: 
 
 
 def _decode_batch(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
-    """Decode the sketches that are valid and not empty, and tell which these are."""
+    """Decode the sketches that are valid and not empty.
+
+    Return their entries, and for each input sketch whether it was decoded.
+    """
     data = b"".join((*blobs, bytes(_WINDOW_BYTES)))
     header_counts = [_entry_count(blob) for blob in blobs]
     sizes = np.array([8 * len(blob) for blob in blobs], np.int64)

@@ -1,4 +1,8 @@
-"""Snowball's stemmers: compiled where PyStemmer has a wheel, and else the same release in Python."""
+"""Access to the Snowball stemmers.
+
+The compiled PyStemmer is used on platforms for which it has a wheel. Other platforms use the same Snowball
+release in pure Python.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ except ModuleNotFoundError:
 
 
 def stemmer(algorithm: str) -> Callable[[str], str]:
-    """Make a function from a word to its stem. It keeps no cache, and threads must not share it."""
+    """Return a function that maps a word to its stem.
+
+    The function keeps no cache, and threads must not share it.
+    """
     snowball_stemmer = (
         snowballstemmer.stemmer(algorithm) if Stemmer is None else Stemmer.Stemmer(algorithm, 0)
     )

@@ -1,7 +1,8 @@
-"""Stop words: left out of sketches and of scores (SPEC, Text, which repeats the lists).
+"""Stop words, which are left out of sketches and scores (SPEC, Text, repeats these lists).
 
-They are compared with words that are normalised and not yet stemmed. The lists are part of analysis version
-1: a change is another analyser number. Words that also name a thing (French `été`, German `weg`) stay out.
+A word is looked up in the lists after normalisation and before stemming. The lists are part of text analysis
+version 1, so any change to them needs a new version number. Words that can also name a thing (French `été`,
+German `weg`) are not listed.
 """
 
 from __future__ import annotations
@@ -70,4 +71,4 @@ STOP_WORDS: dict[str, frozenset[str]] = {
     "fr": _word_set(_FRENCH),
     "ru": _word_set(_RUSSIAN),
 }
-"""Language (primary subtag) to its stop words; other languages have none."""
+"""The stop words of each language, by primary subtag. Other languages have no stop words."""

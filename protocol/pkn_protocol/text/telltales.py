@@ -1,4 +1,7 @@
-"""Frequent words that identify the languages which neither their script nor `letters` can identify."""
+"""Recognition of languages by their frequent "telltale" words.
+
+It covers the languages that cannot be recognised by their script, or by the trigrams in `letters`.
+"""
 
 from __future__ import annotations
 
@@ -29,9 +32,10 @@ _TELLTALE_SHARE_DIVISOR = 25
 
 
 def guess_by_telltale_words(text: str, default: str) -> str | None:
-    """Return the language of which a text has at least two telltale words, or None.
+    """Guess a text's language by the telltale words in it, or return None.
 
-    One word is enough for `default`, the writer's own language.
+    A language needs at least two of its telltale words. One word is enough for `default`, the writer's own
+    language.
     """
     words = {word.strip(_PUNCTUATION) for word in text.lower().split()}
     counts = Counter(_LANGUAGE_OF[word] for word in sorted(words & _LANGUAGE_OF.keys()))

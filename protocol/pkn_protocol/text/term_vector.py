@@ -1,7 +1,7 @@
-"""Term vectors: all stems of a text in order, and the token that each comes from (SPEC, On disk).
+"""Term vectors: all stems of a text in order, and the token that each stem comes from (SPEC, On disk).
 
-A token is a run of characters between white space. With the vector, a query counts and finds words in a text
-without analysing it again, which takes a millisecond for a few kB.
+A token is a run of characters between white space. With the vector, a query can count and find words in a
+text without analysing the text again. That analysis would take a millisecond for a few kB.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ _UINT16 = np.dtype("<u2")
 
 
 class TermVector(NamedTuple):
-    """The packed stems of a text in order, with the number of stems that each token has.
-
-    `length` counts the stems of analysis 1. `sizes` has the number of `stems` for each of the `tokens`. The
-    `heading_keys` follow the stems of the last token.
-    """
+    """The packed stems of a text in order, with the number of stems that each token has."""
 
     length: int
+    """The number of stems that the shared text analysis (version 1) finds in the text."""
     tokens: int
+    """The number of tokens in the text."""
     stems: bytes
+    """The packed stem hashes. The text's `heading_keys` follow the stems of the last token."""
     sizes: bytes
+    """The number of stems of each token, packed. See `token_sizes`."""
 
     def counts(self, wanted: frozenset[int]) -> Counter[int]:
         """Count how often each of the `wanted` stems occurs in the text."""
@@ -57,7 +57,10 @@ class TermVector(NamedTuple):
     def find(
         self, target_stems: frozenset[int], start: int = 0, end: int | None = None
     ) -> tuple[NDArray[np.intp], list[int]]:
-        """Return the positions from `start` to `end` with one of `target_stems`, and the stems there."""
+        """Find the occurrences of `target_stems` between the positions `start` and `end`.
+
+        Return the position of each occurrence, and the stem at each of these positions.
+        """
         packed = self.stems + b"\0"
         count = len(self.stems) // _STEM_BYTES
         low_bits: NDArray[np.uint16] = np.ndarray(count, _UINT16, packed, strides=_STEM_BYTES)
@@ -98,7 +101,10 @@ def _pack_uint32(numbers: Sequence[int]) -> bytes:
 
 @lru_cache(maxsize=4)
 def _lookup_table(stems: frozenset[int]) -> NDArray[np.bool_]:
-    """Build a table that marks the low 16 bits of the stems, so that one pass finds any number of them."""
+    """Build a table that tells for each 16-bit value whether it equals the low bits of one of `stems`.
+
+    With the table, a single pass over a term vector finds any number of stems.
+    """
     table = np.zeros(1 << 16, np.bool_)
     table[[stem & 0xFFFF for stem in stems]] = True
     return table

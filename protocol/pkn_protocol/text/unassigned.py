@@ -1,8 +1,13 @@
-"""The code points that Unicode 14.0 does not assign: separators in text analysis version 1 (SPEC, Text).
+"""The code points that Unicode 14.0 leaves unassigned (SPEC, Text).
 
-Later Unicode versions assign some of them, and Python takes its version along; the table keeps analysis the
-same on all. Each range is written as its distance from the end of the one before it and its length less one,
-in base 36. `python -m tests.protocol.text.make_unassigned` prints it (general category Cn in Python 3.11).
+Text analysis version 1 treats them as word separators. Later Unicode versions assign some of them, and each
+Python release brings its own Unicode version. This fixed table keeps the analysis the same on all Python
+releases.
+
+Each range is written as two numbers in base 36. The first is the distance from the end of the previous range.
+The second is the range's length minus one.
+
+`python -m tests.protocol.text.make_unassigned` prints the table (general category Cn in Python 3.11).
 """
 
 from __future__ import annotations

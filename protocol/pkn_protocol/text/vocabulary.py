@@ -19,7 +19,10 @@ _CYRILLIC = re.compile("[\u0400-\u052f]")
 
 
 def listed_words(text: str) -> set[str]:
-    """Return the distinct words of a text without accents. Scripts without spaces are left out."""
+    """Return the distinct words of a text, with their accents removed.
+
+    Words in scripts without spaces are left out.
+    """
     # Texts repeat their tokens, and most texts have only a few that are not ASCII.
     tokens = set(text.split())
     words = set(_ASCII_WORD.findall(" ".join(filter(str.isascii, tokens)).lower()))

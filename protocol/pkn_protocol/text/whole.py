@@ -1,7 +1,8 @@
 """Analysis of complete texts for the local search index (SPEC, Text, The local index).
 
-It starts from text analysis 1 and adds the other forms under which people search for a word. The results are
-never sent to peers, so each program may analyse in its own way.
+It builds on the text analysis that all peers share (version 1, or "analysis 1"), and adds the other forms
+under which people search for a word. The results are never sent to peers, so each program may analyse in its
+own way.
 """
 
 from __future__ import annotations
@@ -41,31 +42,36 @@ _MAX_CACHED_TOKEN_STEMS = 12
 
 _TOKEN = re.compile(r"\S+")
 _PLAIN_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
-"""Matches a token of one ASCII word without symbols of a name. Most tokens are, and get no extra forms."""
+"""Matches a token that is a single ASCII word, without symbols such as those of C# or C++.
+
+Most tokens are of this kind, and get no extra forms.
+"""
 _ASCII_WORD = re.compile("[0-9a-z]+")
 _CASE_SENSITIVE_NAMES = CASED_NAMES | STOP_WORD_NAMES
 _WORDS_WITH_OTHER_FORMS = AMBIGUOUS_WORDS | ALIASES.keys()
 
 BothStems: TypeAlias = tuple[list[int], list[int]]
+"""A text's stem hashes from the shared analysis, paired with its stem hashes for the local index."""
 _Stems: TypeAlias = tuple[int, ...]
 
 
 class TextStems(NamedTuple):
-    """The stem hashes of a text: `analysed` by analysis 1, and `whole` for the local index.
-
-    `sizes` has the number of `whole` stems for each whitespace-delimited token.
-    """
+    """The stem hashes of a text, in order, from both kinds of analysis."""
 
     analysed: list[int]
+    """The stems from the text analysis that all peers share (version 1)."""
     whole: list[int]
+    """The stems for the local index, which include extra forms of words."""
     sizes: list[int]
+    """The number of `whole` stems for each whitespace-delimited token."""
 
 
 def whole_stems(text: str, lang: str) -> list[int]:
     """Return the stem hashes of a complete text, for the local index. `lang` is an RFC 5646 tag.
 
-    These are the stems of analysis 1 and further ones, so their number is not the text's length.
-    `AMBIGUOUS_WORDS` are the exception: they have only the stem of the exact thing that they name.
+    The result has the stems of the shared analysis (version 1) and further stems, so its size is not the
+    text's length. `AMBIGUOUS_WORDS` are an exception. They lose their shared stem, and get only the stem of
+    the exact name, such as C or C#.
     """
     return both_stems(text, lang)[1]
 
@@ -76,7 +82,7 @@ def both_stems(text: str, lang: str) -> BothStems:
 
 
 def read_stems(text: str, lang: str) -> TextStems:
-    """Analyse a text in one pass, both by analysis 1 and for the local index."""
+    """Analyse a text in one pass, for both the shared analysis (version 1) and the local index."""
     analyser = _IndexAnalyser(read_as(lang))
     get_cached = analyser.cache.get
     analysed: list[int] = []
@@ -101,7 +107,8 @@ def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]
 def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
     """Yield the words of a text with their positions and their `whole_stems`, for highlighting.
 
-    Each word also has the extra forms of its token, but only `wanted` ones, since a token may have thousands.
+    Each word also gets the stems of its token's extra forms, such as compounds. Of these extra stems, only
+    those in `wanted` are included, since a token may have thousands.
     """
     analyser = _IndexAnalyser(read_as(lang))
     for match in _TOKEN.finditer(text):
@@ -119,7 +126,7 @@ def whole_words(text: str, lang: str, wanted: Set[int]) -> Iterator[Word]:
 
 
 def written_forms(token: str) -> set[str]:
-    """Return all words of a token whose stems the index or a query may have."""
+    """Return every word form in a token under which the index or a query may know that token."""
     normal = normal_form(token)
     words = {piece.word for piece in _searchable_pieces(normal)}
     words.update([ALIASES[word].lower() for word in words if word in ALIASES])
@@ -127,16 +134,16 @@ def written_forms(token: str) -> set[str]:
 
 
 def heard(stems: Iterable[int]) -> frozenset[int]:
-    """Expand the stems of a peer's query to the stems that the local index may have for them.
+    """Expand the stems of a peer's query to the stems that the local index may have for the same words.
 
-    The peer does not tell names such as C, C# and C++ apart, so the stem of C gets the stems of all these
-    names.
+    A peer's query does not tell names such as C, C# and C++ apart. So the stem of C is expanded to the stems
+    of all these names.
     """
     return frozenset(variant for stem in stems for variant in (stem, *_NAME_STEMS.get(stem, ())))
 
 
 class _IndexAnalyser:
-    """The local index's analyser for one language. Like `Analyser`, it is made for one text."""
+    """The local index's analyser for one language. As with `Analyser`, make a new one for each text."""
 
     __slots__ = ("_analyser", "_local_stemmer", "_stop_words", "cache")
 
@@ -147,7 +154,7 @@ class _IndexAnalyser:
         self.cache = _TOKEN_CACHES[language]
 
     def stems_of(self, token: str) -> tuple[_Stems, _Stems]:
-        """Return a token's stems by analysis 1 and for the local index, and keep them in `cache`."""
+        """Return a token's stems for the shared analysis and for the local index, and cache both."""
         analysed = self._analyser.known.get(token)
         if analysed is None:
             analysed = self._analyser.stems_of(token)
@@ -175,7 +182,11 @@ class _IndexAnalyser:
         return analysed, index_stems
 
     def stems_of_piece(self, piece: Piece) -> _Stems:
-        """Return the stems of one word: its own, that of another spelling, and the local stemmer's."""
+        """Return the stem hashes of one word for the local index.
+
+        Besides the word's usual stem, these may include the stem of another spelling, and the stem that the
+        `LocalStemmer` gives.
+        """
         if piece.kind is PieceKind.NAME:
             return (stem_hash(piece.word),)
         stem = self._analyser.stem_of(piece.word)
@@ -207,7 +218,10 @@ class _IndexAnalyser:
 
 
 def _match_plain_word(token: str) -> re.Match[str] | None:
-    """Match a token that has no further forms; the group is its one word, if any."""
+    """Match a token that has no extra forms to index, or return None.
+
+    Group 1 of the match is the token's only word, and may be empty.
+    """
     match = _PLAIN_WORD.fullmatch(token)
     return (
         None
@@ -233,4 +247,7 @@ _NAME_STEMS: dict[int, _Stems] = {
     )
     for word in AMBIGUOUS_WORDS
 }
-"""Maps each stem that analysis 1 gives to several names, such as C and C#, to the stems of those names."""
+"""A map from each ambiguous stem of the shared analysis to the local stems of the names behind it.
+
+For example, the shared analysis gives C and C# the same stem.
+"""

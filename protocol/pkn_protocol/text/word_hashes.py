@@ -1,6 +1,7 @@
 """Two-byte hashes of all words of a text, stop words included, to locate phrases without reading the text.
 
-A text that has a phrase has its hashes in a row. The reverse is only likely, so the caller checks the place.
+If a text has a phrase, the phrase's hashes occur in a row among the text's hashes. Hashes can also match by
+chance, so the caller must check the text at that position.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from pkn_protocol.text.normal import normal_form, without_accents
 
 HASH_BYTES = 2
 _MAX_FOLDED_CHARS = 10_000
-"""Bound of the table of folded characters. Chinese texts use some 4,000."""
+"""Limit on the entries in the cache of folded characters. Chinese texts use about 4,000 characters."""
 _ASCII_FOLDING_TABLE = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256)).lower()
 
 
@@ -33,7 +34,10 @@ def word_hashes(text: str) -> bytes:
 
 
 def phrase_hashes(phrase: Sequence[str]) -> bytes:
-    """Hash a phrase of normalised words. Return b"" if hashes cannot find it, as with a truncated word."""
+    """Hash a phrase of normalised words.
+
+    Return empty bytes if the phrase cannot be found by its hashes, as when one of its words is truncated.
+    """
     if not phrase or any(len(word) == WORD_CHARS for word in phrase):
         return b""
     # An emoji has no hash, so at either end it could lie outside the place.
@@ -41,7 +45,10 @@ def phrase_hashes(phrase: Sequence[str]) -> bytes:
 
 
 class _FoldedChars(dict[int, str]):
-    """Table for `str.translate` that removes all differences which a phrase ignores, and some more."""
+    """A lazily filled table for `str.translate`, which folds characters before words are hashed.
+
+    Folding removes every difference that phrase matching ignores, and a few more.
+    """
 
     def __missing__(self, code: int) -> str:
         if len(self) >= _MAX_FOLDED_CHARS:

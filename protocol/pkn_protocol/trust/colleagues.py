@@ -14,5 +14,8 @@ NO_COLLEAGUES: Colleagues = MappingProxyType({})
 
 
 def record_distance(distance: int | None, *, in_circle: bool) -> int | None:
-    """Return a record's trust distance, given its author's. In the user's own circles it is at most 1."""
+    """Return a record's trust distance, given the trust distance of its author.
+
+    `in_circle` says that the record is in one of the user's circles. Its distance is then at most 1.
+    """
     return 1 if in_circle and distance != 0 else distance

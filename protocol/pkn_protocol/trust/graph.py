@@ -10,11 +10,16 @@ from collections.abc import Collection, Mapping
 from pkn_protocol.records.ids import AuthorId
 
 HORIZON = 3
-"""The greatest distance: 0 is the user, 1 is trusted, 2 is vouched for by a 1, and 3 by a 2."""
-HANDED_ON = 0.5
-"""The fraction of its own weight that an author passes on to all the people it vouches for.
+"""The greatest trust distance that is still within the user's horizon.
 
-With a half, all people behind an author, however deep, weigh less than that author: 1/2 + 1/4 + ...
+The user has distance 0, and trusted people have distance 1. People whom these vouch for have distance 2, and
+people whom those vouch for have distance 3.
+"""
+HANDED_ON = 0.5
+"""The fraction of an author's weight that is passed on, in total, to the people the author vouches for.
+
+With one half, all people who are reached through an author weigh less together than that author, however long
+the chains of vouches are: 1/2 + 1/4 + ...
 """
 
 Vouches = Mapping[AuthorId, Collection[AuthorId]]
@@ -53,8 +58,8 @@ def distances(
 def introducers(near: Mapping[AuthorId, int], vouches: Vouches) -> dict[AuthorId, AuthorId]:
     """Map each person within the horizon to the trusted person through whom the user reaches them.
 
-    `near` has the distances of everybody within the horizon. Of several introducers, the same one is always
-    chosen. A trusted person maps to themselves.
+    `near` has the distances of everybody within the horizon. If several trusted people lead to a person, the
+    same one is chosen every time. A trusted person maps to themselves.
     """
     introducer_of = {author: author for author, distance in near.items() if distance == 1}
     frontier = sorted(introducer_of)
@@ -79,9 +84,11 @@ def weights(
 ) -> dict[AuthorId, float]:
     """Return the weight of everybody within the horizon except the user: 1 if trusted, else less.
 
-    An author passes on half its weight, split evenly among the people it vouches for whom the user neither
-    trusts nor blocks. Of several paths to a person, the best counts. So all people behind one voucher
-    together weigh less than that voucher, and a vouch never lowers the weight of the person it is for.
+    Each author passes on half their weight to the people they vouch for, in equal parts. People whom the user
+    trusts or blocks get no part. If several paths lead to a person, the path with the highest weight counts.
+
+    So all people who are reached through one voucher weigh less together than that voucher. And being vouched
+    for never lowers a person's weight.
     """
     excluded = {me, *blocked}
     already_rated = excluded.union(trusted)

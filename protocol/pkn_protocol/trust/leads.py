@@ -1,4 +1,8 @@
-"""Leads: the friends of partners, whose public summaries are kept (SPEC, Leads)."""
+"""Leads: friends of the user's partners, whose public summaries are kept for searching (SPEC, Leads).
+
+The user's partners are the people whom the user trusts, and the writers in the user's small teams. Partners
+send each other lists of their friends.
+"""
 
 from __future__ import annotations
 
@@ -12,50 +16,64 @@ from pkn_protocol.trust.quotas import circle_cuts
 from pkn_protocol.values import value_class
 
 MAX_PARTNER_TEAM_SIZE = 32
-"""The largest team whose writers count as partners. In a larger team, people seldom know each other."""
-LIST_LIFETIME_MS = 30 * 86_400_000
-"""How long a list of leads lasts without a connection to its device.
+"""The size of the largest team whose writers count as partners, and so exchange lists of friends.
 
-During that time, no deletion reaches the records of its leads.
+In a larger team, people seldom know each other.
+"""
+LIST_LIFETIME_MS = 30 * 86_400_000
+"""How long a partner's list of friends is kept after the last connection to the device that sent it.
+
+Without a connection, the stored records of these friends miss any deletions that their authors make.
 """
 MAX_LEADS_BYTES = 32 * 1024 * 1024
-"""Limit on the records of all leads together: about 50,000 summaries."""
+"""Limit on the records of all leads (friends of partners) together: about 50,000 summaries."""
 LEADS_DISK_DIVISOR = 50
-"""The disk limit divided by this is for leads' records. With indexes they take five times as much."""
+"""The disk limit is divided by this to give the budget for the records of leads (friends of partners).
+
+Together with their indexes, the records take five times as much space.
+"""
 HEADROOM_DIVISOR = 10
-"""A cut also frees a lead's share divided by this, so that not every new record raises a floor."""
+"""Sets the headroom that is left when an author's records are trimmed to their share of the budget.
+
+The share divided by this number is freed as well. So not every new record causes another trim.
+"""
 
 
 @value_class
 class LeadList:
-    """The friends that a partner's device has named, and the time of the last connection to it (ms)."""
+    """The list of friends that one of a partner's devices has sent."""
 
     partner: AuthorId
     device: DeviceId
     last_connected: int
+    """The time of the last connection to the device, in ms."""
     authors: tuple[AuthorId, ...]
 
 
 @value_class
 class Partners:
-    """The people with whom the user exchanges leads, and the leads that go in both directions.
-
-    `own_friends` are the friends whom the user names to partners. `lead_lists` has the friends whom each
-    partner has named.
-    """
+    """The people with whom the user exchanges lists of friends, and the lists in both directions."""
 
     people: frozenset[AuthorId] = frozenset()
     own_friends: tuple[AuthorId, ...] = ()
+    """The friends whom the user names to partners."""
     lead_lists: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
+    """The friends whom each partner has named to the user."""
 
     def friends_named_to(self, person: AuthorId) -> tuple[AuthorId, ...]:
-        """Return the friends whom the user names to a person. Only a partner gets any."""
+        """Return the friends whom the user names to a person.
+
+        The result is empty unless the person is a partner.
+        """
         if person not in self.people:
             return ()
         return tuple(islice((friend for friend in self.own_friends if friend != person), MAX_LEADS))
 
     def leads(self, known: Collection[AuthorId]) -> dict[AuthorId, tuple[AuthorId, ...]]:
-        """Map each listed author who is not `known` to the partners who named them."""
+        """Map each author on the partners' lists to the partners who named that author.
+
+        Authors who are in `known` are left out.
+        """
         leads: dict[AuthorId, tuple[AuthorId, ...]] = {}
         for partner in sorted(self.lead_lists):
             for author in self.lead_lists[partner].difference(known):
@@ -78,14 +96,17 @@ def current_lead_lists(
 
 
 def leads_disk_budget(max_disk: int) -> int:
-    """Return the bytes for the records of all leads."""
+    """Return the disk budget, in bytes, for the records of all leads (friends of partners)."""
     return min(MAX_LEADS_BYTES, max(0, max_disk) // LEADS_DISK_DIVISOR)
 
 
 def lead_size_limits(
     lists: Iterable[Collection[AuthorId]], sizes: Mapping[AuthorId, int], budget: int
 ) -> dict[AuthorId, int]:
-    """Map each lead who must lose records to the bytes that they keep. `sizes` has each lead's bytes."""
+    """Map each lead (friend of a partner) whose records must be trimmed to the bytes that may remain.
+
+    `sizes` has the number of bytes that are stored for each lead.
+    """
     return {
         author: size - size // HEADROOM_DIVISOR for author, size in circle_cuts(lists, sizes, budget).items()
     }

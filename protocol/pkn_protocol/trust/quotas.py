@@ -1,4 +1,8 @@
-"""Storage quotas for other people's records: bytes by trust weight, and few for strangers (SPEC, Trust)."""
+"""Storage quotas for other people's records (SPEC, Trust).
+
+People within the horizon get space according to their trust weight, and strangers get only a little. A quota
+is enforced by deleting an author's oldest records. A "cap" is enforced by refusing new records.
+"""
 
 from __future__ import annotations
 
@@ -11,46 +15,63 @@ from pkn_protocol.values import value_class
 
 STRANGER_RECORDS = 2000
 STRANGER_BYTES = 8 * 1024 * 1024
-"""Limit on a stranger's newest public records. All strangers together get at most a tenth of the disk."""
+"""Limit on the size of one stranger's public records, of which the newest are kept.
+
+All strangers together get at most a tenth of the disk limit.
+"""
 STRANGERS_SHARE = 10
+"""The disk limit is divided by this to give the budget for the records of all strangers."""
 MEMBER_BYTES = 64 * 1024 * 1024
-"""Limit for a member's caps, and for a former acquaintance's records. Each group gets a tenth of the disk."""
+"""Upper bound on the quota of one circle member, or of one former acquaintance.
+
+A member's quota only sets that member's caps. A former acquaintance's quota limits their records. Each of the
+two groups gets a tenth of the disk limit.
+"""
 MEMBERS_SHARE = 10
+"""The disk limit is divided by this to give the budget that `member_quota` shares out."""
 CIRCLES_SHARE = 4
-"""The disk limit divided by this is for the records of all named circles."""
+"""The disk limit is divided by this to give the budget for the records of all named circles."""
 RECORDS_SHARE = 2
-"""The disk limit divided by this is for the records of people within the horizon.
+"""The disk limit is divided by this to give the budget for the records of people within the horizon.
 
 A further tenth is for strangers' records. The rest is for payloads and indexes.
 """
 CAP_SHARE = 64
-"""No cap exceeds the disk limit divided by this: 32 MiB of 2 GiB, or over 100,000 retractions."""
+"""The disk limit is divided by this to give the largest cap on one kind of an author's records.
+
+With a disk limit of 2 GiB that is 32 MiB, which is room for over 100,000 retractions.
+"""
 CAPS_A_QUOTA = 8
-"""The number of caps per quota. Six kinds of record have a cap, and two also have an equal reserve."""
+"""An author's quota is divided by this to give the cap on each kind of record.
+
+Six kinds of record have a cap. Two of them also have a reserve of the same size, which makes eight parts.
+"""
 SMALL_CAP_BYTES = 256 * 1024
-"""Enough for an ordinary person's records of one kind."""
+"""A cap that is enough for an ordinary person's records of one kind."""
 MIN_CAP_BYTES = 4096
-"""Enough for a name and a few devices."""
+"""The smallest cap on one kind of record. It is enough for a name and a few devices."""
 
 
 @value_class
 class Caps:
-    """Limits in bytes beyond which an author's new records are not stored.
-
-    `each_kind` applies to each kind of record that no floor removes. `work` applies to all other records,
-    where no floor may rise.
-    """
+    """Limits in bytes beyond which an author's new records are not stored."""
 
     each_kind: int
+    """The limit on each kind of record that is never deleted to make room, such as `device` records."""
     work: int | None = None
+    """The limit on all the author's other records together, or None.
+
+    It is for cases in which the author's oldest records must not be deleted to make room.
+    """
 
 
 @value_class
 class Quota:
-    """The limit on the bytes and the number of one author's stored records. `records` None means no limit."""
+    """The limit on the size and the number of one author's stored records."""
 
     bytes: int
     records: int | None = None
+    """The limit on the number of records, or None for no limit."""
 
 
 @value_class
@@ -72,8 +93,8 @@ def author_quotas(
 ) -> dict[AuthorId, Quota]:
     """Return the quota of everybody within the horizon except the user, whose records are all kept.
 
-    `max_disk` is in bytes. The quotas add up to at most half of it, however many people there are. There is
-    no minimum quota, since a crowd of identities would then fill the disk.
+    `max_disk` is in bytes. The quotas add up to at most half of `max_disk`, however many people there are.
+    There is no minimum quota, since a crowd of made-up identities could then fill the disk.
     """
     budget = max(0, max_disk) // RECORDS_SHARE
     return {
@@ -98,7 +119,10 @@ def circles_room(max_disk: int) -> int:
 
 
 def fair_level(sizes: Collection[int], room: int) -> int:
-    """Find the highest size limit with which all fit into `room`. Only the largest lose (max-min fair)."""
+    """Find the highest common limit on `sizes` that makes their sum fit into `room`.
+
+    Only the sizes above the limit are reduced (max-min fairness).
+    """
     room_left = room
     for index, size in enumerate(sorted(sizes)):
         if size > (level := room_left // (len(sizes) - index)):
@@ -110,9 +134,11 @@ def fair_level(sizes: Collection[int], room: int) -> int:
 def circle_cuts(
     circles: Iterable[Collection[AuthorId]], held: Mapping[AuthorId, int], room: int
 ) -> dict[AuthorId, int]:
-    """Map each author who must lose records to the bytes that they keep.
+    """Share `room` bytes fairly among circles, and then among each circle's authors.
 
-    `held` has each author's stored bytes. An author in several circles counts towards the smallest circle.
+    Return a map from each author whose records must be trimmed to the bytes that may remain. `held` has the
+    bytes that are stored for each author. An author who is in several circles counts towards the smallest of
+    them.
     """
     unassigned = dict(held)
     groups = [
@@ -128,17 +154,19 @@ def circle_cuts(
 
 
 def close_cap(share: int, *, max_disk: int) -> int:
-    """Return the cap on each kind of record for a person whom the user deals with, given their `share`.
+    """Return the cap on each kind of record for a close author, in bytes.
 
-    `share` is in bytes.
+    A close author is a trusted person, a member of one of the user's circles, or a former acquaintance.
+    `share` is the author's part of the disk, in bytes.
     """
     return max(SMALL_CAP_BYTES, min(share, max_disk // CAP_SHARE))
 
 
 def distant_cap(share: int, people: int, *, max_disk: int) -> int:
-    """Return the cap on each kind of record for a person whom the user does not deal with.
+    """Return the cap on each kind of record for an author to whom `close_cap` does not apply.
 
-    `people` is the number of people whose records are stored.
+    `share` is the author's part of the disk, in bytes. `people` is the number of people whose records are
+    stored.
     """
     max_cap = max_disk // CAP_SHARE
     return max(
@@ -147,7 +175,10 @@ def distant_cap(share: int, people: int, *, max_disk: int) -> int:
 
 
 def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | None:
-    """Return the oldest (time, id) that fits the quota, or None if all fit. Pass entries newest first."""
+    """Return the cut-off for an author's records: the (time, id) of the oldest one that fits the quota.
+
+    Return None if all records fit. `entries` must be ordered newest first.
+    """
     used = 0
     last: QuotaEntry | None = None
     for number, entry in enumerate(entries):

@@ -13,11 +13,12 @@ from pkn_protocol.records.model import Record, Vouch
 def standing_vouches(records: Iterable[Record], *, now: int) -> dict[AuthorId, frozenset[AuthorId]]:
     """Map each author to the people they vouch for at `now` (ms since 1970).
 
-    The records must be verified, and may be in any order. Of an author's vouches for one person, the one that
-    the author has not replaced counts, or of several the greatest (time, id). That vouch may be a withdrawal.
+    The records must be verified, and may be in any order. An author may have several vouches for the same
+    person. Vouches that the author has replaced do not count. Among the rest, the one with the greatest
+    (time, id) decides, and it may be a withdrawal.
 
-    Records that are not understood, have expired, or lie too far ahead of `now` are ignored. So is a vouch
-    for oneself.
+    Records are ignored if they are not understood, have expired, or are dated too far ahead of `now`. A vouch
+    for oneself is ignored too.
     """
     effective = [
         (record, record.body)

@@ -62,17 +62,18 @@ _Written = TypeVar("_Written", items.Published, remarks.Remark)
 
 
 class EditBases:
-    """Cache of the versions in each merged text that a client got, for clients that do not send `shown`.
+    """Cache of which versions were merged into each text that a client has read.
 
-    Such a client names only one version as the `base` of its edit. The other versions would stay beside the
-    edit, and bring back the lines that the user changed or deleted.
+    An edit request should list these versions in its field `shown`. Some clients omit `shown`, and name only
+    one version, in `base`. Without this cache, the other versions would remain current beside the edit. They
+    would then bring back the lines that the user changed or deleted.
     """
 
     def __init__(self) -> None:
         self._shown_by_base: FIFOCache[str, tuple[str, ...]] = FIFOCache(_MAX_REMEMBERED_BASES)
 
     def remember(self, detail: ItemDetail) -> None:
-        """Remember the versions that were merged into the text of an item that a client gets."""
+        """Remember which versions were merged into an item's text, when the item is sent to a client."""
         self._shown_by_base.pop(detail.id, None)
         # A newer version may have come while an editor was open on this one.
         if len(detail.shown) > 1 and detail.shown[0] == detail.id:
@@ -188,7 +189,7 @@ def _bind_items(router: Router, services: Services) -> None:
         )
 
     async def with_undelivered(writing: Awaitable[_Written]) -> _Written:
-        """Await a write, and add the delivery state of its record to the result."""
+        """Await a write, and add to its result the delivery status of the record that was written."""
         written = await writing
         return replace(written, undelivered=await services.network.deliveries.status_of_record(written.id))
 
@@ -255,6 +256,8 @@ def _bind_items(router: Router, services: Services) -> None:
 
 
 def _bind_shelf(router: Router, services: Services) -> None:
+    """Bind the routes of pinned pages, templates and favourites."""
+
     async def as_reply(listing: Awaitable[list[shelf.Shelved]]) -> shelf.ShelvedItems:
         return shelf.ShelvedItems(tuple(await listing))
 
@@ -293,6 +296,8 @@ def _bind_sign_offs(router: Router, services: Services) -> None:
 
 
 def _bind_finding(router: Router, services: Services) -> None:
+    """Bind the routes that list, search and watch items, and the routes of folder trees, drafts and news."""
+
     async def begin_watching(request: news.WatchedRequest) -> news.Watched:
         if request.item:
             await services.finding.copies.open_item(request.item)
@@ -342,6 +347,8 @@ def _bind_finding(router: Router, services: Services) -> None:
 
 
 def _bind_transfer(router: Router, services: Services) -> None:
+    """Bind the routes of imports, exports, followed folders and feeds."""
+
     async def import_paths(
         request: work.ImportRequest,
     ) -> AsyncGenerator[work.Progress | work.ImportSummary, None]:

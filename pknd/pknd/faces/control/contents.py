@@ -42,10 +42,13 @@ def _parse_range(request: web.Request) -> tuple[int, int | None] | None:
 async def send_content(
     request: web.Request, content: PayloadContent, *, inline: bool = False, policy: str | None = None
 ) -> web.StreamResponse:
-    """Send content as the response body. If it breaks off, cut the connection before Content-Length.
+    """Send an item's content as the response body.
 
-    With `inline` the browser displays the content if it can; otherwise it saves it under its name. `policy`
-    is a Content-Security-Policy.
+    If the content breaks off, the connection is aborted, so the client gets fewer bytes than Content-Length
+    announced.
+
+    With `inline`, the browser displays the content if it can. Without `inline`, the browser saves the content
+    as a file. `policy` is a Content-Security-Policy.
     """
     response = web.StreamResponse()
     if policy is not None:

@@ -1,4 +1,7 @@
-"""Middleware that lets every route name a search result that only a peer has, or its author."""
+"""Middleware for requests that name a remote search result (an item that only a peer has) or its author.
+
+The middleware stores the item or the author's name locally, so that every route can use it.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,10 @@ from pknd.finding.copies.service import Copies
 
 
 def remote_results_middleware(copies: Copies) -> Middleware:
-    """Build the middleware that stores the search result or author in a path before the handler runs."""
+    """Build the middleware that stores the remote item, or author's name, that a URL's path refers to.
+
+    It does so before the route's handler runs.
+    """
 
     @web.middleware
     async def store_named_result(request: web.Request, handler: Handler) -> web.StreamResponse:

@@ -38,11 +38,14 @@ _FILE_ERRORS = {
     )
     for number in numbers
 }
-"""The error code and hint for each errno that any file can cause, also between a check and its use."""
+"""The API's error code and hint for each errno that any file operation can raise.
+
+Such an error can occur even after a check, since a file may change between the check and its use.
+"""
 
 
 def json_reply(shape: object, status: int = 200) -> web.Response:
-    """Build a JSON response from a shape of the control API."""
+    """Build a JSON response from `shape`, which is one of the control API's reply objects."""
     return web.Response(body=_encode_line(to_json(shape)), status=status, content_type=_JSON, charset="utf-8")
 
 
@@ -60,12 +63,15 @@ class Streams:
         *,
         headers_first: bool = False,
     ) -> web.StreamResponse:
-        """Send `events` as JSON lines until they end or the client disconnects; both end the work.
+        """Send `events` as JSON lines, until the generator ends or the client disconnects.
+
+        In both cases the generator is closed, which ends its work.
 
         An error before the first event is raised, so that it becomes an ordinary error reply. A later error
-        becomes the last line. `headers_first` begins the response before there is a first event. The
-        generator runs in one task from beginning to end, so it may hold task groups and timeouts across its
-        yields.
+        becomes the last line. With `headers_first`, the response begins before the first event exists.
+
+        The generator runs in one task from beginning to end, so it may hold task groups and timeouts across
+        its yields.
         """
         task = asyncio.current_task()
         if task is None or self._is_closing:
@@ -129,7 +135,10 @@ async def _write_event(response: web.StreamResponse, event: dict[str, Json]) -> 
 
 
 def explain_error(error: Exception, request: web.Request) -> ErrorBody:
-    """Describe any error for the user; an unexpected one is logged and named by its id in the log."""
+    """Describe any error for the user.
+
+    An unexpected error is logged, and the description gives the id of its log entry.
+    """
     if isinstance(error, ExceptionGroup):
         # Tasks that work side by side fail together. Each fault among their errors gets into the log.
         first, *_ = [explain_error(inner_error, request) for inner_error in error.exceptions]

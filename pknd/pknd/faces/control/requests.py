@@ -32,16 +32,17 @@ _LONG_QUERY_HINT = "a question has at most 8,192 characters: use fewer words"
 _LONG_TEXT_HINT = "save a long text as a file and publish its path"
 _WEB_SCHEMES = ("http://", "https://")
 _MAX_DESCRIPTION_BYTES = 4000
-"""Apple's limit for a podcast."""
+"""The longest podcast description that Apple accepts."""
 
 
 async def read_arguments(route: Route[Any, Any], request: web.Request, *switches: str) -> list[Any]:
-    """Read a request into a service's arguments: path references, query parameters and body.
+    """Parse a request into the arguments for a service: the path's references, the query, and the body.
 
-    Parts that the route lacks are left out. `switches` names further flags that the query may have.
+    An argument is left out if the route does not declare that part. `switches` names further flags that the
+    query may have.
 
     Raises:
-        DomainError: one of them is too large or has a wrong form.
+        DomainError: a reference, a query parameter or the body is too large or malformed.
     """
     arguments: list[Any] = [_check_reference(request.match_info[name]) for name in route.names]
     known_fields = (

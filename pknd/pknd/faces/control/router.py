@@ -41,9 +41,13 @@ class Router:
         self, route: Route[Request, Result], service: Callable[[str, Request], _Answer[Result]]
     ) -> None: ...
     def bind(self, route: Route[Any, Any], service: Callable[..., Any]) -> None:
-        """Answer a route by calling `service` with the path's reference and the request, if there are any.
+        """Make `service` answer a route.
 
-        A change is finished even if the client disconnects. Reads and streams end with the connection.
+        `service` is called with the reference from the URL's path, and with the parsed request. Each argument
+        is passed only if the route has it.
+
+        A request that changes something is finished even if the client disconnects. Reads and streams end
+        with the connection.
         """
         self.bind_untyped(route, service, shielded=route.method != "GET" and not isinstance(route, Stream))
 
@@ -79,7 +83,10 @@ class Router:
 async def _dispatch_by_switch(
     handlers: dict[str | None, Handler], request: web.Request
 ) -> web.StreamResponse:
-    """Call the handler whose switch is set in the query, or else the path's default handler."""
+    """Call one of the handlers that share a path, chosen by a query flag with the value 1 (a switch).
+
+    If the query has no such flag, call the path's default handler.
+    """
     switch = next((name for name in handlers if name and request.query.get(name) == "1"), None)
     return await handlers[switch](request)
 

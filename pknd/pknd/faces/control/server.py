@@ -31,8 +31,12 @@ from pknd.faces.services import Services
 from pknd.storage.home import Home
 
 _LISTENERS = web.AppKey("listeners", list[ControlListener])
-"""The current listener, in a list, since a running application takes no new values."""
+"""The application's key for a list whose only element is the current listener.
+
+A running application accepts no new values, but the list's element can be replaced.
+"""
 _ADMITTED_BY = web.RequestKey("admitted", ControlListener)
+"""The request's key for the listener that accepted the client as the daemon's own user."""
 _LISTEN_BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
 _LINGER_SECONDS = 2.0
@@ -58,11 +62,12 @@ class SocketUnusable(DomainError):
 async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Path]:
     """Serve the control API during an `async with` block, and yield the socket's path.
 
-    The caller holds the home's lock, so a socket found there belongs to a dead daemon. On leaving, streams
-    are cancelled, running mutations are finished, and the socket is removed.
+    The caller holds the lock on the data folder, so an existing socket belongs to a dead daemon. At the end
+    of the block, streams are cancelled, running requests that change something are finished, and the socket
+    is removed.
 
     Raises:
-        SocketUnusable: the socket's folder or path is not ours to use.
+        SocketUnusable: the daemon cannot safely use the socket's folder or path.
     """
     mutations = Mutations()
     streams = Streams()
@@ -96,7 +101,7 @@ async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Pat
 
 
 async def _restore_deleted_socket(home: Home, runner: web.AppRunner, database_inode: int | None) -> None:
-    """Listen again whenever the socket's file is deleted, as by a cleaner of temporary files."""
+    """Create the socket again whenever its file is deleted, for example by a cleaner of temporary files."""
     path = home.socket
     while True:
         await asyncio.sleep(SOCKET_CHECK_SECONDS)
@@ -155,7 +160,7 @@ async def _add_headers(services: Services, request: web.Request, response: web.S
 
 @web.middleware
 async def require_same_user(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Refuse another user's connection, even where folder and socket modes let it through."""
+    """Refuse a connection from another user of this machine, even if the file permissions allow it."""
     connection = None if request.transport is None else request.transport.get_extra_info("socket")
     try:
         if connection is None:

@@ -35,22 +35,31 @@ from pknd.storage.store.settings import NOTIFIED_ENTRIES
 _MAX_NAMED_ENTRIES = 3
 """The number of entries that a combined notification names."""
 _MAX_FORMER_KEYS = 500
-"""The number of keys kept for entries that have left the inbox. They may return, as from the trash."""
+"""The most keys that are kept for notified entries that have left the inbox.
+
+Such an entry may return, for example when its item is restored from the trash.
+"""
 _MORNING_HOUR = 7
-"""Reminders wait for this hour, since a computer that is always on would show them at midnight."""
+"""The hour before which no due-date reminder is shown.
+
+Without this limit, a computer that is always on would show reminders at midnight.
+"""
 _DAY_MS = 24 * 3600 * 1000
 
 
 @value_class
 class PendingNotification:
-    """A notification, and the keys to store once it is shown."""
+    """A notification that waits to be shown, and the keys that will mark its inbox entries as notified."""
 
     notification: Notification
     keys: list[bytes]
 
 
 class Backlog:
-    """Tracker of the inbox entries and read requests that still need a notification on one screen."""
+    """Tracker of what still needs a notification on one screen, such as this computer or a phone.
+
+    It tracks inbox entries, and requests to read a page.
+    """
 
     def __init__(self, env: Environment, people: CurrentView, news: NewsFeed, screen: str) -> None:
         self._env = env
@@ -58,7 +67,7 @@ class Backlog:
         self._news = news
         self._notified_keys = NOTIFIED_ENTRIES.of(screen)
         self._keys_by_seq: dict[int, bytes] = {}
-        """The keys of unread entries by their numbers, which saves reading each record again."""
+        """Cache of each unread entry's key, by sequence number. It saves reading the record again."""
 
     async def next_notification(self) -> PendingNotification | None:
         """Return one notification for everything that is new, or None if nothing is."""
@@ -117,9 +126,9 @@ class Backlog:
         return version is None or self._may_be_section(version.record.audience or PUBLIC)
 
     def _may_be_section(self, audience: str) -> bool:
-        """Tell whether a record for this audience may contain words of a restricted section.
+        """Tell whether a record for this audience may contain text from a team's restricted section.
 
-        A private record may, since it can be a copy of erased words.
+        A private record counts too, since it can be a copy of text that was erased.
         """
         if (circle := self._people.view.circles.get(audience)) is not None:
             return bool(followed_team(circle))
@@ -133,7 +142,11 @@ def _request_keys(request: ReadRequest) -> set[bytes]:
 
 
 def _due_date_keys(request: ReadRequest, today: date) -> set[bytes]:
-    """Return the key of a request's due date. It has one from the day before, and another once overdue."""
+    """Return the key that marks the due-date reminder of a request to read, as a set.
+
+    The set is empty until the day before the due date. The key changes once the request is overdue, which
+    causes a second reminder.
+    """
     if not (request.waits and request.due):
         return set()
     days = (date.fromisoformat(request.due) - today).days
@@ -141,9 +154,9 @@ def _due_date_keys(request: ReadRequest, today: date) -> set[bytes]:
 
 
 def _news_key(db: sqlite3.Connection, entry: NewsEntry) -> bytes:
-    """Return the key that identifies an inbox entry among those already notified.
+    """Return the key that records that an inbox entry's notification was shown.
 
-    An edited comment keeps its key. One person's edits of a page share a key for a day.
+    An edited comment keeps its key. All edits of a page by one person on one day share a key.
     """
     piece = entry.piece
     is_mention = piece.reason is Reason.MENTION

@@ -1,7 +1,9 @@
 """The service that decides when and where a notification is shown.
 
-This computer is one screen: the operating system notifies there, or else one browser. Each phone is another
-screen. The rest of this package is imported only once the user has agreed to notifications.
+Notifications are tracked separately for each screen. This computer is one screen, and each phone is another.
+On this computer the operating system shows a notification, or else one browser does.
+
+The rest of this package is imported only once the user has agreed to notifications.
 """
 
 from __future__ import annotations
@@ -29,23 +31,26 @@ ShowNotification = Callable[["Notification"], Awaitable[bool]]
 """Shows a notification, and returns whether it could."""
 
 QUIET_SECONDS = 3.0
-"""A burst has ended when nothing arrives for so long."""
+"""The time without new records after which a burst of records counts as ended."""
 MIN_GAP_SECONDS = 15.0
-"""The least time between two notifications. It also lets peers connect after a start or a sleep."""
-POLL_SECONDS = 60.0
-"""The time between two checks of the date, and for a missing notification service.
+"""The least time between two notifications.
 
-A long timer would stand still during sleep.
+The same delay gives peers time to connect after the daemon starts or the computer wakes.
+"""
+POLL_SECONDS = 60.0
+"""The polling interval for noticing a new day, and for retrying an unavailable notification service.
+
+One long timer would not work, since timers stand still while the computer sleeps.
 """
 _MAX_BURST_SECONDS, _MAX_CATCH_UP_SECONDS = 30.0, 300.0
-"""The longest that steady arrivals, and an unfinished sync, hold a notification back."""
+"""The longest delays of a notification: while new records keep arriving, and while a sync is unfinished."""
 _WAKEUP_TOPICS = (Topic.NEWS, Topic.REMARKS, Topic.STATES, Topic.PEOPLE, Topic.SETTINGS)
 
 
 class Notifications:
     """Service that shows notifications on this computer and on paired phones.
 
-    `sign_in` returns an address that admits a browser to a view.
+    `sign_in` takes the path of a view, and returns a URL that signs a browser in and opens that view.
     """
 
     def __init__(
@@ -96,7 +101,10 @@ class Notifications:
                     await self._notifier.close()
 
     async def serve_browser(self, show: ShowNotification) -> None:
-        """Let a browser of this computer stand in for the system, until the caller is cancelled."""
+        """Use a browser on this computer as a fallback for the operating system's notifications.
+
+        This lasts until the caller is cancelled.
+        """
         self._browsers.append(show)
         self._wakeup.set()
         try:
@@ -105,16 +113,17 @@ class Notifications:
             self._browsers.remove(show)
 
     async def serve_phone(self, name: str, show: ShowNotification) -> None:
-        """Show notifications on a phone until it opens a new stream.
+        """Show notifications on a phone through one event stream, until the phone opens a new stream.
 
-        A failed write cannot end this, since a stream that the phone left in its sleep still takes writes.
+        Waiting for a write to fail would not work: a stream that a sleeping phone has abandoned still accepts
+        writes.
         """
         self._phones[name] = show
         wakeup = self._env.store.changes.wakeup(*_WAKEUP_TOPICS)
         await self._serve_screen(name, show, wakeup, lambda: self._phones[name] is show)
 
     async def can_notify_system(self) -> bool:
-        """Tell whether the user has agreed, and the system takes notifications now."""
+        """Tell whether notifications are switched on, and the operating system can show them now."""
         if not self.is_on:
             return False
         async with self._connect_lock:
@@ -127,7 +136,10 @@ class Notifications:
         return True
 
     async def system_problem(self) -> str:
-        """Say why a browser should stand in for the system; empty if none is needed."""
+        """Return the reason why the operating system may not show notifications, or "" if there is none.
+
+        If there is a reason, a browser should show the notifications instead.
+        """
         if await self.can_notify_system() and self._notifier:
             return self._notifier.caveat
         return "pkn cannot reach the notifications of this computer."

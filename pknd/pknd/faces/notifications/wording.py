@@ -1,6 +1,7 @@
 """The texts of notifications.
 
-Bystanders and the system's history see them, so they leave out the titles and words of restricted sections.
+Bystanders can see a notification, and the operating system keeps it in a history. So notifications leave out
+the titles and text of pages in a team's restricted sections.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _MAX_TITLE_CHARS = 120
 _MAX_BODY_CHARS = 200
 _RESTRICTED_TITLE = "a restricted page"
 _BLANK_OR_UNSAFE = re.compile(r"[\s\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]+")
-"""Spaces, controls, overrides of direction, and code points that a bus or XML refuses."""
+"""Matches white space, control characters, text direction overrides, and what D-Bus or XML rejects."""
 
 
 @value_class
@@ -50,7 +51,8 @@ def request_notification(
 ) -> Notification:
     """Build the notification for a request to read and sign a page.
 
-    With `is_repeated` the user knows the request, and only its due date is news.
+    `is_repeated` means that the user was notified before. The notification is then a reminder of the due
+    date.
     """
     title, note = (_RESTRICTED_TITLE, "") if is_restricted else (request.title, request.note)
     address = f"/items/{request.item}"

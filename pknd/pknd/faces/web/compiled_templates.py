@@ -1,4 +1,7 @@
-"""A disk cache of compiled templates. Compiling would take a third of the time from start to first page."""
+"""A disk cache of compiled templates.
+
+Without the cache, compiling would take a third of the time from the daemon's start to the first page.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ from pknd.base.version import VERSION
 
 
 class CompiledTemplates(FileSystemBytecodeCache):
-    """Jinja's bytecode cache, kept in `__pycache__`, or in the home if the installation is read-only."""
+    """Jinja's bytecode cache, kept in `__pycache__`.
+
+    If the installation is read-only, the cache is kept in the data folder.
+    """
 
     def __init__(self, home: Path) -> None:
         pycache = Path(__file__).with_name("__pycache__")

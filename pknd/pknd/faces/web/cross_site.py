@@ -1,7 +1,8 @@
 """Handling of clicks that come from another site, such as a link in a chat or the bookmarklet.
 
-Browsers send no cookie with them. They get an interstitial view that is the same for everybody and has no
-data. That view goes on by a request of its own, which passes the guard like any other.
+Browsers send no cookie with such a request. The response is an interstitial page, which is the same for
+everybody and has no data. That page then requests the link's target itself, and this second request is
+checked like any other.
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ Opening these views publishes nothing and contacts no site. An item must be name
 could be guessed.
 """
 _OPEN_PREFIX = "/open"
-"""The prefix that makes the second request's address differ. With a fragment a browser would only scroll."""
+"""The path prefix that makes the interstitial page's request differ from the link's URL.
+
+If the two were equal and had a #fragment, the browser would only scroll, and send no request.
+"""
 _COOKIE_NAME = re.compile(r"pkn-([1-9][0-9]{3,4})")
 
 
@@ -29,7 +33,10 @@ def routes() -> list[web.RouteDef]:
 
 
 def is_link_navigation(request: web.Request) -> bool:
-    """Tell whether a request opens a linkable path in a tab. Frames, pictures, scripts and forms do not."""
+    """Tell whether a request opens, in a tab, a path that other sites may link to.
+
+    Requests from frames, pictures, scripts and forms do not count.
+    """
     return (
         request.method == "GET"
         and request.headers.get("Sec-Fetch-Mode") == "navigate"
@@ -40,9 +47,10 @@ def is_link_navigation(request: web.Request) -> bool:
 
 
 def render_interstitial(request: web.Request) -> web.Response:
-    """Render the view that leads from another site's link to its target.
+    """Render the interstitial page that leads from another site's link to the link's target.
 
-    It goes on at once after a click of the user. After a script's navigation the user has to click in it.
+    If the user clicked the link, the page forwards at once. If a script opened the link, the user has to
+    click in the page.
     """
     is_click = request.headers.get("Sec-Fetch-User") == "?1"
     next_address = _OPEN_PREFIX + request.rel_url.raw_path_qs
@@ -50,10 +58,11 @@ def render_interstitial(request: web.Request) -> web.Response:
 
 
 def answer_unknown_browser(request: web.Request) -> web.Response:
-    """Answer a browser without our cookie, and offer the same item at its own daemon if it has one.
+    """Answer a browser that lacks our cookie. If it uses another daemon, link to the same item there.
 
-    Copied links have the default port, which only one user of a machine has. Cookies are shared by all ports,
-    so their names tell the port of this browser's own daemon.
+    A copied link has the default port, but only one user's daemon on a machine has that port. A browser sends
+    its cookies to all ports, and each cookie's name contains a port. So the names reveal the port of the
+    daemon that this browser uses.
     """
     face = request.app[FACE]
     path = request.path.removeprefix(_OPEN_PREFIX)

@@ -58,27 +58,36 @@ from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.changes import ChangeNotifier, Topic
 
 COOKIE = web.RequestKey("cookie", str)
-"""The browser's session cookie. Only an admitted request has this key."""
+"""The request's key for the browser's session cookie. It is set only if the cookie is valid."""
 UNREAD_COUNT = web.RequestKey("unread", int)
 RENDERED_TEMPLATE = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
 """The name and the context of the template that answered the request, for the sidebar."""
 TREE_STAMP = web.RequestKey("stamp", int)
-"""The change stamp of the folder trees before the view was read. Scripts ask whether it has changed."""
+"""The request's key for the folder trees' change counter, as it was before the handler ran.
+
+The browser's script sends the value back, to ask whether a tree has changed since.
+"""
 REVISION = web.RequestKey("revision", str)
-"""The value of `Face.revision` before the view was read."""
+"""The request's key for the value that `Face.revision` had before the handler ran."""
 WARNINGS = web.RequestKey("warnings", Sequence[str])
 VIEW_TOPICS = (Topic.COMMITS, Topic.WRITING)
 """The topics of change that can make an open view out of date."""
 ON_PHONE = web.AppKey("on_phone", bool)
 IN_PLACE_HEADER = "Pkn-View"
-"""The header with which static/workplace/navigation.js fetches the view that a link leads to."""
+"""The request header that marks a view fetched by script, in place of a full page load.
+
+static/workplace/navigation.js sends this header when the user follows a link.
+"""
 _MAX_DIGITS = 9
 _MAX_OPENED_INVITATIONS = 16
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
 def browser_port(request: web.Request) -> int:
-    """Return the port that the browser has called. Through a tunnel it differs from the daemon's."""
+    """Return the port in the URL that the browser requested.
+
+    If the browser connects through a tunnel, that port may differ from the daemon's port.
+    """
     port = request.host.rpartition(":")[2]
     return int(port) if port.isdecimal() and len(port) <= 5 else request.app[FACE].port
 
@@ -86,7 +95,8 @@ def browser_port(request: web.Request) -> int:
 def cookie_name(port: int) -> str:
     """Return the session cookie's name for a port.
 
-    All ports share their cookies, and two people may run pkn on one machine.
+    The name contains the port because a browser shares cookies between all ports, and two people may run pkn
+    on one machine.
     """
     return f"pkn-{port}"
 
@@ -102,14 +112,18 @@ class KnownPeople:
     def __init__(
         self, people: Iterable[Person], teams_of_two: Collection[str], circle: str | None = None
     ) -> None:
-        """Index the people. `teams_of_two` has the names of the teams that connect two people.
+        """Index the people by their ids.
 
-        `circle` is the circle of the text that is shown. All who wrote there were members at the time.
+        `teams_of_two` has the names of the teams that exist only to connect the user with one other person.
+
+        `circle` is the circle of the item that is shown, if any. An apparent stranger who wrote there is
+        described as a former member, since only members could write there.
         """
         self.people = tuple(people)
         self.connections = [
             person for person in self.people if any(team in teams_of_two for team in person.circles)
         ]
+        """The people with whom the user is connected by a team of two."""
         self._pair_notes = {f"in {team}" for team in teams_of_two}
         self._circle = circle
         self._people_by_id = {person.id: person for person in self.people}
@@ -137,11 +151,11 @@ class KnownPeople:
         return self._hide_pair_team(speaker_from_person(person, voucher_name))
 
     def _hide_pair_team(self, person: Speaker) -> Speaker:
-        """Replace the note "in TEAM" by "connected", if that team is a team of two."""
+        """Change a speaker's note from "in TEAM" to "connected", if TEAM only connects two people."""
         return replace(person, note="connected") if person.note in self._pair_notes else person
 
     def speaker(self, item: ItemSummary) -> Speaker:
-        """Describe the author of an item, or the person whose words it passes on."""
+        """Describe the author of an item. For a forwarded item, describe the original writer."""
         return credit_speaker(item.speaker, self._author_speaker(item))
 
     def _author_speaker(self, item: ItemSummary) -> Speaker:
@@ -185,9 +199,10 @@ class KnownPeople:
         return credit_speaker(item.speaker, as_former_member(writer, item.audience) if has_left else writer)
 
     def speaker_by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
-        """Describe the person with the id `author`, as in a remark.
+        """Describe the person with the id `author`, such as the writer of a comment.
 
-        `name` is used for an unknown person. `claimed` says that the name is only their own claim.
+        `name` is used if the person is unknown. `claimed` means that the person gave that name, and nobody
+        has confirmed it.
         """
         if own:
             return Speaker(author, "You", 0)
@@ -202,7 +217,7 @@ class KnownPeople:
         )
 
     def member_name(self, member: CircleMember) -> str:
-        """Return a circle member's name, or "you". A name that is only claimed stands in quotes."""
+        """Return a circle member's name, or "you". An unconfirmed name is put in quotation marks."""
         if self.me is not None and member.id == self.me.id:
             return "you"
         return f"“{member.name}”" if member.claimed else member.name
@@ -215,7 +230,7 @@ class KnownPeople:
         )
 
     def comment_speaker(self, comment: Comment) -> Speaker:
-        """Describe the author of a comment, or the person whose words it passes on."""
+        """Describe the author of a comment. For a forwarded comment, describe the original writer."""
         commenter = self.speaker_by_id(
             comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
         )
@@ -239,10 +254,7 @@ class _TemplateEnvironment(Environment):
 
 
 class Face:
-    """The context that all handlers of the web interface share: services, templates and helpers.
-
-    `port` is set once the server listens. `changes` reports the store's commits.
-    """
+    """The context that all handlers of the web interface share: services, templates and helpers."""
 
     def __init__(
         self,
@@ -266,15 +278,20 @@ class Face:
         self.now = now
         self.random_bytes = random_bytes
         self.changes = changes
+        """The notifier that reports the store's commits."""
         self.home = home
         self.port = 0
+        """The server's port, or 0 until the server listens."""
         self._run_id = random_bytes(4).hex()
         self.renderer = Renderer()
         # No text can know the mark, so an embedded note cannot tick the tasks around it.
         self.task_mark = random_bytes(8).hex()
         self.pending_files = PendingFiles(random_bytes)
         self.opened_invitations: FIFOCache[str, str] = FIFOCache(_MAX_OPENED_INVITATIONS)
-        """The texts of invitation files that were opened, by the key in the join form's address."""
+        """The text of each invitation file that the user has opened, by a random key.
+
+        The join form's URL has that key in place of the text.
+        """
         self._flash_by_cookie: dict[str, dict[str, Any]] = {}
         self._cached_people: tuple[int, KnownPeople] | None = None
         self._templates = _TemplateEnvironment(
@@ -344,7 +361,11 @@ class Face:
             self._templates.get_template(f"{name}.html")
 
     def revision(self) -> str:
-        """Return an id of this run with its count of changes. An open view refreshes only if it differs."""
+        """Return a value that changes whenever a view may be out of date.
+
+        The value has an id of this run of the server, and a count of changes. An open view refreshes only if
+        the value differs from the one that it was rendered with.
+        """
         return f"{self._run_id}-{self.changes.count(*VIEW_TOPICS)}"
 
     def left_teams(self) -> list[str]:
@@ -353,12 +374,15 @@ class Face:
         return [audience_label(view, team) for team in view.left_circles]
 
     def may_remark(self, item: ItemDetail) -> bool:
-        """Tell whether an item's view has forms for remarks. A sent note is discussed in its question."""
+        """Tell whether an item's view offers forms for comments, ratings and tags.
+
+        A note that was sent as an answer has no such forms, because it is discussed in the question's thread.
+        """
         is_sent_note = item.origin is not None and not item.origin.kept
         return not (item.moved_to or is_sent_note or item.audience in self.left_teams())
 
     def has_only_teams(self) -> bool:
-        """Tell whether the user has a team and no friends. Views then fold away what is about friends."""
+        """Tell whether the user has a team and no friends. Views then collapse their parts about friends."""
         view = self.social.people.view
         return bool(view.circles.keys() - view.teams_of_two.keys()) and not view.trusted
 
@@ -375,7 +399,10 @@ class Face:
         return [team.name for team in self.library.collections.teams()]
 
     def teams_of_two(self) -> dict[str, str | None]:
-        """Map the name of each team of two to the other person's id, once that person has joined."""
+        """Map the name of each team that only connects the user with one person to that person's id.
+
+        The id is None until that person has joined.
+        """
         view = self.social.people.view
         return {
             audience_label(view, team): did_key(other) if other else None
@@ -383,7 +410,7 @@ class Face:
         }
 
     def is_contact(self, person: str) -> bool:
-        """Tell whether an id is that of a friend, a colleague or a connection."""
+        """Tell whether an id belongs to a friend, a colleague, or the user's partner in a team of two."""
         distances = self.social.people.view.search_distances
         return person.startswith("did:") and any(
             did_key(key) == person for key in distances if distances[key] == 1
@@ -401,7 +428,10 @@ class Face:
         return self._cached_people[1]
 
     async def known_people_for(self, item: ItemDetail) -> KnownPeople:
-        """Return the people for an item's view, where former members of its circle are no strangers."""
+        """Return the known people for an item's view.
+
+        People who have left the item's circle are described as former members, and not as strangers.
+        """
         known_people = await self.known_people()
         is_in_circle = item.audience not in BUILTIN_AUDIENCES and any(
             item.audience == circle.name for circle in await self.joined_circles()
@@ -413,7 +443,10 @@ class Face:
         )
 
     async def joined_circles(self, *, counted: bool = False) -> list[Circle]:
-        """List the circles that the user is in. Counting their items reads an index of all."""
+        """List the circles that the user is in.
+
+        With `counted`, also count each circle's items. That is slower, since it reads an index of all items.
+        """
         return [
             circle
             for circle in (await self.social.circles.circles(with_counts=counted)).circles
@@ -494,17 +527,17 @@ class Face:
         )
 
     async def read_form(self, request: web.Request) -> MultiMapping[Any]:
-        """Read the fields of a form that the web interface has sent.
+        """Read the fields of a submitted form, and check its CSRF token.
 
         Raises:
-            DomainError: its token is not this browser's.
+            DomainError: the token was not issued to this browser.
         """
         fields = await request.post()
         self.check_token(request, fields.get(TOKEN_FIELD, ""))
         return fields
 
     def check_token(self, request: web.Request, token: object) -> None:
-        """Refuse a form or a socket that does not bring this browser's token."""
+        """Raise DomainError unless `token`, from a form or a WebSocket, is this browser's CSRF token."""
         expected = self.gate.form_token(request[COOKIE])
         signed_part = token.partition(".")[0] if isinstance(token, str) else ""
         if not (signed_part.isascii() and hmac.compare_digest(signed_part, expected)):
@@ -532,5 +565,5 @@ def local_address(address: str) -> str | None:
 
 
 def redirect_to(address: str) -> web.Response:
-    """Redirect after a form, so that a reload does not send it again."""
+    """Redirect with status 303, so that reloading the next view does not submit a form again."""
     return web.Response(status=303, headers={"Location": address})

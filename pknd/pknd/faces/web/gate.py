@@ -1,4 +1,4 @@
-"""Admission to the web interface. Only the user's own browser and our own forms pass."""
+"""Authentication for the web interface. Only the user's own browser and pkn's own forms are accepted."""
 
 from __future__ import annotations
 
@@ -12,16 +12,17 @@ from cachetools import FIFOCache
 HOST = "127.0.0.1"
 SECRET_BYTES = 32
 INVITATION_SECONDS = 600.0
-"""The lifetime of an invitation. It is long enough for a browser that is slow to start."""
+"""The lifetime of an invitation (a sign-in token). It is long enough for a browser that is slow to start."""
 _MAX_INVITATIONS = 16
 _TOKEN_BYTES = 16
 
 
 class Gate:
-    """Issuer and checker of the web interface's invitations, cookies and form tokens.
+    """Issuer and checker of the web interface's sign-in tokens, session cookies and CSRF tokens.
 
-    An invitation admits one browser, once. Its cookie is signed with `secret`, so it stays valid after a
-    restart, and ends when the secret is changed.
+    A sign-in token is called an invitation here. It can be used once, and gives one browser a cookie. Cookies
+    are signed with `secret`. So a cookie stays valid after a restart, and becomes invalid when the secret is
+    changed.
     """
 
     def __init__(
@@ -33,13 +34,19 @@ class Gate:
         self._invitations: FIFOCache[str, tuple[float, str]] = FIFOCache(_MAX_INVITATIONS)
 
     def invite(self, target: str = "/") -> str:
-        """Create an invitation that leads to `target`, and return its single-use token for an address."""
+        """Create a single-use sign-in token for a URL.
+
+        The browser that uses the token is sent to `target`.
+        """
         token = _encode_base64(self._random_bytes(_TOKEN_BYTES))
         self._invitations[token] = self._monotonic() + INVITATION_SECONDS, target
         return token
 
     def redeem_invitation(self, token: str) -> tuple[str, str] | None:
-        """Use up an invitation, and return a new cookie and the target. Return None if invalid or expired."""
+        """Use up a sign-in token, and return a new cookie and the path to send the browser to.
+
+        Return None if the token is invalid or has expired.
+        """
         expires_at, target = self._invitations.pop(token, (None, ""))
         if expires_at is None or expires_at < self._monotonic():
             return None
@@ -52,7 +59,10 @@ class Gate:
         return hmac.compare_digest(signature.encode(), self._sign(session_id, "cookie").encode())
 
     def form_token(self, cookie: str) -> str:
-        """Return the CSRF token for a cookie's forms. Another site cannot read it, so it cannot send them."""
+        """Return the CSRF token for the forms of the browser that has `cookie`.
+
+        Another site cannot read the token, and so cannot forge a form.
+        """
         return self._sign(cookie, "form")
 
     def _sign(self, value: str, purpose: str) -> str:

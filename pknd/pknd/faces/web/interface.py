@@ -41,30 +41,30 @@ class WebInterface:
         self._lock = asyncio.Lock()
 
     async def open(self, target: str = "/") -> str:
-        """Return an address that admits one browser, and leads it to the path `target`.
+        """Return a single-use URL that signs a browser in, and then sends it to the path `target`.
 
         Raises:
-            DomainError: no port can be had.
+            DomainError: no port is available.
         """
         face = await self.start()
         await self.phones.resume()
         return f"http://{HOST}:{face.port}/enter/{face.gate.invite(target)}"
 
     async def open_join_form(self, invitation: str) -> str:
-        """Return an address that admits one browser, and opens the join form with an invitation.
+        """Return a single-use URL that signs a browser in, and opens the form that accepts `invitation`.
 
-        Addresses are logged, so this one has a key in place of the invitation's secret.
+        URLs are logged, so this URL has a random key in place of the secret invitation text.
         """
         key = self._env.random_bytes(8).hex()
         (await self.start()).opened_invitations[key] = invitation[:MAX_READ]
         return await self.open(f"/join?offer={key}")
 
     async def was_opened(self) -> bool:
-        """Tell whether the web interface was opened before, so that browsers may still be admitted."""
+        """Tell whether the web interface was opened before, so that a browser may still be signed in."""
         return await self._env.store.read(WEB_SECRET.get) is not None
 
     async def base_address(self) -> str:
-        """Start the server, and return its base address. It also serves feeds to other programs."""
+        """Start the server, and return its base URL. The server also serves feeds to other programs."""
         return f"http://{HOST}:{(await self.start()).port}"
 
     async def start(self) -> Face:
@@ -107,7 +107,10 @@ class WebInterface:
         return face
 
     def _candidate_ports(self, last_port: int | None) -> tuple[int, ...]:
-        """List the ports to try. `last_port` is the one in the user's bookmarks, and 0 is any free port."""
+        """List the ports to try, in order. Port 0 means any free port.
+
+        `last_port` is the port that was used before, to which the user's browser bookmarks point.
+        """
         configured_port = self._config.config.web_port
         if configured_port is None:
             return last_port or PAGE_PORT, 0
@@ -129,7 +132,7 @@ class WebInterface:
                 await asyncio.to_thread(face.pending_files.close)
 
     async def stop_and_sign_out(self) -> None:
-        """Stop the server, and end the admission of every browser. It starts again if it serves feeds."""
+        """Stop the server, and sign out every browser. If feeds are served, start the server again."""
         await self.phones.unpair_all()
         await self.stop()
         await self._env.store.write(WEB_SECRET.remove)

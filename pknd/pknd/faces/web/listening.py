@@ -14,7 +14,10 @@ from pknd.faces.control.replies import SHUTDOWN_SECONDS
 from pknd.network.channel.ports import PORT_TAKEN_ERRNOS
 
 _MAX_ADDRESS_BYTES = 256 * 1024
-"""Room for the longest query in any script, also as a referrer. The search itself refuses a longer one."""
+"""The size limit of a request's URL, and of a header such as Referer.
+
+The limit fits the longest allowed search query in any alphabet. The search itself refuses a longer query.
+"""
 
 
 async def listen(

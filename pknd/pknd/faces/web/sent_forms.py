@@ -1,6 +1,9 @@
-"""Middleware that lets a browser's form act once, however often it is sent, and end in a redirect.
+"""Middleware that makes a form take effect only once, however often the browser submits it.
 
-Each view has a token of its own, so equal fields mean the same form. Programs get the handler's plain answer.
+The middleware also turns a successful form's response into a redirect.
+
+Each rendered view has its own form token, so two requests with equal fields come from the same form. A client
+that is not a browser gets the handler's response unchanged.
 """
 
 from __future__ import annotations
@@ -33,20 +36,28 @@ _TICKET_PARAMETER = "outcome"
 _MAX_FORMS = 64
 _OUTCOME_TTL_MS = 3600_000
 _VIEW_TTL_SECONDS = 60
-"""A view may contain recovery words or erased words, so it stays in memory only briefly."""
+"""How long a form's result page stays in memory.
+
+The time is short, because the page may show recovery words or erased words.
+"""
 _SHOWN_ONCE_WARNING = "the answer to a form is shown only once, and nothing was sent again"
 _UPLOAD_PATHS = ("/import", "/signatures", "/restore/file")
-"""These forms are streamed, so only their token and the name of their first file identify them."""
+"""The paths of forms that are streamed, and so cannot be read in advance.
+
+Such a form is identified only by its token and the name of its first file.
+"""
 
 
 @dataclass
 class _FormOutcome:
-    """A sent form's result: the address that it led to, or its view and the address that it came from."""
+    """The result of a submitted form: either a redirect, or a rendered result page."""
 
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     address: str = ""
+    """The redirect's target. For a result page, the address of the view that the form was sent from."""
     warnings: Sequence[str] | None = None
     view: tuple[web.Response, tuple[str, Mapping[str, Any]]] | None = None
+    """The result page's response, with its template name and context. None if absent or expired."""
 
     def expire_view_later(self) -> None:
         asyncio.get_running_loop().call_later(_VIEW_TTL_SECONDS, setattr, self, "view", None)
@@ -113,14 +124,17 @@ class FormDeduplicator:
         return self._face.redirect_with_warnings(request, outcome.address, outcome.warnings)
 
     def _redirect_to_view(self, request: web.Request, outcome: _FormOutcome) -> web.Response:
-        """Redirect to an address whose ticket lets the browser fetch the form's view once."""
+        """Redirect to a URL with a single-use ticket, with which the browser fetches the result page."""
         ticket = self._face.random_bytes(8).hex()
         self._tickets[request[COOKIE], ticket] = outcome_copy = replace(outcome)
         outcome_copy.expire_view_later()
         return redirect_to(str(request.rel_url.update_query({_TICKET_PARAMETER: ticket})))
 
     def _show_view_once(self, request: web.Request) -> web.Response:
-        """Show a form's view once. Its words may be erased by the time of Back or a reload."""
+        """Show a form's result page, but only once for each ticket.
+
+        Words on the page may have been erased by the time the user goes back or reloads.
+        """
         outcome = self._tickets.get((request[COOKIE], request.query[_TICKET_PARAMETER]), _FormOutcome())
         if outcome.view is None:
             has_view = request.match_info.http_exception is None

@@ -55,9 +55,12 @@ COOKIE_SECONDS = 400 * 24 * 3600
 """The longest time for which browsers keep a cookie."""
 _MAX_FORM_BYTES = MAX_COPIED_BYTES
 _COOKIELESS_PATHS = ("/static/", "/enter/", "/feeds/")
-"""Paths that need no cookie. They show no personal data, or contain a secret themselves."""
+"""Paths that need no cookie. Each either shows no personal data, or has its own secret in the URL."""
 _PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
-"""Headers that reveal a reverse proxy. It belongs before the port for phones, and gets only feeds here."""
+"""Headers that reveal a reverse proxy.
+
+This server gives a proxy only feeds. A proxy for the web interface must use the port for phones.
+"""
 
 _CONTENT_POLICY = "; ".join(
     (
@@ -86,7 +89,10 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def build_application(face: Face, mutations: Mutations) -> web.Application:
-    """Build the application with all views. `mutations` completes each change, even if the browser leaves."""
+    """Build the aiohttp application with all views.
+
+    `mutations` lets a request that changes something finish even if the browser disconnects.
+    """
     app = build_guarded_app(face, mutations, _guard_request, all_routes())
     app.cleanup_ctx.append(uploads_lifespan)
     return app
@@ -177,7 +183,7 @@ async def _add_security_headers(request: web.Request, response: web.StreamRespon
 
 
 async def _admit_browser(request: web.Request) -> web.StreamResponse:
-    """Admit a browser that brings an invitation: set its cookie, and send it to the invitation's target."""
+    """Sign in a browser whose URL has a valid sign-in token: set its cookie, and redirect to the target."""
     face = request.app[FACE]
     port = browser_port(request)
     admission = face.gate.redeem_invitation(request.match_info["token"])
@@ -202,8 +208,11 @@ async def _admit_browser(request: web.Request) -> web.StreamResponse:
 async def _guard_request(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse requests that do not come from the web interface itself.
 
-    The host's name is checked, since a web site can point its own name to this machine. Other programs on
-    this machine share the cookie's host, so `Origin` and `Sec-Fetch-Site` identify their requests.
+    The Host header is checked, since a web site can point its own domain name to this machine (DNS
+    rebinding).
+
+    The cookie alone is not enough, since a browser also sends it for pages of other servers on this machine.
+    So `Origin` and `Sec-Fetch-Site` are checked too.
     """
     face = request.app[FACE]
     port = browser_port(request)

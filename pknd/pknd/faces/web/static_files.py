@@ -1,4 +1,7 @@
-"""Scripts, styles and icons. Their addresses change with their bytes, so a browser asks for each once."""
+"""Serving of scripts, style sheets and icons.
+
+Their URLs contain a hash of the content, so a browser can cache each file for ever.
+"""
 
 from __future__ import annotations
 
@@ -32,12 +35,19 @@ def version() -> str:
 
 
 def address(name: str) -> str:
-    """Return a file's address. The version is a folder, so a script's relative imports have it too."""
+    """Return a static file's URL.
+
+    The version hash is a folder in the URL's path, so a script's relative imports get the same version.
+    """
     return f"/static/{version()}/{name}"
 
 
 async def send_file(request: web.Request) -> web.StreamResponse:
-    """Send a static file. A tab from before an upgrade names another version, and must not cache it."""
+    """Send a static file.
+
+    A tab that was opened before an upgrade asks for an old version. That tab gets the current file, and is
+    told not to cache it.
+    """
     name = request.match_info["name"]
     folder, _, inner_name = name.partition("/")
     if (body := _load_files().get(inner_name if folder.startswith("v-") else name)) is None:

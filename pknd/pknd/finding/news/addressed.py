@@ -24,7 +24,10 @@ def mentions_user(stored: StoredRecord, me: AuthorId) -> bool:
 
 
 def is_new_mention(db: sqlite3.Connection, stored: StoredRecord, me: AuthorId) -> bool:
-    """Tell whether a page or comment mentions the user, and no other version of it has notified the user."""
+    """Tell whether a page or comment mentions the user for the first time.
+
+    A mention is not new if another version of the page or comment has already notified the user.
+    """
     if not mentions_user(stored, me):
         return False
     if not isinstance(body := stored.record.body, Item):
@@ -47,7 +50,7 @@ def is_new_mention(db: sqlite3.Connection, stored: StoredRecord, me: AuthorId) -
 
 
 def other_remark_versions(db: sqlite3.Connection, remark: StoredRecord) -> list[StoredRecord]:
-    """List the other versions of an edited remark."""
+    """List the other versions of an edited remark (a comment, rating or tag)."""
     if not remark.record.replaces:
         return []
     rows = find_remark_versions(db, first_version_id(remark.record), remark.record.author)
@@ -55,7 +58,11 @@ def other_remark_versions(db: sqlite3.Connection, remark: StoredRecord) -> list[
 
 
 def is_answer_to_user(db: sqlite3.Connection, stored: StoredRecord, me: AuthorId) -> bool:
-    """Tell whether a comment answers the user's question or comment, or asks them to change their text."""
+    """Tell whether a comment is addressed to the user.
+
+    A reply to the user's question or comment counts. So does a suggested change, or the mark "Out of date",
+    on a text that the user wrote or edited.
+    """
     if not isinstance(body := stored.record.body, Comment):
         return False
     parent = get_record(db, body.about)
@@ -67,7 +74,11 @@ def is_answer_to_user(db: sqlite3.Connection, stored: StoredRecord, me: AuthorId
 
 
 def is_only_for_relaying(db: sqlite3.Connection, remark: StoredRecord, me: AuthorId) -> bool:
-    """Tell whether a comment is meant for the other side of a conversation that the user relays."""
+    """Tell whether a comment reaches the user only so that the user's daemon forwards it.
+
+    This happens when the user has forwarded a question. The asker and the people who answer then write to
+    each other through the user.
+    """
     record = remark.record
     if not isinstance(comment := record.body, Comment) or not comment.onward:
         return False
@@ -81,7 +92,10 @@ def is_only_for_relaying(db: sqlite3.Connection, remark: StoredRecord, me: Autho
 
 
 def ends_solved_mark(db: sqlite3.Connection, answer: StoredRecord, me: AuthorId) -> bool:
-    """Tell whether a comment is the edit that has ended the mark "solved" on the user's question."""
+    """Tell whether `answer` is an edit of the comment that was marked as solving the user's question.
+
+    Such an edit cancels the mark "solved".
+    """
     record = answer.record
     if not record.replaces or owner_of(db, record.item_id) != me:
         return False
@@ -94,7 +108,10 @@ def ends_solved_mark(db: sqlite3.Connection, answer: StoredRecord, me: AuthorId)
 
 
 def accepted_versions(db: sqlite3.Connection, reply: StoredRecord, me: AuthorId) -> list[int]:
-    """If `reply` accepts a change that the user suggested, list the rowids of the versions that apply it."""
+    """List the rowids of the versions that apply a suggestion of the user, which `reply` accepts.
+
+    Return [] if `reply` accepts no suggestion of the user.
+    """
     body = reply.record.body
     if not isinstance(body, Comment) or body.mark != ACCEPTED or not is_answer_to_user(db, reply, me):
         return []
@@ -114,7 +131,10 @@ def is_accepted_change(db: sqlite3.Connection, version: StoredRecord, me: Author
 
 
 def _comments_where(db: sqlite3.Connection, item: Cid, condition: str, index: str) -> list[StoredRecord]:
-    """List an item's visible comments that meet the SQL condition of a partial index."""
+    """List an item's visible comments that meet an SQL condition.
+
+    `index` names the partial index that covers that condition.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ? AND kind = 'comment'"  # noqa: S608
         f" AND +shown AND {condition}"

@@ -1,7 +1,7 @@
-"""Queue of stored items not yet checked for news and for matches with saved questions.
+"""Background checking of newly stored items, for news and for matches with saved searches.
 
-Items are checked in order of arrival, in the background, so storing is never delayed. Items left unchecked
-when the daemon stops are checked at its next start.
+Items wait in a queue, and are checked in order of arrival, so storing is never delayed. Items that are
+unchecked when the daemon stops are checked at its next start.
 """
 
 from __future__ import annotations
@@ -58,29 +58,41 @@ from pknd.storage.store.records.remarks import IS_REMARK as IS_REMARK
 from pknd.storage.store.sources.feeds import is_feed_news
 
 MAX_WATCHERS = 64
-"""Maximum number of open match streams. Each needs a queue, and a check of every new record."""
+"""The most clients that may stream a search's new matches at one time.
+
+Each client needs a queue, and every new record must be checked against its search.
+"""
 MATCH_QUEUE_SIZE = 256
 """Size of each stream's queue of unread matches. Further matches are counted but dropped."""
 _MAX_REMEMBERED_MATCHES = 10_000
-"""Number of matches that a stream remembers, since an item is matched again when its text arrives."""
+"""The number of reported matches that a stream remembers, so that it reports none twice.
+
+An item is matched a second time when its full text arrives.
+"""
 _BATCH_SIZE = 500
 _OTHER_ACTION_KINDS = "('drop', 'hidden', 'relayed')"
 _IS_SIGNATURE = f"mark IS '{READ}'"
-"""SQL test for an "I have read this" comment, which does not subscribe its writer to the item's edits.
+"""SQL condition for an "I have read this" comment (a signature).
 
-A whole team signs. The person who asked for signatures decides whether an edit concerns the signers.
+Unlike other comments, a signature does not make later edits of the item news for its writer. The reason is
+that a whole team may sign. The person who asked for signatures decides whether an edit concerns the signers.
 """
 _DEQUEUE_BATCH_SIZE = 1_000
-"""Batch size for dequeuing records that gave no news. A write for each would cost more than a recheck."""
+"""The number of checked records without news that are removed from the queue in one write.
+
+A write for each record would cost more than checking these records again after a restart.
+"""
 
 
 @dataclass(slots=True, eq=False)
 class Watcher:
-    """Client that streams new matches of a search. `missed_count` counts those lost to a full `queue`."""
+    """A client that streams the new matches of a search."""
 
     question: SavedWatch
+    """The search whose matches are streamed."""
     queue: asyncio.Queue[WatchMatch] = field(default_factory=lambda: asyncio.Queue(MATCH_QUEUE_SIZE))
     missed_count: int = 0
+    """The number of matches that were dropped because `queue` was full."""
     reported_ids: FIFOCache[str, None] = field(default_factory=lambda: FIFOCache(_MAX_REMEMBERED_MATCHES))
 
     def notify(self, match: WatchMatch) -> None:
@@ -95,15 +107,13 @@ class Watcher:
 
 @dataclass(slots=True)
 class _Matches:
-    """Matches of a batch of new records with saved questions and with open streams.
-
-    `saved_by_arrival` maps an arrival's number to the numbers of the saved questions that it matches.
-    `awaited_texts` has the items whose text was or is incomplete.
-    """
+    """The matches that a batch of new records has with saved searches and with streamed searches."""
 
     saved_by_arrival: dict[int, list[int]] = field(default_factory=dict)
+    """The numbers of the saved searches that each record matches, by the record's number in the queue."""
     for_watchers: list[tuple[Watcher, WatchMatch]] = field(default_factory=list)
     awaited_texts: list[tuple[int, AwaitedText, bool]] = field(default_factory=list)
+    """The arguments of `record_matches` for each item whose full text is missing, or was until now."""
 
 
 @value_class
@@ -169,7 +179,9 @@ class NewsCollector:
             return
 
     async def add_watcher(self, watcher: Watcher) -> None:
-        """Subscribe a watcher to matches. Every record stored after this returns is checked for it.
+        """Subscribe a watcher to new matches.
+
+        Every record that is stored after this call returns is checked against the watcher's search.
 
         Raises:
             DomainError: there are too many watchers already.
@@ -375,6 +387,7 @@ def _news_for_event(
 
 
 def _is_enclosed(db: sqlite3.Connection, arrival: QueuedArrival) -> bool:
+    """Tell whether a record is a note sent along with an answer, or a picture in a note for one person."""
     stored = get_by_rowid(db, arrival.rowid) if arrival.audience and only_member(arrival.audience) else None
     return stored is not None and is_enclosed(stored.record)
 
@@ -382,7 +395,8 @@ def _is_enclosed(db: sqlite3.Connection, arrival: QueuedArrival) -> bool:
 def _was_already_reported(db: sqlite3.Connection, remark: StoredRecord, me: AuthorId) -> bool:
     """Tell whether an edited remark needs no news entry, because the user has seen an earlier version.
 
-    A relayed correction is still reported, and so is an edit that ends the user's mark "solved".
+    Two kinds of edit are reported anyway. One is an edit of a comment that somebody forwarded. The other is
+    an edit that cancels the mark "solved" on the user's question.
     """
     is_relayed = isinstance(body := remark.record.body, Comment) and body.mark == PASSED_ON
     return (

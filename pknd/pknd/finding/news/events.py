@@ -1,4 +1,7 @@
-"""News events about an item: it was trashed, restored or erased, or the user's text was saved as a copy."""
+"""News events about an item, such as that it was trashed, restored or erased.
+
+A further event is that the user's own text in an erased or moved item was saved as a copy.
+"""
 
 from __future__ import annotations
 
@@ -75,9 +78,11 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
 
 
 def detect_late_version(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> NewsEvent | None:
-    """Return the event for a late version, which missed an erasure, or None.
+    """Return the news event for a late version, or None.
 
-    Only its writers and the admins get the event, and only if its author has written no later version.
+    A late version is an edit that was made without knowing that words of the item had been erased. Only that
+    version's writers and the circle's admins get the event. There is no event if the version's author has
+    written a later version.
     """
     stored = get_by_rowid(db, arrival.rowid) if arrival.kind in ITEM_KINDS else None
     if stored is None or not is_late(db, stored) or is_concealed(db, stored):
@@ -106,9 +111,10 @@ def detect_late_version(db: sqlite3.Connection, arrival: QueuedArrival, me: Auth
 
 
 def correct_event(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
-    """Correct a stored news event by the item's current state. Return the event's name and the item's id.
+    """Update a stored news event to fit the item's current state. Return the event's name and an item id.
 
-    For example, "erased" becomes "moved" once the item's copy for another audience has arrived.
+    For example, a move to another audience erases an item, and creates a copy with a new id. Once that copy
+    has arrived, "erased" becomes "moved", and the copy's id is returned.
     """
     if event in (ERASED, TRASHED) and (new_item := replacement_or_trashed(db, state.item)) is not None:
         return MOVED, new_item
@@ -120,7 +126,7 @@ def correct_event(db: sqlite3.Connection, event: str, state: ItemState) -> tuple
 def _edits_erased_text(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
     """Tell whether a version is an edit of text that the user erased, and so may bring that text back.
 
-    An edit that also follows the cleaned version does not count.
+    An edit does not count if it also builds on the version that survived the erasure.
     """
     drops = [drop for drop in drops_of(db, version.item_id) if drop.record.author == me]
     if not drops:
@@ -139,9 +145,12 @@ def _edits_erased_text(db: sqlite3.Connection, version: Record, me: AuthorId) ->
 def _detect_revival(
     db: sqlite3.Connection, record: Record, state: ItemState, me: AuthorId
 ) -> NewsEvent | None:
-    """Return a news event if an edit brought an item back from the trash, and the user trashed or edited it.
+    """Return a news event if an edit has brought an item back from the trash, or else None.
 
-    The records involved arrive in any order. Only the last to arrive gives the event, so it is reported once.
+    The user gets the event only if they put the item in the trash, or made the edit.
+
+    The records involved arrive in any order. Only the last record to arrive gives the event, so the event is
+    reported once.
     """
     trash = state.trash
     if record.is_item and _follows_later_edit(db, record, trash.heads):

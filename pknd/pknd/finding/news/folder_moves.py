@@ -16,16 +16,16 @@ from pknd.storage.store.records.version_list import distinct_versions
 
 
 class FolderMove(NamedTuple):
-    """One move of an item from folder `old` to folder `new`, made by `record`.
-
-    `depth` is None if the item moved alone. If a whole folder moved, it is the item's depth below that
-    folder: 1 for an item in /a/b when /a moved.
-    """
+    """One move of an item from folder `old` to folder `new`, made by `record`."""
 
     record: Record
     old: str
     new: str
     depth: int | None
+    """How many folder levels lie between the moved folder and the item, or None if only the item moved.
+
+    For example, it is 1 for an item in /a/b when /a was moved.
+    """
 
     def new_path_of(self, folder: str) -> str | None:
         """Return the new path of `folder` if it moved together with the item, or else None."""
@@ -49,7 +49,7 @@ class FolderMove(NamedTuple):
 
 
 def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> list[FolderMove]:
-    """List the move that `record` made and the item's later moves. Return [] if it made no move."""
+    """List the move that `record` made, and the item's later moves. Return [] if `record` made no move."""
     if not _may_move(db, record):
         return []
     settings: dict[int, tuple[Record, str, int | None]] = {}

@@ -21,15 +21,24 @@ MAX_LINE_CHARS = 200
 _CHARS_BEFORE_NAME = 60
 """Number of characters kept before the name when a long line is shortened."""
 _CONTEXT_CHARS = 2000
-"""Characters of Markdown read on each side of the name. Links make Markdown much longer than its words."""
+"""The number of Markdown characters that are read on each side of the user's name.
+
+It is far more than is shown, because links make Markdown much longer than its visible text.
+"""
 _LINE_CACHE = Memo(2000)
-"""Mention lines by version. Without it, Home and the inbox would parse each whole page at every view."""
+"""Cache of the line that mentions the user in each version.
+
+Without the cache, the home view and the inbox would parse each whole page whenever they are shown.
+"""
 
 
 def mention_line_in_page(
     db: sqlite3.Connection, files: BlockFiles, view: PeopleView, heads: Sequence[StoredRecord]
 ) -> str:
-    """Return the line that mentions the user from the first of `heads` that has one, or else ""."""
+    """Return the line in which a page mentions the user, or "" if there is none.
+
+    `heads` are the page's current versions. The first of them that has such a line is used.
+    """
     return next((line for head in heads if (line := _mention_line_in_version(db, files, view, head))), "")
 
 

@@ -22,7 +22,10 @@ from pknd.storage.store.social.invitations import invitations_used_after
 from pknd.storage.store.social.teams import change_arrival_time
 
 MAX_NEW_TRUSTERS = 10
-"""Limit on the reported people who newly trust the user. Any peer can claim that, with any number of keys."""
+"""The most people who are reported as having begun to trust the user.
+
+The limit is needed because any peer can claim to trust the user, under any number of keys.
+"""
 
 
 def new_trusters(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[Truster, ...]:
@@ -40,7 +43,7 @@ def new_trusters(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
 
 
 def new_friends(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[Joined, ...]:
-    """List the people who joined by an invitation later than `after` (ms), the latest first."""
+    """List the friends gained through an invitation after the time `after` (ms), the latest first."""
     return tuple(
         Joined(
             did_key(invitation.person),
@@ -102,7 +105,10 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
 
 
 def role_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RoleChange, ...]:
-    """List the circles in which an admin's change of the user's role arrived later than `after` (ms)."""
+    """List the changes of the user's role, at most one for each circle.
+
+    Only changes that arrived after the time `after` (ms) are listed.
+    """
     changes = []
     for team in (team for team in view.teams.values() if team.id in view.circles):
         if (seat := _last_role_change(team.log, view.me)) and (
@@ -136,7 +142,8 @@ def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
 def _has_taken_effect(team: Team, refusal: RemovalRefusal) -> bool:
     """Tell whether a removal of members, which this machine once refused, has since taken effect.
 
-    That happens when a witness, who is a recent member other than the remover, delivers the same removal.
+    That happens when a witness delivers the same removal. A witness is a recent member other than the
+    remover.
     """
     return all(
         person not in team.people and refusal.remover in removers_of(team.log, person)

@@ -22,9 +22,11 @@ _CATCH_UP_TIMEOUT_SECONDS = 30.0
 
 
 class QuestionRechecker:
-    """Background task that checks recent questions for news again, now by their meaning.
+    """Background task that checks recent questions for news again, once their embeddings exist.
 
-    `NewsCollector` judges a question as it arrives, and so mostly by its words alone.
+    A question is news if the user is likely to know the answer. `NewsCollector` decides that when the
+    question arrives, which is usually before its embedding exists. So that first check mostly compares words,
+    and this second check compares meaning.
     """
 
     def __init__(
@@ -42,7 +44,7 @@ class QuestionRechecker:
         self._may_know = may_know
         self._embedding_wakeup = env.store.changes.wakeup(Topic.EMBEDDED)
         self._last_checked = 0
-        """The vectors up to this number are checked."""
+        """The sequence number of the latest embedding that has been checked."""
 
     async def run(self) -> None:
         while True:
@@ -61,7 +63,10 @@ class QuestionRechecker:
         self._last_checked = last_vector
 
     def _find_unchecked(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
-        """Return the number of the latest vector, and the recent questions embedded since the last check."""
+        """Return the latest embedding's sequence number, and the recent questions still to be checked.
+
+        These are the questions that were embedded since the last check.
+        """
         since = self._env.now() - _MAX_QUESTION_AGE_MS
         return last_embedding_seq(db), embedded_questions(
             db, self._last_checked, since=since, limit=_MAX_QUESTIONS

@@ -1,4 +1,7 @@
-"""Saved and streamed searches ("questions"), and the matching of newly arrived items against them."""
+"""Matching of newly arrived items against saved searches, and against searches that a client streams.
+
+Some names in the code call such a search a "question" or a "watch".
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ from pknd.storage.store.rows import select_in
 def build_saved_watch(
     db: sqlite3.Connection, view: PeopleView, request: WatchRequest, names: Mapping[AuthorId, str], now: int
 ) -> SavedWatch:
-    """Turn a request into a search that matches the items arriving from `now` (ms) on. It has no name yet.
+    """Build an unnamed search from a request. The search matches items that arrive from `now` (ms) on.
 
     Raises:
         DomainError: the query is invalid, or would match everything.
@@ -81,7 +84,10 @@ def build_saved_watch(
 
 
 class NewItems:
-    """The items in a batch of new records. Each saved search runs once over all, which is much quicker."""
+    """The items in a batch of new records.
+
+    Each saved search runs once over the whole batch, which is much quicker than one run per item.
+    """
 
     def __init__(
         self,
@@ -112,7 +118,10 @@ class NewItems:
         self._matched_watches: dict[int, list[int]] = defaultdict(list)
 
     def find_matches(self, watch: SavedWatch, now: int) -> Iterator[tuple[QueuedArrival, bool]]:
-        """Yield each arrival that newly matches `watch`, and whether its quoted phrases are confirmed."""
+        """Yield each queued record that newly matches the search `watch`, with a flag `confirmed`.
+
+        The flag is False if the search's quoted phrases could not be verified in the item's text.
+        """
         hits = self._search(watch, now) if self._doc_rowids else {}
         # An item dated in the future matches a saved question too, and is shown once that time is reached.
         latest_time = max((item.arrival.time for item in self._items.values()), default=now)
@@ -130,7 +139,10 @@ class NewItems:
                     yield arrival, hits[indexed.rowid]
 
     def awaited_texts(self) -> Iterator[tuple[int, AwaitedText, bool]]:
-        """Yield the arguments of `record_matches` for each item whose indexed text was or is incomplete."""
+        """Yield the arguments of `record_matches` for each item that waits, or waited, for its full text.
+
+        Such an item is matched again when more of its text is indexed.
+        """
         complete_docs = {
             doc
             for (doc,) in select_in(
@@ -151,7 +163,10 @@ class NewItems:
                 )
 
     def _search(self, watch: SavedWatch, now: int) -> dict[int, bool]:
-        """Map the rowid of each matching document to whether its quoted phrases are confirmed."""
+        """Run the search `watch` over the batch, and return a flag for each matching document, by rowid.
+
+        The flag is False if the search's quoted phrases could not be verified in the document's text.
+        """
         sections = self._view.sections_of(watch.audience) if watch.audience and watch.sections else ()
         item_filter = ItemFilter(
             watch.tags,
@@ -174,8 +189,10 @@ class NewItems:
 
 
 class _NewItem(NamedTuple):
-    """A new item, the version that stands for it in the index, and its earlier wait for text, if any."""
+    """A newly arrived item that is to be matched against searches."""
 
     arrival: QueuedArrival
     indexed_version: StoredRecord
+    """The version under which the search index has the item."""
     awaited: AwaitedText | None
+    """The stored state of an earlier match that lacked the item's full text, or None."""

@@ -26,6 +26,7 @@ class RemarkDetails:
     """Details of a comment, rating or share, to be shown in one line of the user's news."""
 
     kind: str = ""
+    """The sort of news, such as "comment", "reply", "answer", "rating" or "share"."""
     comment: Comment | None = None
     shared: ShareBy | None = None
     rating: int | None = None
@@ -37,7 +38,10 @@ NO_REMARK = RemarkDetails()
 def describe_remark(
     db: sqlite3.Connection, remark: StoredRecord, versions: Sequence[StoredRecord], view: PeopleView
 ) -> RemarkDetails:
-    """Describe a comment, rating or share for the news. `versions` are its item's, newest first."""
+    """Describe a comment, rating or share for the news.
+
+    `versions` are the versions of the item that `remark` is about, newest first.
+    """
     match remark.record.body:
         case model.Comment(parent_id, mark=mark):
             [comment] = describe_comments(db, [remark], view, versions=VersionIds(db, remark.record.item_id))

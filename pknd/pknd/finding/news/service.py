@@ -73,12 +73,16 @@ from pknd.storage.store.records.version_list import count_versions, distinct_ver
 from pknd.storage.store.settings import ENTRIES_COUNTED
 
 LineReader = Callable[[sqlite3.Connection, NewsEntry], NewsLine]
+"""Function that turns a news entry into a display line, given a database connection."""
 
 _CATCH_UP_TIMEOUT_SECONDS = 2.0
-"""Longest time that a request for news waits for newly stored records to be checked."""
+"""Longest time that a request for news waits until the newest records have been checked for news."""
 _SHORT_COMMENT_CHARS = 120
 _DEBOUNCE_SECONDS = 0.5
-"""Delay for reporting a burst of records as one update. A first sync with a peer arrives in batches."""
+"""Delay that merges a burst of new records into one update of the news.
+
+Bursts occur because a first sync with a peer arrives in batches.
+"""
 
 
 class NewsFeed:
@@ -97,12 +101,14 @@ class NewsFeed:
         result_names: Callable[[], Mapping[AuthorId, str]] = dict,
     ) -> None:
         self._describe_passing = describe_passing
+        """Callback that says who may know the answer to a question, and to whom it was forwarded."""
         self._load_read_requests = load_read_requests
         self._env = env
         self._collector = collector
         self._people = people
         self._holders = holders
         self._result_names = result_names
+        """Callback that returns the names of the authors of recent search results."""
         self._unread_cache = UnreadNewsCache()
 
     async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
@@ -123,7 +129,7 @@ class NewsFeed:
         await self._collector.wait_until_caught_up(seconds=_CATCH_UP_TIMEOUT_SECONDS)
 
     def summary_reader(self) -> Callable[[sqlite3.Connection, StoredRecord], ItemSummary]:
-        """Return a function that summarises an item during a read of the store."""
+        """Return a function that summarises an item, for use inside a database read."""
         return partial(summary_of, view=self._people.view, holders=self._holders())
 
     async def list_read_requests(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
@@ -148,13 +154,13 @@ class NewsFeed:
         return await self._env.store.read(work)
 
     def inbox_entries(self, db: sqlite3.Connection) -> list[NewsEntry]:
-        """List the unread inbox entries unbundled, without the cost of describing them."""
+        """List the unread inbox entries one by one, without the cost of building display lines."""
         unread = self._unread_cache.read(db, self._env.now())
         page, _ = unread.arrange_lines(limit=None, bundled=False, personal=True)
         return [unread.by_seq[line.newest.seq] for line in page.lines]
 
     def line_reader(self) -> LineReader:
-        """Return a function that turns a news entry into a display line during a read of the store."""
+        """Return a function that turns a news entry into a display line, for use in a database read."""
         view = self._people.view
         holders = self._holders()
         files = self._env.store.files
@@ -296,9 +302,10 @@ class NewsFeed:
         return await self._env.store.write(work)
 
     async def stream_matches(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
-        """Stream the new matches for a question.
+        """Stream the newly arriving items that match a query.
 
-        Yield None once the watch is active, then each match. An int counts matches dropped for slow reading.
+        The first value yielded is None, which signals that the stream is active. Each match follows. If the
+        caller reads too slowly, matches are dropped, and their number is yielded as an int.
 
         Raises:
             DomainError: the query is invalid, or too many streams are open.
@@ -325,7 +332,7 @@ class NewsFeed:
     def _describe_entry(
         self, db: sqlite3.Connection, entry: NewsEntry, count: int, view: PeopleView, holders: SourceDevices
     ) -> NewsLine:
-        """Describe an unread entry, and for a question also who may answer it."""
+        """Build the display line of an unread entry. For a question, add who may know the answer."""
         line = _build_line(db, self._env.store.files, entry, count, view, holders)
         question = get_by_rowid(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
         return line if question is None else replace(line, passing=self._describe_passing(db, question))
@@ -357,7 +364,11 @@ class NewsFeed:
     async def _load_unread(
         self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
     ) -> News:
-        """Load the unread news after entry number `after`, and news of people after `people_after` (ms)."""
+        """Load the unread news that come after the entry number `after`.
+
+        News about people, such as a new member, have no entry number. They are included only if they are
+        later than the time `people_after` (ms).
+        """
         view = self._people.view
         holders = self._holders()
 
@@ -417,7 +428,7 @@ def _compatible_reason(piece: NewsPiece) -> NewsReason:
 
 
 def _latest_people_time(news: News, default: int) -> int:
-    """Return the time of the latest news about people, such as a new member. `default` is the default."""
+    """Return the time of the latest news about people, such as a new member, or `default` if none."""
     times = [*(truster.time for truster in news.trusting), *(friend.time for friend in news.joined)]
     times += [*(change.time for change in news.members), *(removal.time for removal in news.refused)]
     times += [change.time for change in news.roles]
@@ -501,9 +512,10 @@ def _build_line(
 
 
 def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int | None) -> int | None:
-    """Return the version number for a news entry's diff: `number`, capped at the last version but one.
+    """Return the number of the old version against which a news entry shows a diff.
 
-    Return None if there is no diff to show, as for binary files and very long texts.
+    The result is `number`, but at most the number of the item's second newest version. Return None if there
+    is no diff to show, as for binary files and very long texts.
     """
     if not number or not isinstance(item := version.record.body, Item):
         return None
@@ -514,7 +526,10 @@ def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int
 
 
 def _count_wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
-    """Count the conflicting versions that a reader must choose between, except those not yet received."""
+    """Count the conflicting versions of an item's text, between which a reader must choose.
+
+    The count is 1 if there is no conflict. Versions that have not been received yet do not count.
+    """
     wording = state.text_merge
     text = read_merged_text(db, files, wording) if len(wording.merged) > 1 else None
     return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.unmerged)

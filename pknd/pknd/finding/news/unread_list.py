@@ -1,4 +1,7 @@
-"""Cache of the unread news, whose count every web page shows. Only news of changed items are reloaded."""
+"""Cache of the unread news.
+
+Every web page shows the number of unread news, so the cache reloads only the news of items that have changed.
+"""
 
 from __future__ import annotations
 
@@ -21,16 +24,15 @@ from pknd.storage.store.news.changed_items import changed_since, last_change_seq
 from pknd.storage.store.news.unread import NewsEntry, next_change_by_time, unseen_news
 
 _MAX_CHANGED_ITEMS = 200
-"""Limit on the changed items that are reloaded singly. With more, one read of all news is faster."""
+"""Maximum number of changed items whose news are reloaded one by one.
+
+With more changed items, it is faster to reload all news at once.
+"""
 _MAX_CACHED_ARRANGEMENTS = 16
 
 
 class UnreadNews:
-    """Snapshot of the unread news. It is valid from `valid_from` until just before `valid_until` (ms).
-
-    `change_counter` is the database's counter when the snapshot was taken. `group_sizes` counts the inbox
-    entries in each group of similar entries.
-    """
+    """Snapshot of the unread news. It is valid from `valid_from` until just before `valid_until` (ms)."""
 
     def __init__(
         self,
@@ -42,18 +44,21 @@ class UnreadNews:
     ) -> None:
         self.by_item = by_item
         self.group_sizes = group_sizes
+        """Number of inbox entries in each group of similar entries."""
         self.change_counter = change_counter
+        """Value of the database's change counter when the snapshot was taken."""
         self.valid_from = valid_from
         self.valid_until = valid_until
         self.arrange_lines = lru_cache(_MAX_CACHED_ARRANGEMENTS)(self._arrange_lines)
 
     @cached_property
     def by_seq(self) -> dict[int, NewsEntry]:
+        """The unread entries, by their sequence numbers."""
         return {entry.piece.seq: entry for entries in self.by_item.values() for entry in entries}
 
     @cached_property
     def watch_names(self) -> list[str]:
-        """The name of the saved question for each unread match. A name repeats once per match."""
+        """The names of the saved questions that have unread matches. A name occurs once per match."""
         return [name for entry in self.by_seq.values() for name in entry.piece.watches]
 
     def _arrange_lines(
@@ -66,10 +71,13 @@ class UnreadNews:
         personal: bool = False,
         counted: int = 0,
     ) -> tuple[NewsDigest, int]:
-        """Arrange the unread news in display lines. Also return the number of entries that pass the filters.
+        """Arrange the unread news in display lines. Also return how many entries pass the filters.
 
-        `after` skips the entries up to that number. `personal` keeps only inbox entries, such as mentions.
-        Bundled news leave out the entries of feeds through `counted`.
+        Entries with a sequence number up to `after` are skipped. With `personal`, only inbox entries are
+        kept, such as mentions.
+
+        With `bundled`, similar entries share a line, and feed entries with a sequence number up to `counted`
+        are skipped. The user has already been shown a count of those feed entries.
         """
         pieces = [
             entry.piece
@@ -91,7 +99,7 @@ class UnreadNewsCache:
         self._snapshot = UnreadNews({}, Counter(), -1, 0, 0)
 
     def read(self, db: sqlite3.Connection, now: int) -> UnreadNews:
-        """Return the current snapshot, reloading only the news of items that have changed if possible."""
+        """Return an up-to-date snapshot. If possible, reload only the news of changed items."""
         cached = self._snapshot
         change_counter = last_change_seq(db)
         is_valid = cached.valid_from <= now < cached.valid_until and cached.change_counter <= change_counter

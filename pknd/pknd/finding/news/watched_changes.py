@@ -34,15 +34,14 @@ from pknd.storage.store.records.version_list import version_number
 
 @value_class
 class WatchEffect:
-    """Effect of a new record on the pages and folders that the user watches.
-
-    `is_watched` says that the record's item is watched. `move_event` is the event, such as "moved-in", if a
-    move is news. `previous_version` is the number of the version before this edit, or 0 for a new item.
-    """
+    """Effect of a new record on the pages and folders that the user watches."""
 
     is_watched: bool = False
+    """Whether the user watches the record's item, directly or through a folder."""
     move_event: str | None = None
+    """The event to report if the record moves the item between folders, such as "moved-in"."""
     previous_version: int | None = None
+    """Number of the version that the record replaces, or 0 if the record begins a new item."""
 
 
 NO_EFFECT = WatchEffect()
@@ -64,7 +63,10 @@ class WatchedChanges:
         return bool(self._moved_watches)
 
     def find_effect(self, db: sqlite3.Connection, arrival: QueuedArrival) -> WatchEffect:
-        """Return how a new record affects the user's watches. Remember any watched folder that it moved."""
+        """Return how a new record affects the pages and folders that the user watches.
+
+        If the record moves a watched folder, remember the folder's new path for `save`.
+        """
         if not self._rows or (stored := get_by_rowid(db, arrival.rowid)) is None:
             return NO_EFFECT
         state = state_of(db, arrival.item)
@@ -122,10 +124,12 @@ class WatchedChanges:
         folders_before: list[WatchTarget],
         folders_after: list[WatchTarget],
     ) -> str | None:
-        """Return "moved-in", "moved-out" or "refiled" for an item's move, or None if the move is not news.
+        """Return "moved-in", "moved-out" or "refiled" for an item's move, or None if it is not news.
 
-        `folders_before` and `folders_after` are the watched folders that contain the item before and after
-        its `moves`. Moving together with a watched folder is not news.
+        `folders_before` are the watched folders that contained the item before its `moves`. `folders_after`
+        are those that contain the item now.
+
+        A move is not news if the item only moved along with a watched folder.
         """
         first = moves[0]
         if first.old == moves[-1].new:
@@ -155,7 +159,10 @@ class WatchedChanges:
 
 
 def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[WatchTarget]:
-    """Yield every id under which the user may be watching an item. A change of audience gives it a new id."""
+    """Yield every id under which the user may be watching an item.
+
+    There can be several, because an item gets a new id when its audience changes.
+    """
     yield WatchTarget(state.item)
     for old in state.earlier_items:
         if state.item in successor_items(db, old) or state.item == replacement_or_trashed(db, old):
@@ -163,10 +170,12 @@ def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[WatchTarg
 
 
 def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[WatchTarget]:
-    """List the folders whose watchers hear of an item in folder `path`: that folder and all above it.
+    """List the folders whose watchers are notified of an item in the folder `path`.
 
-    Each is listed for the tree of the item's circle and for that of the person who began it. An item that the
-    user began in a circle is listed only for the circle.
+    These are `path` and all folders above it. Each circle and each person has a separate folder tree. The
+    folders are listed for the tree of the item's circle, and again for the tree of the item's creator.
+
+    If the user created the item in a circle, only the circle's tree is used.
     """
     trees = [state.circle] if state.circle else []
     if state.creator is not None and not (state.circle and state.creator == me):
@@ -175,7 +184,7 @@ def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[WatchTarge
 
 
 def has_items(db: sqlite3.Connection, folder: WatchTarget, *, also_trashed: bool = False) -> bool:
-    """Tell whether any item is in or below a folder. The erased ones do not count."""
+    """Tell whether any item is in a folder or its subfolders. Erased items do not count."""
     key = folder_key(folder.path)
     is_circle = name_in(folder.tree) is not None
     tree = folder.tree if is_circle else parse_did_key(folder.tree)

@@ -52,7 +52,11 @@ class WatchList:
         self._people = people
 
     async def run(self) -> None:
-        """Background loop: end watches in circles the user left, and follow folders to other circles."""
+        """Keep the watches up to date, for as long as the daemon runs.
+
+        A watch ends when the user leaves its circle. If a watched folder moves to another circle, the watch
+        moves with the folder.
+        """
         store = self._env.store
         changed = store.changes.wakeup(Topic.PEOPLE, Topic.STATES, Topic.REMOVALS)
 
@@ -116,7 +120,7 @@ class WatchList:
         return await self._env.store.write(work)
 
     async def page_status(self, item: str) -> tuple[bool, Watched | None]:
-        """Return whether the user watches an item directly, and a watched folder that contains it, if any."""
+        """Return (whether the user watches the item itself, a watched folder above it or None)."""
         view = self._people.view
         now = self._env.now()
 
@@ -128,7 +132,7 @@ class WatchList:
         return await self._env.store.read(work)
 
     async def folder_status(self, request: WatchedRequest) -> tuple[bool, Watched | None]:
-        """Return whether the user watches a folder directly, and the nearest watched folder above it."""
+        """Return (whether the user watches the folder itself, the nearest watched ancestor or None)."""
         view = self._people.view
         now = self._env.now()
 
@@ -140,7 +144,10 @@ class WatchList:
         return await self._env.store.read(work)
 
     def _find_outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, WatchTarget | None]]:
-        """List the obsolete watches, each with its folder's new location, or None if the watch just ends."""
+        """List the obsolete watches, as pairs of (watch, new location of its folder).
+
+        The location is None if the watch ends without a replacement.
+        """
         view = self._people.view
         outdated = list[tuple[WatchedRow, WatchTarget | None]]()
         rows = watched_rows(db)
@@ -159,10 +166,13 @@ class WatchList:
 
 
 def _find_moved_folder(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) -> WatchTarget | None:
-    """If a watched folder is now empty, find the folder in another circle that its items moved to, or None.
+    """Find the folder in another circle to which a watched folder has moved. Return None if none.
 
-    It must have the same name, and an item whose audience changed since the watch began. The name is the only
-    clue, because such a move deletes the old items together with their paths.
+    The watched folder must be empty now. The new folder must have the same name. It must also contain an item
+    whose audience has changed since the watch began.
+
+    The name is the only clue, because a move to another circle deletes the old items together with their
+    paths.
     """
     old = row.target
     if old.path == TOP or has_items(db, old):
@@ -217,9 +227,10 @@ def _rows_for(db: sqlite3.Connection, target: WatchTarget) -> list[WatchedRow]:
 
 
 def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
-    """If the user has the maximum number of watches, remove those of missing pages and folders.
+    """Make room for one more watch, if the user already has the maximum number.
 
-    They are not removed sooner, because a missing page may still arrive. Raises DomainError if still full.
+    Room is made by removing the watches whose page or folder is missing. These watches are not removed
+    sooner, because a missing page may still arrive. Raises DomainError if there is still no room.
     """
     if len(rows := watched_rows(db)) < MAX_WATCHED:
         return

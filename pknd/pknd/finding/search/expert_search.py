@@ -50,7 +50,10 @@ MAX_RANKED_MATCHES = 200
 """Number of top matches on a subject whose authors are ranked as experts."""
 MAX_ITEMS_PER_EXPERT = 3
 _MAX_FAR_QUESTIONS_PER_DAY = 10
-"""Daily limit on the questions that may become news, from all distant people who share one voucher."""
+"""Daily limit on the questions from indirect contacts that may appear in the user's news.
+
+All people to whom the same friend connects the user share one such limit.
+"""
 _SPARE_FOR_OWN_VERSIONS = 4
 """Extra hits to ask for in a search for similar items, since the item's own versions match too."""
 
@@ -204,7 +207,11 @@ class ExpertSearch:
         return [version for version, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
-        """Tell whether a question is news: it is meant for the user, or they may answer or forward it."""
+        """Tell whether a question should appear in the user's news.
+
+        It should if it is addressed to the user, or if the user may know the answer. It should also if the
+        user could forward it to somebody who may know.
+        """
         view = self._people.view
         record = question.record
         is_close = (
@@ -235,9 +242,10 @@ class ExpertSearch:
     ) -> list[Record]:
         """List the notes that may answer a question, the best first.
 
-        With `own`, list the user's notes that they could send. Otherwise list notes by friends and colleagues
-        outside the question's team. A page with several writers is returned in the version of the person who
-        may know.
+        With `own`, list the user's own notes that could be sent as an answer. Without `own`, list the notes
+        of friends and colleagues who are not in the team where the question was asked.
+
+        If a page has several writers, the version returned is one written by such a friend or colleague.
         """
         view = self._people.view
         record = question.record
@@ -307,7 +315,10 @@ def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleV
 
 
 def _count_recent_questions(db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> int:
-    """Count the questions received in the day before `question`, from people with the same voucher."""
+    """Count the questions received in the 24 hours before `question`, through the same friend.
+
+    That friend is the trusted person who connects the user to the author of `question`.
+    """
     query = "SELECT author FROM record WHERE kind = 'question' AND id = item AND received > ? AND +rowid < ?"
     voucher = view.introducers.get(question.record.author)
     rows = db.execute(query, (question.received - DAY_MS, question.rowid))
@@ -315,7 +326,10 @@ def _count_recent_questions(db: sqlite3.Connection, question: StoredRecord, view
 
 
 def _credited_writers(db: sqlite3.Connection, version: StoredRecord, view: PeopleView) -> set[AuthorId]:
-    """Return an item's owner and the person who last changed its text. A move is not such a change."""
+    """Return the people who get credit for an item: its owner, and the last editor of its text.
+
+    Moving the item to another folder does not count as an edit.
+    """
     record = version.record
     if not record.replaces:
         return {record.author}

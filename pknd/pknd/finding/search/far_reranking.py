@@ -31,15 +31,18 @@ class RerankTiming(Enum):
     """The moment at which a query embeds its remote results, to rerank them by meaning."""
 
     NOW = auto()
-    """Before the query's final result."""
+    """Rerank before the query returns its final result."""
     LATER = auto()
-    """Not in this request. The web page shows the order by words, and asks again with `RESUME`."""
+    """Do not rerank in this request.
+
+    The web page first shows the results in keyword order, and then repeats the request with `RESUME`.
+    """
     RESUME = auto()
-    """Now, and without asking the peers again if the same request has just run with `LATER`."""
+    """Rerank now. If the same request has just run with `LATER`, reuse the peers' answers to it."""
 
 
 class PausedQueries:
-    """Cache of recent queries that have been ranked by words, and wait to be reranked by meaning."""
+    """Cache of recent queries whose results are ranked by keywords, and await reranking by meaning."""
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic
@@ -49,7 +52,10 @@ class PausedQueries:
         self._slot(request).store((self._monotonic(), resume))
 
     def get(self, request: QueryRequest) -> _Resume | None:
-        """Return the function that resumes the query for `request`, or None if it is missing or old."""
+        """Return the function that resumes the query for `request`.
+
+        Return None if no such query is cached, or if it was paused too long ago.
+        """
         paused = self._slot(request).value
         if paused is None:
             return None
@@ -65,13 +71,17 @@ class PausedQueries:
 def hits_to_collect(question: QueryEmbedding | None, limit: int) -> int:
     """Return how many hits to collect, locally and from each peer.
 
-    For a long question it may exceed `limit`, because reranking by meaning can lift a lower hit.
+    For a long question, the number may exceed `limit`, because reranking by meaning can move a low hit up.
     """
     return max(limit, MAX_EMBEDDED_REMOTE_HITS) if question and question.is_long else limit
 
 
 class FarReranker:
-    """Reranker by meaning of one query's remote results: unstored hits of peers, and summaries of leads."""
+    """Reranker that orders the remote results of one query by meaning (embeddings).
+
+    Remote results are the hits from peers that are not stored locally, and the stored summaries of items by
+    leads (friends of the user's friends or colleagues).
+    """
 
     def __init__(self, meaning: MeaningSearch, state: QueryState, view: PeopleView) -> None:
         self._meaning = meaning
@@ -113,7 +123,8 @@ class FarReranker:
 def _list_far_records(state: QueryState, view: PeopleView) -> list[Record]:
     """List the remote results, the best first.
 
-    Return [] for a query of a few keywords, where meaning counts too little to embed any result.
+    Return [] for a query of a few keywords. Meaning has little weight in such a query, so embedding the
+    results is not worth the time.
     """
     question = state.embedding
     if question is None or not question.is_long:

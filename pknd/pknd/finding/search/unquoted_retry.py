@@ -16,8 +16,10 @@ from pknd.base.services import QueryUpdate
 Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]
 _RunQuery: TypeAlias = Callable[[QueryRequest], Updates]
 _MIN_OTHER_WORDS = 2
-"""Minimum number of words outside the quotes, stop words included, for a query to count as a question. With
-fewer, the user wants exactly the phrase."""
+"""Minimum number of words outside the quotes for a query to count as a question. Stop words count too.
+
+If a query has fewer such words, the user is taken to want exactly the quoted phrase.
+"""
 
 
 async def final_result(updates: Updates) -> QueryResult:
@@ -27,7 +29,10 @@ async def final_result(updates: Updates) -> QueryResult:
 
 
 async def query_with_retry(request: QueryRequest, run_query: _RunQuery) -> Updates:
-    """Yield a query's updates. If a query with quotes ends without hits, retry it without them."""
+    """Run a query and yield its updates.
+
+    If the query has quotes and ends without hits, run it again without the quotes.
+    """
     async with aclosing(run_query(request)) as updates:
         async for update in updates:
             if update.final and not request.as_typed:
@@ -49,7 +54,8 @@ async def _retry_if_empty(request: QueryRequest, first: QueryResult, run_query: 
 async def _retry_unquoted(request: QueryRequest, first: QueryResult, run_query: _RunQuery) -> QueryResult:
     """Retry a search without its quotes, because the `first` result has no hits.
 
-    If the query is little more than the phrase, return only a hint that dropping the quotes finds something.
+    If the query has hardly any words besides the quoted phrase, the new hits are not returned. The result
+    then only has a hint that the query finds something without quotes.
     """
     words = split_filters(request.query)[0]
     if not (phrases := parse_query(words, ()).phrases):

@@ -38,12 +38,18 @@ class Omissions:
     _counts: dict[OmissionKind, Counter[str]] = field(default_factory=dict)
 
     def add(self, kind: OmissionKind, name: str = "", count: int = 1) -> None:
-        """Count content that the import skipped or could not convert. `name` is the title, file or macro."""
+        """Count content that the import skipped or could not convert.
+
+        `name` identifies that content in the report. It may be a title, a file name or the name of a macro.
+        """
         if count:
             self._counts.setdefault(kind, Counter())[name[:_MAX_NAME_CHARS]] += count
 
     def add_lost_words(self, page: str, words: tuple[str, ...]) -> None:
-        """Report a page whose conversion lost `words`, and quote them. Do nothing if there are none."""
+        """Report that a page lost `words` in its conversion, quoting the words.
+
+        Do nothing if `words` is empty.
+        """
         if words:
             self.add(_LOST_WORDS, f'{page} ("{" ".join(words)}")')
 

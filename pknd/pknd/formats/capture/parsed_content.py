@@ -51,6 +51,7 @@ class ParsedContent:
     lang: str | None = None
     audience: str | None = None  # The widest audience that the text itself allows.
     dated: int | None = None
+    """Date that the content states for itself, in ms since 1970."""
     duration_ms: int | None = None
     url: str | None = None
     links: tuple[str, ...] = ()  # As written in the text.
@@ -63,13 +64,20 @@ class ParsedContent:
     circle: str | None = None  # A circle or person named as audience. It is private until they are found.
     problem: ExtractionProblem | None = None  # Why a document's text could not be extracted, or only in part.
     hidden_links: tuple[str, ...] = ()
-    """Hrefs that occur only in hidden comments. `text` and `data` still contain those comments."""
+    """Link targets that occur only in hidden comments (`%%…%%` or `<!-- … -->`).
+
+    The fields `text` and `data` still contain those comments.
+    """
     omissions: tuple[tuple[OmissionKind, str], ...] = ()
-    """Losses for the import's final report, as (kind, name of the lost thing). "" means the file's name."""
+    """Content that was skipped or could not be converted, for the import's final report.
+
+    Each entry has the kind of omission and the name of what was lost. For an empty name, the report shows the
+    file's name.
+    """
 
     @property
     def missing_text(self) -> str | None:
-        """Return a message that says why the text is missing or incomplete, or None."""
+        """A message that says why a document's text could not be extracted in full, or None."""
         return describe_missing_text(self.problem, in_part=bool(self.text))
 
 

@@ -21,7 +21,10 @@ _CACHED_FLOATS = 32 * 1024
 _COLUMN_MULTIPLE = 16
 """Columns are padded to a multiple of this number, since BLAS is much slower otherwise."""
 _SAFE_EXPONENT = 80.0
-"""Powers of two within this range neither overflow nor become denormal, which is slow."""
+"""Largest magnitude of an exponent `x` for which `2**x` is safe to compute.
+
+Beyond it, the result may overflow or become a denormal float. Arithmetic with denormals is slow.
+"""
 _GELU_SCALE = math.sqrt(2 / math.pi)
 
 
@@ -89,7 +92,7 @@ class _EncoderLayer:
 
 
 def _gelu(x: Floats) -> Floats:
-    """Apply GELU in place, in its form with tanh: NumPy has no erf."""
+    """Apply the GELU activation in place. The tanh approximation is used, since NumPy has no erf function."""
     flat = x.reshape(-1)
     for start in range(0, flat.size, _CACHED_FLOATS):
         part = flat[start : start + _CACHED_FLOATS]
@@ -121,7 +124,10 @@ class Bert:
         ]
 
     def __call__(self, batch: Sequence[Sequence[int]]) -> list[Floats]:
-        """Return for each text the last layer's vectors of its tokens."""
+        """Encode a batch of texts, given as token ids. Return one matrix per text, with a column per token.
+
+        Each column is the token's vector from the last layer.
+        """
         text_slices = [slice(*ends) for ends in pairwise(accumulate(map(len, batch), initial=0))]
         word_vectors = self._tensors.read_rows(
             "embeddings.word_embeddings.weight", [token_id for ids in batch for token_id in ids]

@@ -15,7 +15,10 @@ from pknd.formats.hub.download import ModelError, raise_failure
 
 IDLE_SECONDS = 60.0
 _REQUEST_TIMEOUT_SECONDS = 120.0
-"""Time limit of one request. It needs a tenth of a second, but the process has a low priority."""
+"""Time limit of one request.
+
+A request usually takes a tenth of a second. The limit is far higher because the process has a low priority.
+"""
 _MAX_DIMENSIONS = 4096
 _ENVIRONMENT = {
     **ONE_THREAD_ENVIRONMENT,
@@ -26,20 +29,19 @@ _ENVIRONMENT = {
 
 @value_class
 class TextEmbedding:
-    """Unit vectors of a text and of each sentence that fitted into the model. At least one sentence fits."""
+    """Embedding of one text and of its sentences, as vectors of length 1."""
 
     vector: NDArray[np.float32]
     sentences: NDArray[np.float32]
+    """One row for each sentence that fitted into the model's input. There is at least one row."""
 
 
 class Embedder:
-    """Embedding model in a child process that exits when idle.
-
-    `vocabulary_size` is known after the first reply.
-    """
+    """Embedding model in a child process that exits when idle."""
 
     def __init__(self, folder: Path, fingerprint: str) -> None:
         self.vocabulary_size = 0
+        """Number of tokens that the model knows. It is 0 until the process has sent its first reply."""
         self._last_replier_pid: int | None = None
         self.worker = Worker(
             "pknd.formats.embedding.process",
@@ -56,7 +58,10 @@ class Embedder:
         return (pid := self.worker.pid) is not None and pid == self._last_replier_pid
 
     def embed(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
-        """Embed texts, each a title followed by sentences, or raise `ModelError`."""
+        """Compute an embedding for each text. Raise `ModelError` on failure.
+
+        Each text is a list of strings: its title, followed by its sentences.
+        """
         request = json.dumps(texts, ensure_ascii=False).encode(errors="replace")
         try:
             reply = self.worker.ask(request, raise_failure)
@@ -68,7 +73,11 @@ class Embedder:
             raise ModelError("the model is damaged: its vectors are invalid") from error
 
     def _decode_reply(self, reply: bytes, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
-        """Decode a reply: dimensions, vocabulary size, each text's number of vectors, then the vectors."""
+        """Decode the child process's binary reply into one embedding for each text.
+
+        The reply begins with integers: the number of dimensions, the vocabulary size, and the number of
+        vectors for each text. The vectors follow.
+        """
         header = np.frombuffer(reply, "<u4", 2 + len(texts))
         width, self.vocabulary_size, *counts = header.tolist()
         vectors = np.frombuffer(reply, "<f4", offset=header.nbytes).reshape(sum(counts), width)

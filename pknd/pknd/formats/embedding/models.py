@@ -16,7 +16,11 @@ from pknd.formats.hub.download import (
 )
 
 LENGTH_CONFIG, POOLING_CONFIG = "sentence_bert_config.json", "1_Pooling/config.json"
-"""Optional files of a model, with its maximum text length and its pooling mode."""
+"""Names of two optional files of a model.
+
+`LENGTH_CONFIG` has the maximum text length. `POOLING_CONFIG` says how token vectors are combined into a
+text's vector.
+"""
 _MODEL_FILES = (CONFIG_FILE, TOKENIZER_FILE, WEIGHTS_FILE, LENGTH_CONFIG, POOLING_CONFIG)
 _MEAN_POOLING_DIGEST = "4be450dde3b0273bb9787637cfbd28fe04a7ba6ab9d36ac48e92b11e350ffc23"
 PUBLISHED_MODELS = {
@@ -55,7 +59,10 @@ def fingerprint(folder: Path) -> str:
 
 
 def is_english(fingerprint: str) -> bool:
-    """Tell whether a model is the one called `english`, downloaded or copied into a folder."""
+    """Tell whether a fingerprint is that of the published model `english`.
+
+    It does not matter whether pkn downloaded the model or the user copied it into a folder.
+    """
     return fingerprint == _combine_digests(PUBLISHED_MODELS["english"].digests[name] for name in _MODEL_FILES)
 
 

@@ -23,9 +23,12 @@ from pknd.formats.embedding.models import LENGTH_CONFIG, POOLING_CONFIG, fingerp
 from pknd.formats.hub.download import CONFIG_FILE, FAILED, TOKENIZER_FILE, WEIGHTS_FILE, ModelError
 
 _MAX_MEMORY_BYTES = 4 * 1024**3
-"""Limit on the address space, which also suffices for a large BERT."""
+"""Limit on the process's address space. It is high enough even for a large BERT model."""
 _NICENESS = 5
-"""Only slightly lowered priority. Queries are embedded here too, so the process must not starve."""
+"""Niceness of the process, which lowers its priority only slightly.
+
+The process also embeds search queries, so it must still get CPU time on a busy machine.
+"""
 _MAX_TOKENS = 256
 
 
@@ -54,7 +57,10 @@ class _Model:
         return self._reply_header + np.array(counts, "<u4").tobytes() + np.array(vectors, "<f4").tobytes()
 
     def _tokenise_text(self, title: str, sentences: Sequence[str]) -> tuple[list[int], list[int]]:
-        """Return the token ids of a title and of the sentences that fit, and the end offset of each part."""
+        """Tokenise a title and as many sentences as fit into the model's input.
+
+        Return the token ids, and the indexes in that list at which the title and each sentence end.
+        """
         ids = [self._start_token, *self._token_ids(title)[: self._max_tokens // 3]]
         ends = [len(ids)]
         for sentence in sentences:
@@ -70,9 +76,10 @@ class _Model:
 
 
 def _uses_cls_pooling(folder: Path) -> bool:
-    """Tell whether a text's vector is that of its first (CLS) token, rather than the mean of all tokens.
+    """Tell whether a model represents a text by its first (CLS) token, rather than by the mean of all tokens.
 
-    sentence-transformers names the mode since its version 5.4. Before, each mode had a flag.
+    Since version 5.4, the library sentence-transformers writes the pooling mode's name into the
+    configuration. Older versions wrote one boolean flag for each mode.
     """
     config = _read_config(folder / POOLING_CONFIG)
     flagged_modes = [

@@ -1,4 +1,7 @@
-"""Plugin that links bare web and mail addresses. It searches the parsed text, where escapes are resolved."""
+"""Markdown plugin that turns bare web and mail addresses into links.
+
+The plugin runs after parsing, so backslash escapes in the text are already resolved.
+"""
 
 from __future__ import annotations
 
@@ -27,12 +30,18 @@ _STOP_CHARS = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a
 _ADDRESS_REST = re.compile(
     rf"(?>(?!(?<=[a-z])[{SPACELESS_SCRIPTS}])[^/{_STOP_CHARS}]){{0,300}}+(?:/[^{_STOP_CHARS}]{{0,8000}})?"
 )
-"""Longest possible rest of an address. East Asian words and punctuation follow it without a space."""
+"""Pattern for the longest text that may belong to an address after its `https://`, `www.` or `name@`.
+
+The match stops at East Asian words and punctuation, which may follow an address without a space.
+"""
 _DOMAIN = re.compile(r"\.[^\W\d][\w-]+$")
 _NOT_A_MAIL_HOST = re.compile(r"[\d.]+x\.(?:png|jpe?g|gif|webp|avif|svg)\b|[\w.-]+:[\w.~-]*/", re.ASCII)
 """Text after an `@` that is no mail host, as in `logo@2x.png` and `git@example.org:team/wiki`."""
 _INNER_UNDERSCORE = re.compile(r"(?<=\w)_(?=\w)")
-"""Underscore in a host name. The library refuses it, but browsers do not, and intranets have such names."""
+"""Pattern for an underscore inside a host name.
+
+The library linkify-it rejects such host names, but browsers accept them and intranets use them.
+"""
 _LINKIFY = LinkifyIt()
 
 

@@ -1,7 +1,7 @@
 """Normalisation of anchors, and extraction of the section of a text that an anchor names.
 
-GitHub, MkDocs and Obsidian each spell the anchor of a heading in their own way. Ids and the fragments of
-links are both reduced to what the three have in common.
+GitHub, MkDocs and Obsidian each spell the anchor of a heading in their own way. So element ids and the
+`#fragment` of links are both reduced to a form in which all three spellings are equal.
 """
 
 from __future__ import annotations
@@ -37,9 +37,10 @@ def anchor_of_link(href: str) -> str:
 
 
 def extract_section(rendered: str, name: str) -> str | None:
-    """Return the HTML of the heading with an anchor and its section, or of the block with that id.
+    """Return the part of rendered HTML that the anchor `name` points to.
 
-    Return None if nothing has the anchor. The result is not sanitized yet.
+    For a heading, that is the heading with its whole section. For another block, it is that block alone.
+    Return None if no element has the anchor. The result is not sanitized yet.
     """
     open_tags: list[re.Match[str]] = []
     previous = slice(0)

@@ -118,7 +118,7 @@ def _line_text(state: StateBlock, line: int) -> str:
 
 
 def _unify_callouts(state: StateCore) -> None:
-    """Rewrite the tokens of callouts in every syntax so that they render as the same HTML elements."""
+    """Rewrite the parser's tokens so that all callouts render as the same HTML, whichever syntax they use."""
     tokens = state.tokens
     index = 0
     open_tokens: list[Token] = []

@@ -27,14 +27,18 @@ class MergedVersion(NamedTuple):
     """One of the versions that were merged into a text."""
 
     owner: str
-    """Possessive for a button's label, as in "Keep Bruno's" and "Keep yours"."""
+    """Author of the version, as a possessive such as "Bruno's" or "yours".
+
+    It is used in a button's label, as in "Keep Bruno's".
+    """
     text: str
 
 
 def conflict_frame(conflict: ConflictBlock, task_mark: str) -> list[str]:
-    """Return the HTML before, between and after the wordings of a conflict.
+    """Return the pieces of HTML that go before, between and after the sides of a merge conflict.
 
-    With `task_mark` it has placeholders for buttons.
+    If `task_mark` is not empty, the HTML has placeholders for the buttons that choose a side. `task_mark` is
+    a random token by which `add_choice_buttons` finds those placeholders.
     """
     count = len(conflict.wordings)
 
@@ -50,9 +54,10 @@ def conflict_frame(conflict: ConflictBlock, task_mark: str) -> list[str]:
 
 
 def render_with_frames(text: str, render: Callable[[str], str], task_mark: str = "") -> str:
-    """Render a text piece by piece, with a frame around each conflict.
+    """Render a text with an HTML frame around each merge conflict.
 
-    This suits formats whose lines do not depend on each other.
+    `render` is called separately for each side of a conflict and for the text between conflicts. So this
+    suits only formats in which a line does not depend on the lines around it.
     """
     lines = split_lines(text)
     parts = list[str]()
@@ -79,7 +84,7 @@ def render_verbatim(text: str, task_mark: str = "") -> str:
 
 
 def prepend_notice(markup: str, notice: str) -> str:
-    """Put a notice above a text's HTML, about the versions that are missing from it."""
+    """Put a notice above a text's HTML, such as a warning that some versions of the text are not shown."""
     return (
         f'<blockquote class="callout"><p>{html.escape(notice)}</p></blockquote>{markup}' if notice else markup
     )
@@ -88,9 +93,10 @@ def prepend_notice(markup: str, notice: str) -> str:
 def add_choice_buttons(
     sanitized: Markup, text: str, task_mark: str, item_id: str, versions: Sequence[MergedVersion]
 ) -> Markup:
-    """Replace the placeholders of `conflict_frame` with buttons, which belong to the form "tasks".
+    """Replace the placeholders of `conflict_frame` with buttons that each keep a side of a conflict.
 
-    `versions` are those that were merged into the text.
+    The buttons submit the HTML form whose id is "tasks". `versions` are the versions that were merged into
+    the text.
     """
     if f"{task_mark}-keep-" not in sanitized:
         return sanitized
@@ -113,7 +119,11 @@ def add_choice_buttons(
 
 
 def _wording_owners(wordings: Sequence[str], versions: Sequence[MergedVersion]) -> list[str | None]:
-    """Return the owner of the version that each wording comes from, where that is unambiguous."""
+    """Return the author's label, such as "Bruno's", for each wording (side) of a merge conflict.
+
+    The author is found by looking for the wording in each version's text. Where that is ambiguous, the label
+    is None or the whole list is empty.
+    """
     # A version with marks has taken over other people's wordings.
     if len({version.owner for version in versions}) < len(versions) or any(
         BEGIN_MARKER in version.text for version in versions

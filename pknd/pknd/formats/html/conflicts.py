@@ -1,7 +1,10 @@
 """Plugin that renders Markdown with merge conflicts.
 
-Each wording (side) of a conflict is parsed by itself, as a part of the code or table around it. The conflict
-marks never reach the parser, which would make headings and quotations of them.
+Each wording (side) of a conflict is parsed separately. If the conflict lies inside a code block or table,
+each wording is parsed as code or as table rows too.
+
+The conflict marks never reach the parser, because it would read `=======` as a heading's underline and
+`>>>>>>>` as a quotation.
 """
 
 from __future__ import annotations
@@ -20,14 +23,24 @@ from pknd.base.prefixes import common_prefix
 from pknd.formats.html.conflict_frames import EMPTY_WORDING_HTML, conflict_frame, render_verbatim
 
 _Line = tuple[str, int]
-"""A line to parse, and its number in the text. Tasks are found by that number."""
+"""A line to parse, and its line number in the original text.
+
+The number is kept because the checkboxes of tasks are identified by their line number.
+"""
 _NO_LINE_NUMBER = -1
 _PLACEHOLDER = re.compile(r"<!--\0([0-9]+)-->")
-"""Placeholder for a conflict. No text can contain it, since the parser has replaced each NUL."""
+"""Pattern for the HTML comment that stands in for a conflict while the rest of the text is parsed.
+
+A user's text cannot imitate it: it contains a NUL character, and the parser has already replaced every NUL in
+the text.
+"""
 _INDENT = re.compile(r"[ \t>]*")
 _BULLET = re.compile(r"[ \t>]*(?:[-*+]|[0-9]+[.)]) +")
 _HEAD_LINES = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
-"""Blocks that a conflict may interrupt, and how many of their first lines must be repeated to reopen them."""
+"""Map from each kind of block that a conflict can interrupt to the number of its opening lines.
+
+Those lines, such as a code fence or a table's header, are repeated to continue the block.
+"""
 
 
 def conflicts_plugin(markdown: MarkdownIt) -> None:
@@ -38,7 +51,7 @@ def conflicts_plugin(markdown: MarkdownIt) -> None:
 
 
 def _parse_stray_mark(state: StateBlock, line: int, end: int, silent: bool) -> bool:
-    """Show a lone conflict mark as code, if the conflict's other marks were deleted."""
+    """Show a leftover `<<<<<<<` or `>>>>>>>` line as code, when the conflict's other marks were deleted."""
     mark = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]]
     if mark in (BEGIN_MARKER, END_MARKER) and not silent:
         state.push("html_block", "", 0).content = f"<p><code>{html.escape(mark)}</code></p>\n"
@@ -75,7 +88,11 @@ def _parse_blocks(state: StateCore) -> None:
 def _split_at_conflicts(
     markdown: MarkdownIt, lines: Sequence[str], conflicts: Sequence[ConflictBlock]
 ) -> tuple[list[_Line], list[list[list[_Line]]]]:
-    """Split a text into the lines outside its conflicts, with placeholders, and each wording's lines."""
+    """Separate a text's merge conflicts from the rest of the text.
+
+    Return two lists. The first has the lines outside the conflicts, with a placeholder for each conflict. The
+    second has, for each conflict, the lines of each wording (side).
+    """
     sample, spans = _sample_text(lines, conflicts)
     tokens = list[Token]()
     markdown.block.parse("".join(sample), markdown, {}, tokens)
@@ -130,7 +147,11 @@ def _wording_lines(
     closing: list[str],
     end_block: Token | None,
 ) -> list[_Line]:
-    """Return a wording's lines, with added lines that open and close the block that it interrupts."""
+    """Return the lines of one wording (side) of a conflict, ready to be parsed on their own.
+
+    If the conflict lies inside a block such as code or a table, the lines that open and close that block are
+    added.
+    """
     if not any(lines[index].strip() for index in wording):
         return []
     # Code ends by itself, and a formula does not.
@@ -145,9 +166,9 @@ def _wording_lines(
 def _sample_text(
     lines: Sequence[str], conflicts: Sequence[ConflictBlock]
 ) -> tuple[list[str], list[tuple[int, int]]]:
-    """Resolve each conflict to its longest wording, so that the text's blocks can be parsed.
+    """Build a text without conflicts, whose blocks can be parsed, by keeping each conflict's longest side.
 
-    Return the lines, and the range of lines of each chosen wording.
+    Return the lines of that text, and the range of lines that each kept side occupies.
     """
     sample = list[str]()
     spans = []
@@ -162,7 +183,10 @@ def _sample_text(
 
 
 def _reopening_lines(sample: Sequence[str], token: Token | None, until: int) -> list[str]:
-    """Return the first lines of an interrupted block, such as a fence or a table's head, to reopen it."""
+    """Return the lines that reopen a block that a conflict has interrupted.
+
+    Examples are the opening fence of a code block, and the header of a table.
+    """
     if token is None or token.map is None:
         return []
     head = list(sample[token.map[0] : min(token.map[0] + _HEAD_LINES[token.type], until)])

@@ -10,9 +10,12 @@ from collections import Counter
 from itertools import islice
 
 MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
-"""Limits of the table. A browser takes seconds for a larger one."""
+"""Limits on the rows, columns and cells that are shown. A browser takes seconds to lay out a larger table."""
 _SEPARATORS = "\t;,|"
-"""Possible separators. The earlier wins a tie, since a file with semicolons often has decimal commas."""
+"""Possible cell separators, in order of preference if several fit a file equally well.
+
+The semicolon comes before the comma, since a file separated by semicolons often has decimal commas.
+"""
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\r?\n')
 _SAMPLE_ROWS = 50
 
@@ -20,7 +23,8 @@ _SAMPLE_ROWS = 50
 def csv_table(text: str, *, is_complete: bool = True) -> str | None:
     """Render CSV as an HTML table. Return None if the text has no rows or is not valid CSV.
 
-    Without `is_complete` the text is only the file's beginning, so its last row is dropped.
+    If `is_complete` is false, the text is only the file's beginning. Its last row may be cut off, and is
+    dropped.
     """
     text = text.removeprefix("\ufeff")
     declaration = _SEPARATOR_LINE.match(text)
@@ -55,7 +59,10 @@ def csv_table(text: str, *, is_complete: bool = True) -> str | None:
 
 
 def _score_separator(text: str, separator: str) -> int:
-    """Count how many of the first rows a separator divides into the same number of cells."""
+    """Score how well a separator fits a CSV text, by splitting the first rows with it.
+
+    The score is the largest number of rows that get the same number of cells.
+    """
     rows = islice(csv.reader(io.StringIO(text, newline=""), delimiter=separator), _SAMPLE_ROWS)
     try:
         return max(Counter(len(row) for row in rows if len(row) > 1).values(), default=0)

@@ -16,23 +16,29 @@ from pknd.formats.capture.syntax.entities import unescape
 
 DIAGRAM_SOURCE_TAG = '<pre class="mermaid">'
 DIAGRAM_URL_PREFIX = f"drawn-{secrets.token_hex(8)}/"
-"""Prefix of a diagram's picture URL, followed by the SVG in base64. It is random, so no text can forge it."""
+"""Prefix of the picture URL of a drawn diagram. The rest of that URL is the SVG in base64.
+
+The prefix is random, so that a user's text cannot forge such a URL.
+"""
 
 _DIAGRAM_BLOCK = re.compile(f"{DIAGRAM_SOURCE_TAG}<code>([^<]*)</code></pre>")
 _TITLE = re.compile(r"^[ \t]*(?:accTitle|title)[: ]+(.{1,200})", re.MULTILINE)
 _PARSE_ERROR_PREFIX = re.compile(r"^Diagram parse error \([\w-]+\): ")
 _MAX_SOURCE_CHARS = 50_000
-"""Mermaid's own limit."""
+"""Limit on the length of a diagram's source. Mermaid itself has the same limit."""
 _MAX_PICTURE_CHARS = 8 * 1024 * 1024
-"""Limit on the size of the cache, and of one text's pictures. It suffices for about 200 diagrams."""
+"""Limit on the total size of drawn diagrams, both in the cache and in one text. About 200 diagrams fit."""
 _MAX_REASON_CHARS = 200
 _IDLE_SECONDS = 120.0
 _RETRY_SECONDS = 120.0
-"""After this time a diagram that took too long is tried again: the machine may have been busy."""
+"""Wait before a diagram that timed out is drawn again. The machine may merely have been busy."""
 
 
 class DiagramRenderer:
-    """Client of the process that draws diagrams, with a cache. All methods block, and one thread draws."""
+    """Client of the child process that draws diagrams, with a cache of the results.
+
+    All methods block. Only one thread may draw diagrams.
+    """
 
     def __init__(self, *, seconds: float, start_seconds: float) -> None:
         self._worker = Worker(
@@ -78,7 +84,10 @@ class DiagramRenderer:
         self._worker.close()
 
     def _start_worker(self) -> bool:
-        """Start the process in advance, so that no diagram's time is spent on loading its library."""
+        """Start the drawing process if it is not running, and tell whether it is available.
+
+        This is a separate step so that loading the library does not count against a diagram's time limit.
+        """
         try:
             return self._worker.pid is not None or bool(find_spec("mmdr") and self._worker.ask(b""))
         except WorkerFailed:

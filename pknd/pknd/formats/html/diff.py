@@ -1,4 +1,4 @@
-"""Diff of two sanitized HTML texts, marked inside their paragraphs, lists and table cells."""
+"""Diff of two sanitized HTML texts. Changes are marked inside the paragraphs, lists and table cells."""
 
 from __future__ import annotations
 
@@ -14,14 +14,20 @@ from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.html.conflict_frames import FRAME_START, SIDE_START
 
 _MAX_STEPS = 6_000_000
-"""Limit on the pairs of words or blocks that one diff compares. Beyond it, whole blocks count as replaced."""
+"""Limit on the pairs of words or blocks that one diff compares.
+
+Once the limit is reached, changed blocks are shown as replaced in full.
+"""
 _MAX_DEPTH = 40
 """Limit on nesting. Deeper elements are compared as a whole."""
 _MIN_SIMILARITY = 0.4
 """Share of words that two blocks must have in common for one to count as an edit of the other."""
 _MIN_FOLDED_BLOCKS = 3
 _AUTOJUNK_THRESHOLD = 200
-"""Length above which the matcher starts no match at a frequent word, which would take cubic time."""
+"""Sequence length above which `SequenceMatcher` does not start matches at very frequent words.
+
+Without this `autojunk` option, comparing long sequences could take cubic time.
+"""
 # The sanitizer has closed each element, and has written each tag in one way.
 _TAG_OR_TEXT = re.compile(r'<(/?)([a-zA-Z0-9]+)(?>"[^"]*"|[^">])*+>|[^<]+')
 _WORD = lazy_pattern(
@@ -49,10 +55,11 @@ class _Word(NamedTuple):
 
 
 class _Node(NamedTuple):
-    """Element or text of parsed HTML. `name` is empty for text, and for a run of text and inline elements."""
+    """Node of parsed HTML: an element, a piece of text, or a run of text and inline elements."""
 
     html: str
     name: str = ""
+    """Tag name of an element. It is empty for the other kinds of node."""
     start_tag: str = ""
     children: Sequence[_Node] = ()
 
@@ -83,7 +90,10 @@ def diff_html(before: Markup, after: Markup) -> Markup | None:
 
 
 def mark_wording_differences(sanitized: Markup) -> Markup:
-    """Mark in each side of a two-sided conflict the words that the other side does not have. It blocks."""
+    """Highlight how the sides of each merge conflict differ, in conflicts that have two sides. Blocking.
+
+    In each side, the words that the other side lacks are marked.
+    """
     comparison = _Comparison(shows_removals=False)
     parts = []
     for node in _parse_nodes(sanitized):
@@ -191,13 +201,16 @@ def _without_ids(html: str) -> str:
 
 
 def _expanded_start_tag(block: _Node) -> str:
-    """Return a block's start tag, with a closed `<details>` opened so that it hides no change."""
+    """Return a block's start tag, with `open` added to a collapsed `<details>`.
+
+    Otherwise the changes inside that element would not be visible.
+    """
     is_folded = block.name == "details" and ' open="' not in block.start_tag
     return f'{block.start_tag[:-1]} open="">' if is_folded else block.start_tag
 
 
 def _mark_whole_block(block: _Node, mark: str) -> str:
-    """Return the HTML of a block that was added or removed as a whole, marked as such."""
+    """Return a block's HTML, marked as wholly added or wholly removed. `mark` is "ins" or "del"."""
     if not block.name:
         return _wrap_in_mark(block.html, mark)
     start = _without_ids(_expanded_start_tag(block)) if mark == _REMOVED else _expanded_start_tag(block)
@@ -296,7 +309,10 @@ class _Comparison:
     def _match_runs(
         self, old: Sequence[object], new: Sequence[object]
     ) -> Iterator[tuple[bool, slice, slice]]:
-        """Split two sequences into pairs of runs. Yield whether each pair is equal, and its two slices."""
+        """Align two sequences, splitting them into runs that are equal and runs that differ.
+
+        For each run, yield whether it is equal, its slice of `old`, and its slice of `new`.
+        """
         min_length = min(len(old), len(new))
         head = next((index for index in range(min_length) if old[index] != new[index]), min_length)
         tail = next(
@@ -331,9 +347,10 @@ def _word_set(block: _Node) -> set[str]:
 
 
 def _block_kind(block: _Node) -> str:
-    """Return a block's start tag without ids. A block and its edited version must agree in it.
+    """Return a block's start tag without its id. A block counts as an edit of another if these tags match.
 
-    Bare text counts as a paragraph, since one empty line turns all items of a list into paragraphs.
+    Bare text counts as a `<p>`, since adding one blank line to a Markdown list wraps every item's text in a
+    paragraph.
     """
     return _without_ids(block.start_tag) or "<p>"
 
@@ -343,7 +360,10 @@ def _is_prose(block: _Node) -> bool:
 
 
 def _has_later_match(words: set[str], later_blocks: Sequence[_Node]) -> bool:
-    """Tell whether one of the next blocks is an edit of the block with these words."""
+    """Tell whether any of `later_blocks` is similar enough to an old block to count as an edit of it.
+
+    `words` are the words of the old block.
+    """
     return any(
         2 * len(words & (other_words := _word_set(block)))
         >= _MIN_SIMILARITY * (len(words) + len(other_words))

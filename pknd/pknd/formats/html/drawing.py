@@ -1,6 +1,7 @@
 """Sandboxed process that draws Mermaid diagrams: `python -m pknd.formats.html.drawing`.
 
-A request is a diagram's source. The reply is SVG, or `!` and the reason why there is none.
+A request is a diagram's source. The reply is the SVG. If drawing fails, the reply is `!` followed by the
+reason.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _CLICK_STATEMENT = re.compile(
 def draw(source: str) -> bytes:
     """Draw a diagram as SVG on a white background, at its natural size.
 
-    Dark themes invert the picture, which keeps its contrasts.
+    In dark mode, the web interface's style sheet inverts the picture's colours, which preserves the contrast.
     """
     if _CLICKABLE_DIAGRAM.search(source):
         # A picture has no links, and mmdr draws the words of a linked box in the corner.

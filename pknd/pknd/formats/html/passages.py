@@ -1,6 +1,7 @@
-"""Highlighting of quoted passages in sanitized HTML, and extraction of the text that they are quoted from.
+"""Highlighting of the passages that comments quote, in sanitized HTML.
 
-`static/workplace/passages.js` reads the same words in the browser.
+This module also extracts the plain text in which those quotes are located. In the browser,
+`static/workplace/passages.js` extracts the same text.
 """
 
 from __future__ import annotations
@@ -22,7 +23,10 @@ from pknd.formats.capture.syntax.entities import unescape
 _TAG = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
 _TAG_NAME = re.compile(r"</?([a-zA-Z0-9]*)")
 _FOREIGN_ELEMENT = re.compile(r'<(?:button|form)\b|<\w+ class="(?:embed|missing-picture|diagram-source)"')
-"""Elements that do not belong to the text itself. An embedded note may have fewer readers."""
+"""Pattern for elements whose words cannot be quoted, since they are not part of the text itself.
+
+Examples are buttons and embedded notes. An embedded note may have fewer readers than the text around it.
+"""
 _VOID_ELEMENTS = frozenset({"br", "col", "hr", "img", "input", "source", "wbr"})
 _INLINE_ELEMENTS = frozenset(
     "a abbr b bdi bdo cite code data del dfn em i ins kbd mark q s samp small span strike strong sub sup"  # noqa: SIM905
@@ -39,18 +43,17 @@ class _OpenElement(NamedTuple):
     name: str
     part_index: int
     is_foreign: bool
+    """True if the element is not part of the text itself, as in a button or an embedded note."""
 
 
 @value_class
 class HighlightedHtml:
-    """HTML with highlighted passages, split where their comment threads belong.
-
-    `parts` has pieces of HTML, and between them the names of the quotes whose threads go there.
-    `passage_texts` has the current text of each quote that was found.
-    """
+    """HTML with highlighted passages, split at the places where their comment threads are shown."""
 
     parts: tuple[Markup | tuple[str, ...], ...]
+    """Pieces of HTML, alternating with tuples that name the quotes whose comment threads go in between."""
     passage_texts: Mapping[str, str]
+    """Map from the name of each quote that was found to the passage's current text."""
 
 
 def text_of_html(sanitized: str) -> str:
@@ -60,9 +63,9 @@ def text_of_html(sanitized: str) -> str:
 
 
 def highlight_quotes(sanitized: Markup, quotes: Mapping[str, Quote]) -> HighlightedHtml:
-    """Highlight quoted passages, and leave slots for their comment threads.
+    """Highlight the passages that comments quote, and split the HTML where the comment threads go.
 
-    The keys of `quotes` must be safe in HTML.
+    The keys of `quotes` are written into the HTML unescaped, so they must have no special characters.
     """
     parts = _TAG.split(str(sanitized))
     end_indexes = dict[int, int]()
@@ -98,9 +101,10 @@ def highlight_quotes(sanitized: Markup, quotes: Mapping[str, Quote]) -> Highligh
 def _walk_text_parts(
     parts: list[str], end_indexes: dict[int, int]
 ) -> Iterator[tuple[int, str, tuple[_OpenElement, ...]]]:
-    """Yield the index, text and enclosing elements of each part of the HTML that adds text.
+    """Yield (index, text, enclosing elements) for each of the HTML `parts` that contributes plain text.
 
-    `end_indexes` is filled with the index of each start tag's end tag.
+    As a side effect, `end_indexes` is filled: it maps the index of each start tag to the index of the
+    matching end tag.
     """
     ancestors: tuple[_OpenElement, ...] = ()
     for index, part in enumerate(parts):
@@ -135,7 +139,10 @@ def _thread_container(ancestors: tuple[_OpenElement, ...]) -> _OpenElement | Non
 
 
 def _highlight_spans(text: str, start: int, spans: list[tuple[Span, str]]) -> str:
-    """Wrap the parts of a text node that lie in `spans` in `<mark>`. The spans count no white space."""
+    """Return a text node as HTML, with a `<mark>` around each part that lies in one of the `spans`.
+
+    The offsets in `spans`, and the node's own offset `start`, count only characters that are not whitespace.
+    """
     offsets = [offset for offset, char in enumerate(text) if not char.isspace()]
     ranges = [
         (

@@ -12,10 +12,12 @@ from markdown_it.rules_inline import StateInline, emphasis, html_inline, striket
 from pknd.formats.capture.syntax.elements import closed_elements, is_markup
 
 _ANGLE_BRACKET = re.compile(r"<(svg|math)\b.*?(?:</\1>|\Z)|<(?!/?[a-z]+:[a-z])", re.DOTALL)
-"""A `<` that may not begin HTML, or a whole `<svg>` or `<math>` element, which is left alone.
+"""Pattern for each `<` in an HTML block that must be checked, since it may be plain text and not a tag.
 
-Drawings and formulas have many more elements. Word writes some with a prefix, such as `<o:p>`, and those do
-not match.
+A whole `<svg>` or `<math>` element is one match, and is left unchanged. Drawings and formulas use many more
+element names than the check knows.
+
+Tags with a namespace prefix, such as Word's `<o:p>`, do not match, and so stay unchanged too.
 """
 _EAST_ASIAN_CHAR = re.compile(
     "[\u1100-\u11ff\u2e80-\ua4cf\uac00-\ud7ff\uf900-\ufaff\ufe30-\ufe6f\uff00-\uffee\U00020000-\U0003fffd]"
@@ -54,9 +56,10 @@ def _parse_html_inline(state: StateInline, silent: bool) -> bool:
 
 
 def _parse_east_asian_emphasis(state: StateInline, silent: bool) -> bool:
-    """Let `*` and `~~` open and close next to East Asian punctuation, which no space follows.
+    """Let `*` and `~~` start and end emphasis next to East Asian punctuation.
 
-    The package mdit-py-cjk-friendly leaves out Korean, and patches the parser's classes.
+    CommonMark expects a space there, but East Asian text has none. The package mdit-py-cjk-friendly is not
+    used, because it does not cover Korean and patches the parser's classes.
     """
     begin = state.pos
     old_count = len(state.delimiters)

@@ -20,7 +20,11 @@ from pknd.formats.html.diagrams import DiagramRenderer
 
 TIMEOUT_SECONDS = 3.0
 _CHARS_PER_TIMEOUT, _MAX_TIMEOUT_FACTOR = 50_000, 3
-"""A longer text gets more time, so that a busy machine still shows a long manual."""
+"""Scaling of the time limit with a text's length, so that a busy machine can still render a long manual.
+
+A text gets one timeout period for every `_CHARS_PER_TIMEOUT` characters. It gets at least one period, and at
+most `_MAX_TIMEOUT_FACTOR`.
+"""
 _START_TIMEOUT_SECONDS = 30.0
 """Extra time to start the process. A busy machine takes seconds to load the libraries, whatever the text."""
 _UNDRAWN_DIAGRAM = '<div class="diagram-source">'
@@ -35,12 +39,18 @@ _RENDERING_FOLDERS = (
 
 
 class FallbackHtml(str):
-    """HTML that is not fully rendered, perhaps only for lack of time. It must not be cached."""
+    """HTML in which a text or a diagram is shown as source, because it could not be rendered.
+
+    The cause may be just a timeout, so this HTML must not be cached.
+    """
 
 
 @cache
 def renderer_fingerprint() -> tuple[str, int]:
-    """Return a value that changes with the code that renders and sanitizes texts. The first call blocks."""
+    """Return a value that changes whenever the rendering or sanitizing code changes.
+
+    The first call blocks.
+    """
     files = [
         file for folder in _RENDERING_FOLDERS for file in (Path(__file__).parents[2] / folder).glob("*.py")
     ]
@@ -51,7 +61,10 @@ def renderer_fingerprint() -> tuple[str, int]:
 
 
 class Renderer:
-    """Renderer of texts as HTML, in a child process that starts on first use and again after a timeout."""
+    """Renderer that turns texts into HTML in a child process.
+
+    The process starts on first use, and is restarted after a timeout.
+    """
 
     def __init__(self, *, seconds: float = TIMEOUT_SECONDS, idle_seconds: float = math.inf) -> None:
         self._worker = Worker(
@@ -83,11 +96,14 @@ class Renderer:
     async def render_markdown(
         self, text: str, title: str = "", *, task_mark: str = "", slot: Slot[str] | None = None
     ) -> str:
-        """Render a Markdown text, without a first heading that only repeats the title.
+        """Render a Markdown text as HTML. A first heading that only repeats `title` is left out.
 
-        If that takes too long, return the source as a block of code. With `task_mark`, the value of each
-        checkbox is that mark, a dash and the number of its line. Conflicts then get placeholders for buttons.
-        `slot` caches the result, unless it is `FallbackHtml`.
+        If rendering takes too long, return the source as a block of code.
+
+        `task_mark` is a random token for elements that later become buttons. If it is given, each checkbox
+        gets the value `<task_mark>-<line number>`, and merge conflicts get placeholders for buttons.
+
+        `slot` is a cache entry for the result. A `FallbackHtml` result is not cached.
         """
         if slot is not None and slot.value is not None:
             return slot.value

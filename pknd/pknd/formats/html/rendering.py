@@ -1,9 +1,10 @@
 """Child process that renders Markdown as HTML: `python -m pknd.formats.html.rendering`.
 
-A note of ten kilobytes can keep a renderer busy for a minute, by chance or on purpose. So the daemon waits a
-limited time, ends the process, and shows the text as it was written. The HTML is not safe until
-`pknd.formats.html.sanitizer` has cleaned it. A request is a JSON list of the text, its title and the task
-mark.
+A note of ten kilobytes can keep a renderer busy for a minute, by chance or on purpose. So the daemon waits
+only a limited time. After that it ends this process and shows the text's source.
+
+A request is a JSON list: the text, its title, and `task_mark` (a random token that marks checkboxes that will
+become buttons). The reply is HTML, which is not safe until `pknd.formats.html.sanitizer` has cleaned it.
 """
 
 from __future__ import annotations
@@ -57,7 +58,10 @@ _MAX_CODE_CHARS = 100_000
 _MAX_FORMULA_CHARS = 2_000
 _TAIL_SEARCH_CHARS = 300
 _MAX_NESTING = 120
-"""Limit on nested tokens, two for each level of a list. The parser drops all text after a deeper one."""
+"""Limit on the nesting of the parser's tokens. Each level of a list counts as two.
+
+If a token exceeds the limit, the parser drops all text after it.
+"""
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
@@ -71,7 +75,10 @@ _FILE_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
 _MULTILINE_ENVIRONMENT = re.compile(
     r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
 )
-"""Start or end of a LaTeX environment with several lines, of which latex2mathml makes no table."""
+"""Pattern for the start or end of a multi-line LaTeX environment, such as `aligned` or `gather`.
+
+The library latex2mathml does not lay out these environments as a table of lines.
+"""
 _LATEX_LINE_SPACING = re.compile(r"(?<=\\\\)\[-?[\d.]+ ?[a-z]{2}\]")
 """LaTeX's extra space below a line, such as `[2pt]`, which latex2mathml would show as text."""
 _TRAILING_ATTRIBUTES = re.compile(
@@ -188,7 +195,7 @@ def _render_wiki_link(
 
 
 def _parse_highlight(state: StateInline, silent: bool) -> bool:
-    """Read `==highlighted words==`. In `a==b==c` the signs are comparisons."""
+    """Read `==highlighted words==`. In `a==b==c` the equals signs are comparisons, and stay text."""
     match = _HIGHLIGHT.match(state.src, state.pos, state.posMax)
     before = state.src[max(state.pos - 1, 0) : state.pos]
     if match is None or (before.isascii() and before.isalnum()):
@@ -218,7 +225,10 @@ def _parse_shell_variables(state: StateInline, silent: bool) -> bool:
 
 
 def _replace_emoji(state: StateCore) -> None:
-    """Replace GitHub's short names such as `:tada:`, but not in addresses. Icons of MkDocs are left out."""
+    """Replace short names such as `:tada:` with emoji, as GitHub does, except in text that has a URL.
+
+    Short names of MkDocs icons, such as `:material-check:`, are removed.
+    """
     for token in (child for inline in state.tokens for child in inline.children or ()):
         if token.type != "text" or ":" not in token.content:
             continue
@@ -242,7 +252,7 @@ def _render_list_item(
 
 
 def _apply_explicit_anchors(state: StateCore) -> None:
-    """Read `{#name}` behind a heading, and Obsidian's `^name` behind a paragraph."""
+    """Turn `{#name}` at the end of a heading, or Obsidian's `^name` at the end of a paragraph, into an id."""
     for start, text in pairwise(state.tokens):
         pattern = HEADING_ID if start.type == "heading_open" else _BLOCK_ID
         if text.type != "inline" or ("^" not in text.content and "{" not in text.content):
@@ -260,7 +270,7 @@ def _apply_explicit_anchors(state: StateCore) -> None:
 
 
 def _add_heading_anchors(state: StateCore) -> None:
-    """Give each heading without an id one that is made from its text. Equal ids are numbered."""
+    """Give each heading that lacks an id a new id, made from the heading's text. Duplicates get a number."""
     seen = Counter[str]()
     for start, text in pairwise(state.tokens):
         if start.type == "heading_open" and "id" not in start.attrs:
@@ -270,7 +280,10 @@ def _add_heading_anchors(state: StateCore) -> None:
 
 
 def _parse_attributes(state: StateInline, silent: bool) -> bool:
-    """Read `{#name}` and skip `{: .button}`, which site generators allow behind links and emphasis."""
+    """Read an attribute list, which site generators allow directly after a link or emphasis.
+
+    `{#name}` becomes an anchor. Other attributes, such as `{: .button}`, are dropped.
+    """
     follows_markup = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "_", "`") and not state.pending
     match = _ATTRIBUTES.match(state.src, state.pos, state.posMax) if follows_markup and not silent else None
     if match is not None:
@@ -281,7 +294,7 @@ def _parse_attributes(state: StateInline, silent: bool) -> bool:
 
 
 def _add_captions(state: StateCore) -> None:
-    """Caption a picture that is a paragraph of its own: by its title, or by its description."""
+    """Add a caption to each picture that stands alone in its paragraph, using its title or its alt text."""
     for start, text, end in zip(state.tokens, state.tokens[1:], state.tokens[2:], strict=False):
         if start.type != "paragraph_open" or start.hidden or not text.children:
             continue
@@ -310,13 +323,19 @@ def _add_captions(state: StateCore) -> None:
 
 
 def _is_meaningful_alt(word: str, source: str) -> bool:
-    """Tell whether a person chose a one-word alt text, unlike a file's name, "IMG_0042" or "Untitled"."""
+    """Tell whether a one-word alt text seems to be written by a person.
+
+    The picture's file name, "IMG_0042" and "Untitled" are examples of generated alt texts.
+    """
     is_generated = word.casefold() in _GENERIC_ALT_TEXTS or f"/{word}." in f"/{unquote(source)}"
     return word.isalpha() and not word[0].islower() and not is_generated
 
 
 def _align_columns(state: StateCore) -> None:
-    """Align columns by an attribute, since the web interface allows no inline style."""
+    """Turn the alignment style of table cells into an `align` attribute.
+
+    The web interface allows no inline styles.
+    """
     for token in state.tokens:
         if token.type in ("th_open", "td_open") and (style := token.attrs.pop("style", None)):
             token.attrs["align"] = str(style).removeprefix("text-align:")
@@ -351,7 +370,10 @@ def _render_formula(content: str, options: dict[str, Any]) -> str:
 
 
 def parse_container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
-    """Read a site generator's tab or `<figure markdown>`, whose indented Markdown CommonMark would skip."""
+    """Read a MkDocs tab (`=== "Title"`) or an element such as `<figure markdown>`.
+
+    The indented content is parsed as Markdown, which CommonMark alone would not do.
+    """
     text = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]].rstrip()
     tab = CONTENT_TAB.fullmatch(text)
     if state.is_code_block(line) or not (tab or MARKDOWN_ELEMENT.fullmatch(text)):

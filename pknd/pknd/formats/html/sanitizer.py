@@ -1,7 +1,7 @@
 """Sanitizer that makes untrusted HTML safe for the web interface.
 
-Nothing in the result runs, imitates the interface, or is loaded from the web. Only items and diagrams are
-shown as pictures.
+The sanitized HTML cannot run code, imitate the interface, or load anything from the web. The only pictures
+that it shows are items stored in pkn, and diagrams that pkn has drawn.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ _ALLOWED_CLASS_PREFIXES = (CODE_CLASS_PREFIX, "callout", "diagram")
 _ID_PREFIX = "text-"
 """Prefix of the ids in texts, so that none clashes with an id of the web interface."""
 WIDE_CLASS = "wide"
+"""CSS class of the scrolling box around wide content, such as a table or a formula."""
 _MATH_TAGS = {
     "math", "mfrac", "mi", "mn", "mo", "mover", "mpadded", "mphantom", "mroot", "mrow", "mspace", "msqrt",
     "mstyle", "msub", "msubsup", "msup", "mtable", "mtd", "mtext", "mtr", "munder", "munderover",
@@ -55,7 +56,7 @@ _ALLOWED_ATTRIBUTES: dict[str, set[str]] = {
     "mtable": {"columnalign"},
 }
 _PLAYER_ATTRIBUTES = {"controls": "", "preload": "none"}
-"""Attributes of audio and video players. They load nothing while a note is only read."""
+"""Attributes forced on audio and video elements, so that no media is loaded until the user presses play."""
 _FORCED_ATTRIBUTES = {
     "input": {"disabled": "", "aria-label": "Done"},
     "img": {"loading": "lazy"},
@@ -77,10 +78,12 @@ def read_text_style_sheet() -> bytes:
 def sanitize_html(
     rendered: str, resolve_link: LinkResolver, resolve_media: LinkResolver | None = None
 ) -> Markup:
-    """Sanitize rendered HTML, and point its links and pictures at items.
+    """Sanitize rendered HTML, and rewrite its links and pictures to the URLs of the items that they name.
 
-    `resolve_link` gives the URL of a link's item. `resolve_media` gives the URL of a picture or recording,
-    which by default is `/content` below its item's URL.
+    `resolve_link` returns the URL of the item that a link refers to.
+
+    `resolve_media` returns the URL of a picture or recording. If `resolve_media` is None, that URL is the
+    item's URL followed by `/content`.
     """
 
     def filter_attribute(tag: str, name: str, value: str) -> str | None:
@@ -121,9 +124,10 @@ def sanitize_html(
 
 
 def _without_web_pictures(rendered: str) -> str:
-    """Turn pictures in the web into links, since their owners would learn who reads the text.
+    """Replace pictures from the web with links, since loading a picture tells its server who reads the text.
 
-    Within a link only the words stay, so that a badge still leads where it did.
+    A picture inside a link, such as a badge, is replaced by its alt text alone, so that the link keeps its
+    target.
     """
     is_in_link = False
 

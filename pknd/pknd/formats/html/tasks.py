@@ -1,7 +1,7 @@
 """Buttons for the task checkboxes of a Markdown text, and the edit that ticks a task.
 
-A task's name consists of a hash of its text and its position among equal lines. So the task is still found
-after other edits.
+Each task is identified by a name with two parts: a hash of the task's text, and the task's position among
+tasks with the same text. So a task can still be found after other lines were edited.
 """
 
 from __future__ import annotations
@@ -36,7 +36,11 @@ class _TaskLine:
 
 
 def add_task_buttons(sanitized: Markup, text: str, task_mark: str) -> Markup:
-    """Turn the checkboxes that were rendered with `task_mark` into buttons of the form "tasks"."""
+    """Turn the checkboxes of tasks in sanitized HTML into buttons that tick or untick the task.
+
+    `task_mark` is the random token that the renderer put into those checkboxes. The buttons submit the HTML
+    form whose id is "tasks".
+    """
     if task_mark not in sanitized:
         return sanitized
     by_line = {task.line: (name, task) for name, task in _tasks_by_name(text).items()}
@@ -52,9 +56,9 @@ def add_task_buttons(sanitized: Markup, text: str, task_mark: str) -> Markup:
 
 
 def set_task_done(text: str, name: str, *, done: bool) -> str | None:
-    """Return the text with a task ticked or unticked, or None if the task no longer exists.
+    """Return the text with the task `name` ticked or unticked, or None if the task no longer exists.
 
-    `text` includes its hidden comments.
+    `text` is the full source, including any hidden comments (`%%…%%` or `<!-- … -->`).
     """
     if (task := _tasks_by_name(without_comments(text, _MARKDOWN)).get(name)) is None:
         return None

@@ -10,12 +10,16 @@ from pknd.formats.http_client.ranges import BodySink, body_version_of, check_res
 
 _CHUNK_BYTES = 64 * 1024
 ACCEPTED_ENCODING = "gzip"
-"""Compression that the client asks for. Servers call it by several names, and some send it unasked."""
+"""Compression that the client asks for in `Accept-Encoding`.
+
+Servers use several names for this compression, and some compress a body without being asked.
+"""
 _SUPPORTED_ENCODINGS = frozenset({ACCEPTED_ENCODING, "x-gzip", "deflate"})
 _UNSUPPORTED_ENCODINGS = frozenset({"br", "zstd", "compress", "x-compress"})
-"""Compressions that pkn cannot read.
+"""Values of `Content-Encoding` that name a compression that pkn cannot read.
 
-Unknown names, such as "none" or "UTF-8", are a server's mistakes. Browsers ignore them.
+An unknown value, such as "none" or "UTF-8", is not an error. It is a server's mistake, and is ignored as in
+browsers.
 """
 
 
@@ -28,9 +32,10 @@ class BadBody(Exception):
 
 
 async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
-    """Read and decompress a body of at most `max_bytes` decompressed bytes.
+    """Read and decompress a response's body, which may have at most `max_bytes` after decompression.
 
-    The session must not decompress it. Memory stays within the limit, since decompression stops there.
+    The aiohttp session must have automatic decompression turned off. Decompression stops at `max_bytes`, so
+    memory use stays within that limit.
 
     Raises:
         TooLong, BadBody, aiohttp.ClientError
@@ -68,9 +73,9 @@ def _window_bits(encoding: str, first_byte: int) -> int:
 
 
 async def stream_body(response: aiohttp.ClientResponse, max_bytes: int, sink: BodySink) -> None:
-    """Write a body of at most `max_bytes`, or the rest of a resumed one, to `sink`.
+    """Write a response's body to `sink`. For a resumed download, append the missing part.
 
-    The request must have asked for it uncompressed.
+    The whole body may have at most `max_bytes`. The request must have asked for an uncompressed body.
 
     Raises:
         TooLong, BadBody, OtherVersion, aiohttp.ClientError

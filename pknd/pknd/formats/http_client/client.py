@@ -1,6 +1,6 @@
-"""Client that fetches one web address within limits: web pages for bookmarks, and feeds.
+"""HTTP client that fetches feeds and the web pages of bookmarks, within limits on size and time.
 
-It keeps no cookies and sends no referrer. `guard.py` says which networks it enters.
+The client keeps no cookies and sends no referrer. `guard.py` decides which networks it may connect to.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _READ_TIMEOUT_SECONDS = 15
 _DNS_TIMEOUT_SECONDS = 2
 """Time limit of a DNS lookup. Behind a proxy, the local DNS server may never answer for public names."""
 _MAX_HEADER_BYTES = 128 * 1024
-"""Longest header. Large sites send security policies of tens of kilobytes."""
+"""Limit on the size of one response header. Large sites send security policies of tens of kilobytes."""
 _MAX_STORED_HEADER_CHARS = 1024
 _SUCCESS_STATUSES = frozenset({200, 203})
 """Statuses of a response with content. A proxy that has changed a response sends 203."""
@@ -50,7 +50,10 @@ class FetchLimits:
 
 @value_class
 class Validators:
-    """Cache validators of a response. A fetch that sends them gets a body only if it has changed."""
+    """HTTP cache validators of a response.
+
+    If a later fetch sends these validators, the server returns a body only if the content has changed.
+    """
 
     etag: str | None = None
     last_modified: str | None = None
@@ -58,24 +61,29 @@ class Validators:
 
 @value_class
 class FetchResult:
-    """Result of fetching a web address.
-
-    `address` is where the redirects led. `moved_to` is the address to use from now on, if the server named
-    one. `place` is the most public network that was used, and addresses in the response may lead to no more
-    private one. `is_private` is true if a server outside the internet took part.
-
-    `data` is None if nothing has changed since the `Validators` that were sent. `charset` is what the server
-    says, and `decode_html` copes with a wrong one.
-    """
+    """Result of fetching a web address."""
 
     address: str
+    """Final address, after all redirects."""
     moved_to: str | None
+    """Address to use from now on, if the server redirected permanently."""
     place: NetworkScope
+    """Most public kind of network that the fetch used: the internet, a private network or this machine.
+
+    Addresses found in the response must not lead into a network that is more private than this.
+    """
     is_private: bool
+    """True if any server of the fetch was in a private network or on this machine."""
     media_type: str
     charset: str | None
+    """Character encoding that the server claims. It may be wrong, and `decode_html` copes with that."""
     validators: Validators
     data: bytes | None
+    """The response's body.
+
+    It is None if the content is unchanged according to the `Validators` that were sent. It is also None if
+    the body was written to a sink.
+    """
 
 
 _DEFAULT_LIMITS = FetchLimits()
@@ -85,8 +93,11 @@ _NO_VALIDATORS = Validators()
 class HttpClient:
     """Client that fetches web addresses. It has no state, so one instance serves the whole daemon.
 
-    `proxy` and `intranet` return the settings of these names. `resolver` and `place_of` are for tests, which
-    reach nothing but their own machine.
+    `proxy` is a function that returns the user's proxy setting. `intranet` is a function that returns the
+    domains that the user has declared as private.
+
+    `resolver` looks up host names, and `place_of` tells which kind of network an IP address is in. Tests
+    replace both, since tests can connect only to their own machine.
     """
 
     def __init__(
@@ -117,12 +128,15 @@ class HttpClient:
     ) -> FetchResult:
         """Fetch a web address, following redirects.
 
-        `found_in` is the network of the web page or feed that named the address. Its default suits an address
-        that the user typed. `types` are the accepted media types, or None for all. `login` is an address
-        whose password goes with each request to its own origin.
+        `types` are the accepted media types. None accepts all types.
 
-        With a `sink`, the body goes there instead of into the result. If the sink already has a part of the
-        body, only the rest is requested.
+        `found_in` is the kind of network that served the web page or feed in which the address was found. The
+        fetch may not enter a more private network. The default is for an address that the user typed.
+
+        `login` is a URL with a user name and password. They are sent with each request to that URL's origin.
+
+        If `sink` is given, the body is written to the sink instead of the result. If the sink already has a
+        part of the body, only the rest is requested.
 
         Raises:
             FetchError: there is no usable answer.
@@ -236,7 +250,10 @@ class HttpClient:
             ) from error
 
     async def _place_behind_proxy(self, host: str) -> NetworkScope:
-        """Classify a host by its name and the local DNS, since a proxy does not say where it connects."""
+        """Tell which kind of network a host is in, judging by its name and by a local DNS lookup.
+
+        This is needed with a proxy, because a proxy does not reveal the IP address that it connects to.
+        """
         places = [scope_of_host(host, self.intranet())]
         with suppress(OSError):  # Only the proxy knows the name.
             async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):

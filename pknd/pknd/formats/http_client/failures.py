@@ -16,15 +16,11 @@ from pknd.base.errors import DomainError
 PRIVATE_ADDRESS_CODE = "private-address"
 """Error code for an internet address that leads into a private network."""
 _MAX_RETRY_SECONDS = 30 * 24 * 3600
-"""Limit on `Retry-After`. A server that asks for a longer wait has the wrong date."""
+"""Limit on the wait that `Retry-After` can ask for. A longer wait means that the server's date is wrong."""
 
 
 class FetchError(DomainError):
-    """Error for a web address that gave no usable response.
-
-    `status` is the HTTP status, or None if there was no response. `retry_after` is the number of seconds that
-    the server asks to wait. `is_private` is true if the address led outside the internet.
-    """
+    """Error for a web address that gave no usable response."""
 
     def __init__(
         self,
@@ -37,12 +33,15 @@ class FetchError(DomainError):
     ) -> None:
         super().__init__(code, message, hint)
         self.is_private = False
+        """True if the address led to a server in a private network or on this machine."""
         self.status = status
+        """HTTP status, or None if there was no response."""
         self.retry_after = retry_after
+        """Number of seconds that the server asks the client to wait before trying again, if it says so."""
 
 
 def status_error(host: str, status: int, headers: Mapping[str, str]) -> FetchError:
-    """Build the error for a response whose HTTP status brings no content."""
+    """Build the error for a response with an unsuccessful HTTP status, such as 404."""
     if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
         return FetchError(
             ErrorCode.UNREACHABLE,
@@ -84,7 +83,10 @@ def connection_error(host: str, error: Exception) -> FetchError:
 
 
 def _parse_retry_after(value: str, date: str) -> int | None:
-    """Convert `Retry-After` to seconds. A date in it counts from the response's `Date` header."""
+    """Convert a `Retry-After` header to the number of seconds to wait.
+
+    If the header is a date, the wait is measured from `date`, the response's `Date` header.
+    """
     if value.strip().isascii() and value.strip().isdigit():
         return min(int(value.strip()[:9]), _MAX_RETRY_SECONDS)
     try:

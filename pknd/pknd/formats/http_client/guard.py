@@ -1,4 +1,7 @@
-"""Guard that keeps the internet from leading a fetch into a private network or to this machine."""
+"""Protection against server-side request forgery (SSRF).
+
+A link or redirect from the internet must not make pkn fetch from a private network or from this machine.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ from pknd.formats.http_client.failures import PRIVATE_ADDRESS_CODE, FetchError
 
 
 class NetworkGuard:
-    """Guard of one fetch against being led into a private network. It checks each IP before connecting."""
+    """Guard that stops one fetch from being led into a private network.
+
+    The guard checks each IP address before the client connects to it.
+    """
 
     def __init__(
         self, place_of: Callable[[str], NetworkScope], found_in: NetworkScope, intranet: tuple[str, ...]
@@ -24,10 +30,15 @@ class NetworkGuard:
         self._host = ""
         self.is_private = False
         self.used_places: list[NetworkScope] = []
+        """Kinds of network that the fetch has connected to so far."""
         self.refusal: FetchError | None = None
+        """Error from the last IP address that the guard rejected during the current request, if any."""
 
     def begin_request(self, url: URL) -> None:
-        """Set the networks that the next request may enter. After the internet, no private one may follow."""
+        """Work out which kinds of network the request for `url` may connect to.
+
+        Once the fetch has used a server on the internet, no later request may go to a private network.
+        """
         self._host = url.host or ""
         self.refusal = None
         self._most_private_allowed = self._source_place = min([self._source_place, *self.used_places])
@@ -37,10 +48,10 @@ class NetworkGuard:
             self._most_private_allowed = min(self._source_place, limit)
 
     def enter_network(self, place: NetworkScope) -> None:
-        """Record the network of the request's server, and check that it is not more private than allowed.
+        """Check that the request may connect to the kind of network `place`, and record that it does.
 
         Raises:
-            FetchError: it is too near.
+            FetchError: the network is more private than this request is allowed to enter.
         """
         self.is_private |= place is not NetworkScope.INTERNET
         if place > self._most_private_allowed:

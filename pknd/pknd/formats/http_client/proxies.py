@@ -11,10 +11,12 @@ from pknd.formats.http_client.failures import FetchError
 
 
 def proxy_for(url: URL, setting: str) -> URL | None:
-    """Return the proxy that the setting or the system names for an address; blocking.
+    """Return the proxy to use for a URL, or None for a direct connection. Blocking.
+
+    `setting` is pkn's proxy setting: "off", "system" or the URL of a proxy.
 
     Raises:
-        FetchError: the system names a proxy that is no HTTP proxy.
+        FetchError: the system's proxy is not an HTTP proxy.
     """
     if setting == "off" or bypasses_proxy(url):
         return None
@@ -27,7 +29,9 @@ def bypasses_proxy(url: URL) -> bool:
 
 
 def system_proxy(scheme: str) -> URL | None:
-    """Return the system's proxy for a scheme. An HTTP proxy stands in for one that pkn cannot use.
+    """Return the system's proxy for a URL scheme, or None if there is none.
+
+    If pkn cannot use that proxy, as with SOCKS, return an HTTP proxy that the system has for another scheme.
 
     Raises:
         FetchError: the system names a proxy for this scheme, and none of its proxies is an HTTP proxy.

@@ -14,26 +14,29 @@ _MAX_VALIDATOR_CHARS = 1024
 
 @value_class
 class BodyVersion:
-    """The version of a body: its strong ETag or else its date, and its length."""
+    """Identity of one version of a response body, for checking that a download can be resumed."""
 
     validator: str
+    """The body's strong ETag, or its `Last-Modified` date if there is no strong ETag."""
     size: int
 
 
 class BodySink(Protocol):
-    """Receiver of a body that is too large for memory. It holds the first `received` bytes of `version`."""
+    """Receiver of a response body that is too large for memory."""
 
     received: int
+    """Number of bytes that the sink holds, counted from the start of the body."""
     version: BodyVersion | None
+    """Version of the body that the stored bytes belong to. None if the download cannot be resumed."""
 
     async def restart(self, version: BodyVersion | None) -> None:
-        """Drop all bytes, since a whole body follows."""
+        """Discard all bytes received so far, because the server is sending the body from its start."""
 
     async def write(self, part: bytes) -> None: ...
 
 
 class OtherVersion(Exception):
-    """Error for a range from the server that does not continue the bytes received so far."""
+    """Error for a partial response that does not continue the bytes received so far."""
 
 
 def range_headers(sink: BodySink) -> dict[str, str]:
@@ -43,7 +46,11 @@ def range_headers(sink: BodySink) -> dict[str, str]:
 
 
 def body_version_of(headers: Mapping[str, str], size: int | None) -> BodyVersion | None:
-    """Return the version of a complete body, or None without a usable validator and size to resume by."""
+    """Identify the version of a complete body from the response's headers and the body's size.
+
+    Return None if the size is unknown, or if there is no usable ETag or date. Such a download cannot be
+    resumed.
+    """
     etag = headers.get("ETag", "")
     validator = etag if etag and not etag.startswith("W/") else headers.get("Last-Modified", "")
     is_safe = validator.isascii() and validator.isprintable() and len(validator) <= _MAX_VALIDATOR_CHARS
@@ -54,7 +61,7 @@ def check_resumed_range(headers: Mapping[str, str], sink: BodySink) -> None:
     """Check that a partial response continues the bytes in the sink. Some servers ignore `If-Range`.
 
     Raises:
-        OtherVersion: it is not.
+        OtherVersion: the response has another range, or belongs to another version of the body.
     """
     content_range = _CONTENT_RANGE.fullmatch(headers.get("Content-Range", ""))
     version = sink.version

@@ -1,4 +1,7 @@
-"""Parsing of web addresses that keeps their escapes, since a signed address is valid only as written."""
+"""Parsing of web addresses without changing their percent-encoding.
+
+A URL that carries a signature is valid only exactly as it was written.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ def parse_web_address(address: str) -> URL:
     """Parse an http or https address.
 
     Raises:
-        FetchError: it is none.
+        FetchError: `address` is not a valid http or https address.
     """
     if (url := _resolve_url(URL(), address)) is None:
         raise FetchError(
@@ -30,7 +33,7 @@ def redirect_target(url: URL, location: str) -> URL:
     """Resolve the `Location` header of a redirect from `url`.
 
     Raises:
-        FetchError: it is no web address.
+        FetchError: the redirect does not lead to an http or https address.
     """
     if (target := _resolve_url(url, location)) is None:
         raise FetchError(
@@ -40,7 +43,10 @@ def redirect_target(url: URL, location: str) -> URL:
 
 
 def with_login(url: URL, source: str | None) -> URL:
-    """Add the user name and password of the address `source` to a URL with the same scheme, host and port."""
+    """Return `url` with the user name and password that the address `source` contains.
+
+    They are added only if both addresses have the same scheme, host and port.
+    """
     source_url = parse_web_address(source) if source else url
     login, at_sign, _ = source_url.raw_authority.rpartition("@")
     if (

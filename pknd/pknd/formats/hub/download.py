@@ -16,9 +16,16 @@ CONFIG_FILE = "config.json"
 TOKENIZER_FILE = "tokenizer.json"
 WEIGHTS_FILE = "model.safetensors"
 FAILED, PROGRESS = b"F", b"P"
-"""Kinds of message from the child processes: an error for the user, and a count of received bytes."""
+"""Kinds of message that a child process sends.
+
+`FAILED` carries an error message for the user. `PROGRESS` carries a count of newly downloaded bytes.
+"""
 _DOWNLOAD_TIMEOUT_SECONDS = 12 * 3600.0
-"""Generous limit for a whole download. Hugging Face's client itself gives up on a silent server."""
+"""Time limit for a whole download.
+
+The limit can be generous, because Hugging Face's library has its own timeout for a server that stops
+responding.
+"""
 _MAX_MESSAGE_BYTES = 1000
 
 
@@ -41,7 +48,10 @@ def digest_of(path: Path) -> str:
 
 
 class ModelDownload:
-    """One download of a published model. `proxy` is the setting of that name."""
+    """One download of a model from Hugging Face.
+
+    `proxy` is pkn's proxy setting: "off", "system" or the URL of a proxy.
+    """
 
     def __init__(self, proxy: str) -> None:
         self.received_bytes = 0
@@ -57,7 +67,10 @@ class ModelDownload:
         )
 
     def fetch_model(self, model: PublishedModel) -> Path:
-        """Download a model unless it is cached, verify it and return its folder, or raise `ModelError`."""
+        """Download a model unless it is cached, verify its files, and return its folder.
+
+        Raise `ModelError` on failure.
+        """
         try:
             return Path(os.fsdecode(self.worker.ask(json.dumps(asdict(model)).encode(), self._on_message)))
         except WorkerFailed as error:

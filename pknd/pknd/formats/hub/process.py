@@ -1,4 +1,4 @@
-"""The process that downloads a published model into Hugging Face's cache, and checks it."""
+"""Child process that downloads a model into Hugging Face's cache, and verifies the model's files."""
 
 from __future__ import annotations
 
@@ -19,9 +19,12 @@ from pknd.formats.hub.download import CONFIG_FILE, FAILED, PROGRESS, ModelError,
 
 
 def _choose_proxies() -> str | None:
-    """Leave only HTTP proxies in the environment. Return the problem that forbids a download, or None.
+    """Remove all proxies except HTTP proxies from the environment variables.
 
-    The client refuses to start beside a SOCKS address, even one that it would not use.
+    Hugging Face's library refuses to start if any variable names a SOCKS proxy, even a proxy that it would
+    not use.
+
+    Return an error message if the download would need a proxy that pkn cannot use, or else None.
     """
     endpoint = URL(constants.ENDPOINT)
     proxies = {}
@@ -42,7 +45,7 @@ def _choose_proxies() -> str | None:
 
 
 def _download(model: PublishedModel, pipes: Pipes, *, is_offline: bool) -> Path:
-    """Download a model and return its folder. Cached files with the right hash cause no request."""
+    """Download a model and return its folder. A file that is cached with the right hash is not requested."""
 
     class Progress(tqdm):  # type: ignore[misc]
         def update(self, n: float = 1) -> None:
@@ -77,7 +80,11 @@ def _download(model: PublishedModel, pipes: Pipes, *, is_offline: bool) -> Path:
 
 
 def _failure_reason(error: BaseException) -> str:
-    """Say why a download failed. The client's messages are long, and may hold a proxy's password."""
+    """Return a short message that tells the user why a download failed.
+
+    The messages of Hugging Face's library are not passed on: they are long, and may contain a proxy's
+    password.
+    """
     if isinstance(error, ModelError):
         return str(error)
     if isinstance(error, ValueError) and error.__cause__ is not None:

@@ -17,16 +17,19 @@ from pknd.formats.media.facts import Facts, encode_facts
 from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, text_to_html
 
 _MIN_PROSE_CHARS = 20
-"""Shortest run of text that counts as prose. A shorter one may also occur in a menu."""
+"""Minimum length of a piece of text that counts as the article's prose. Shorter pieces occur in menus too."""
 _CORE_SHARE = 0.8
-"""The innermost element with this share of the text is the article."""
+"""Share of a page's prose that identifies the article.
+
+The article is the innermost element that contains more than this share.
+"""
 _TEXT_BLOCKS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
 _SOURCE_ATTRIBUTES = ("data-src", "data-lazy-src", "data-original", "src", "data-srcset", "srcset")
 _BOILERPLATE = re.compile(
     r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
     r"|newsletter|subscri\w+|comments?|cookies?|banner|editsection|breadcrumbs?|toolbar|noprint|hidden)\b"
 )
-"""Tags, classes and roles of the parts around an article."""
+"""Pattern for the tag names, classes and roles of page parts that are not the article, such as menus."""
 
 
 def read_article(data: bytes, address: str) -> bytes:
@@ -58,7 +61,11 @@ def read_article(data: bytes, address: str) -> bytes:
 
 
 def _reveal_media(document: Element) -> None:
-    """Give pictures the address that a script would load, and turn frames into links."""
+    """Make lazily loaded pictures and embedded frames survive the conversion to Markdown.
+
+    A picture gets the `src` that a script would have set. An `<iframe>` is changed so that it ends up as a
+    link.
+    """
     for element in document.iter("img", "iframe"):
         # A set of sources has a size behind each address.
         candidates = (
@@ -77,7 +84,7 @@ def _word_chars(text: str | None) -> str:
 
 
 def _count_prose_chars(document: Element, prose: str) -> Counter[Element]:
-    """Count the characters of `prose` within each element."""
+    """Count, for each element, how many of its characters belong to `prose`, the article's extracted text."""
     weights = Counter[Element]()
     for element in reversed(list(document.iter())):
         runs = map(_word_chars, (element.text, *(child.tail for child in element)))
@@ -87,7 +94,11 @@ def _count_prose_chars(document: Element, prose: str) -> Counter[Element]:
 
 
 def _prune(document: Element, weights: Counter[Element]) -> None:
-    """Drop elements without prose: all outside the article, and menus and the like inside it."""
+    """Remove the elements that contain none of the article's prose.
+
+    Outside the article, such elements are removed unless they stand beside prose. Inside the article, only
+    menus and similar parts are removed.
+    """
     core = document
     threshold = _CORE_SHARE * weights[document]
     while core.tag != "article" and (inner := [child for child in core if weights[child] > threshold]):

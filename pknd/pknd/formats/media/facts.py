@@ -1,4 +1,4 @@
-"""Metadata and text of a picture, recording, video or document, and their encoding between processes."""
+"""Metadata and text of a picture, recording, video or document, and their JSON form between processes."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ PICTURE_TYPES = {
 }
 """Media type by suffix, for the picture formats in documents that browsers can show."""
 SIZE_HEADER = struct.Struct(">II")
-"""Binary header with the width and height that precedes a picture's pixels."""
+"""The binary header before a picture's pixels. It holds the width and the height."""
 
 
 class HiddenContent(StrEnum):
-    """A kind of content that a document contains but its program does not display."""
+    """A kind of content that is stored in a document, but that the office program does not display."""
 
     SHEETS = "hidden sheets"
     ROWS = "hidden rows"
@@ -39,37 +39,39 @@ class HiddenContent(StrEnum):
 
 @value_class
 class Facts:
-    """Metadata and text that were extracted from a media file or document.
-
-    `width` and `height` are in pixels, as displayed. `text` is all readable text. `cover` tells whether a
-    recording has cover art. `dated` is the document's date in ms since 1970.
-
-    `html` is a document's layout, if that was requested. It is not sanitized, and refers to each of the
-    `pictures` by its index. `lost_words` are words that the layout lacks. `lost_pictures` counts the pictures
-    that were replaced by a notice.
-    """
+    """Metadata and text that were extracted from a media file or document."""
 
     title: str = ""
     width: int | None = None
+    """The width in pixels, as displayed."""
     height: int | None = None
+    """The height in pixels, as displayed."""
     duration_ms: int | None = None
     pages: int | None = None
     text: str = ""
+    """All the readable text."""
     cover: bool = False
+    """Whether a recording has cover art."""
     dated: int | None = None
+    """The document's date in ms since 1970."""
     problem: ExtractionProblem | None = None
     hidden: tuple[HiddenContent, ...] = ()
     html: str = ""
+    """The document's layout as HTML, if that was requested. The HTML is not sanitised."""
     pictures: tuple[str, ...] = ()
+    """The names of the document's pictures. `html` refers to each picture by its index here."""
     lost_words: tuple[str, ...] = ()
+    """Words of the document that are missing from `html`."""
     lost_pictures: int | None = None
+    """The number of pictures that were replaced by a notice in `html`."""
     covered: tuple[str, ...] = ()
-    """The numbers of the pictures that a shape may cover, from 1."""
+    """The numbers (from 1) of the pictures that may be partly hidden behind a shape."""
 
     def choose_title(self, file_name: str) -> str:
-        """Return the stated title, or the text's first line if that matches the file name.
+        """Return the title from the metadata, or the text's first line if that line matches the file name.
 
-        A file that was made from an older file may still state the older file's title.
+        The metadata can be wrong: a file that was made from an older file may still have the older file's
+        title.
         """
         first_line = " ".join(self.text[:200].partition("\n")[0].split())
         line_letters, name_letters = (
@@ -90,7 +92,7 @@ class Facts:
 
 
 def covered_picture_warnings(picture_numbers: tuple[str, ...]) -> tuple[str, ...]:
-    """Return a warning that pkn shows the parts of these pictures that a shape may cover."""
+    """Warn that pkn shows these pictures in full, although the document may hide parts behind a shape."""
     if not picture_numbers:
         return ()
     pictures = f"picture{'s' * (len(picture_numbers) > 1)} {', '.join(picture_numbers)}"
@@ -108,7 +110,7 @@ def decode_facts(data: bytes) -> Facts:
     """Decode and validate the reader process's reply, since a malicious file may control that process.
 
     Raises:
-        ValueError: they are none.
+        ValueError: the data is not a valid encoding of `Facts`.
     """
     fields = json.loads(data)
     if not isinstance(fields, dict) or fields.keys() != asdict(Facts()).keys():

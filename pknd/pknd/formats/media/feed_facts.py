@@ -9,11 +9,11 @@ from typing import Any
 from pkn_protocol.values import value_class
 
 MAX_ENTRIES = 100
-"""Newest entries that are read of a feed. Some sites list all that they ever published."""
+"""How many of a feed's newest entries are read. Some sites list all that they ever published."""
 MAX_EPISODES = 500
-"""Newest entries that are read of a podcast, whose old episodes are often listed nowhere else."""
+"""How many of a podcast's newest entries are read. Old episodes are often listed nowhere else."""
 MAX_TEXT_CHARS = 256 * 1024
-"""Longest text of an entry; a book in a feed is cut."""
+"""Maximum length of an entry's text. A longer text, such as a whole book, is truncated."""
 MAX_ENCLOSURES = 16
 MAX_TRANSCRIPTS = 3
 MAX_TAGS = 32
@@ -32,23 +32,22 @@ class Enclosure:
 
 @value_class
 class FeedEntry:
-    """An entry of a feed.
-
-    `id` is the feed's id for it, else its address, else empty. `text` is Markdown. `time` is the time of
-    publication in ms since 1970.
-    """
+    """One article or episode of a feed."""
 
     id: str
+    """The id that the feed gives the entry. Without one it is the entry's URL, which may be empty."""
     url: str
     title: str
     text: str
+    """The entry's text as Markdown."""
     author: str = ""
     time: int | None = None
+    """The time of publication in ms since 1970."""
     tags: tuple[str, ...] = ()
     enclosures: tuple[Enclosure, ...] = ()
     # Stored digests of entries are of their `repr`, which must stay as it was.
     transcripts: tuple[str, ...] = field(default=(), repr=False)
-    """The addresses of its transcripts, the best first."""
+    """The URLs of the episode's transcripts, the best first."""
 
 
 @value_class
@@ -64,8 +63,9 @@ class FeedFacts:
     entries: tuple[FeedEntry, ...] = ()
     feeds: tuple[str, ...] = ()
     older: int = 0
-    """The number of entries that were left out."""
+    """The number of older entries that were left out of `entries`."""
     moved_to: str = ""
+    """The new URL that the feed announces for itself, or ""."""
 
 
 @value_class
@@ -82,10 +82,10 @@ def encode_feed(facts: FeedFacts) -> bytes:
 
 
 def decode_feed(data: bytes) -> FeedFacts:
-    """Decode and validate a feed from the reader process, which a malicious file may control.
+    """Decode and validate a feed from the reader process, since a malicious file may control that process.
 
     Raises:
-        ValueError: it is none.
+        ValueError: the data is not a valid encoding of `FeedFacts`.
     """
     fields = _require_fields(json.loads(data), FeedFacts)
     return FeedFacts(
@@ -107,7 +107,7 @@ def decode_feed_list(data: bytes) -> list[ListedFeed]:
     """Decode and validate a list of feeds from the reader process.
 
     Raises:
-        ValueError: it is none.
+        ValueError: the data is not a valid list of feeds.
     """
     feeds = []
     for raw_feed in _require_list(json.loads(data), MAX_LISTED_FEEDS):

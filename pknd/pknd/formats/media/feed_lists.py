@@ -1,7 +1,8 @@
 """Parser of feed lists (OPML). It runs only in the sandboxed `media.process`.
 
-Many programs write `&`, `<` and quotes into attributes as they are. A parser of XML gives up on such a file,
-and one that recovers loses the address behind the fault. So the file is split at its outlines.
+Many programs write `&`, `<` and quotes into attributes without escaping them. A strict XML parser rejects
+such a file, and a lenient parser loses the feed's URL after the error. So this module uses no XML parser, and
+splits the file at its `<outline>` tags.
 """
 
 from __future__ import annotations

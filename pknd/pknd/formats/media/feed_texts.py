@@ -39,7 +39,7 @@ _MAX_LINE_CHARS = 500
 
 
 def html_to_markdown(source: str, base: str) -> str:
-    """Convert foreign HTML to Markdown. Pictures become links, so that showing the text loads nothing."""
+    """Convert untrusted HTML to Markdown. Pictures become links, so that showing the text loads nothing."""
     clean = nh3.clean(
         CONTROL_CHARS.sub(" ", source),
         tags=_ALLOWED_TAGS,
@@ -82,7 +82,10 @@ def text_to_html(text: str) -> str:
 
 
 def strip_markup(source: str) -> str:
-    """Return the text of some HTML in one line. A tag that is never closed is text, as in `Vec<T>`."""
+    """Remove the tags from some HTML, and return the text as one line.
+
+    A tag that is never closed is kept as text, as in `Vec<T>`.
+    """
     closed_tags = set(re.findall(r"</([\w:]+)", source.lower()))
 
     def replace_tag(tag: re.Match[str]) -> str:
@@ -98,7 +101,7 @@ def to_single_line(text: str) -> str:
 
 
 def absolute_url(reference: object, base: str) -> str:
-    """Resolve a reference against `base`. Return "" unless the result is an HTTP(S) URL within the limit."""
+    """Resolve a link against `base`. Return "" unless the result is an HTTP(S) URL within `MAX_URL_CHARS`."""
     with suppress(ValueError):
         url = urljoin(base, str(reference).strip()) if reference else ""
         if url.startswith(("http://", "https://")) and len(url) <= MAX_URL_CHARS:

@@ -41,14 +41,17 @@ from pknd.formats.media.feed_texts import (
 
 _DAY_MS = 86_400_000
 _LATEST_MS = 7_258_118_400_000
-"""The year 2200. Programs write the years 1, 1970 and 9999 for "no date"."""
+"""The year 2200, from which dates are ignored. Programs write the years 1, 1970 and 9999 for "no date"."""
 _TIME_OF_DAY = re.compile(
     r"(?<![\d:+-])([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?\s*([ap]m\b)?", re.IGNORECASE
 )
 _UNAMBIGUOUS_DATE = re.compile(
     r"\d{4}(?:-\d\d)?$|.*\b(?:jan|feb|ma[ry]|apr|ju[nl]|aug|sep|oct|nov|dec)", re.IGNORECASE
 )
-"""Date formats that only feedparser reads, and in which it cannot mix up day and month."""
+"""Date formats for which feedparser's result is trusted, because day and month cannot be mixed up.
+
+It is used for dates that pkn's own parser cannot read.
+"""
 _FEED_TYPES = ("application/rss+xml", "application/atom+xml", "application/feed+json", "application/json")
 _FEED_ROOT_TAG = re.compile(rb"<(?:\w+:)?(?:rss|feed|rdf)[\s>]", re.IGNORECASE)
 _HEAD_BYTES = 4096
@@ -61,8 +64,12 @@ _MEDIA_TEXT_TAG = re.compile(rb"<(/?)media:(title|description)(?:\s[^<>]*?)?(/?)
 _TRANSCRIPT_TAG = re.compile(rb"<podcast:transcript(\s[^<>]*?)/?>|</podcast:transcript\s*>")
 _TRANSCRIPT_NAME = "podcasttranscript"
 _TRANSCRIPT_FORMAT_RANKS = {"vtt": 0, "srt": 1, "x-subrip": 1}
-"""Rank by the ending of a transcript's type or address. WebVTT comes first, since it names speakers."""
+"""Order of preference of transcript formats, by the ending of the media type or URL.
+
+WebVTT comes first, since it names the speakers.
+"""
 _ENTRIES_PER_END = 2 * MAX_ENTRIES
+"""How many entries are parsed at the start of a long feed, and at its end. The newest are at one end."""
 _MEDIA_ENCLOSURE = re.compile(rb"""<enclosure\s[^<>]{0,4000}type=["'](?:audio|video)/""")
 _MAX_DEPTH = 5_000
 _PLAYABLE_TYPES = ("audio", "video")
@@ -174,7 +181,7 @@ def _transcript_urls(entry: Mapping[str, Any], language: str, base: str) -> tupl
 
 
 def _media_caption(entry: Mapping[str, Any], part: str) -> str:
-    """Return the title or description of an entry's media, which stands in if the entry has none."""
+    """Return an entry's `media:title` or `media:description`, the fallback for its own title or text."""
     caption = entry.get(f"media{part}")
     return caption if isinstance(caption, str) else ""
 
@@ -270,7 +277,7 @@ def _check_depth(data: bytes) -> None:
     """Refuse a feed with thousands of nested tags, which would take minutes to parse.
 
     Raises:
-        ValueError: it is one.
+        ValueError: the tags are nested too deeply.
     """
     depth = 0
     for tag in _TAG.finditer(data):
@@ -309,7 +316,10 @@ def _clean_tags(raw_tags: Any) -> tuple[str, ...]:
 
 
 def _enclosure_type(declared_type: object, url: str) -> str:
-    """Return an enclosure's declared type, or that of its suffix. feedparser reports HTML for no type."""
+    """Return the media type of an entry's attached file, as declared or else by the URL's suffix.
+
+    A declared type of HTML is not trusted, since feedparser reports HTML when the feed declares no type.
+    """
     kind = to_single_line(str(declared_type or "")).lower().partition(";")[0]
     if "/" in kind and kind not in ("text/html", "application/octet-stream"):
         return kind
@@ -327,14 +337,18 @@ def _build_enclosures(candidates: Any, base: str) -> tuple[Enclosure, ...]:
 
 
 def _has_zone(text: str, clock: re.Match[str]) -> bool:
-    """Tell whether the time of day was parsed with its zone. If so, another time gives another result."""
+    """Tell whether `parse_date` understood the time of day in `text`, which needs a time zone.
+
+    The test replaces the time of day by another, and checks whether the result changes.
+    """
     return parse_date(f"{text[: clock.start()]}01:01{text[clock.end(2) :]}") != parse_date(text)
 
 
 def _parse_date(text: str, parsed: struct_time | None = None) -> int | None:
-    """Parse a date to ms since 1970. Return None if it is ambiguous or implausible.
+    """Parse a date to ms since 1970. Return None if the date is ambiguous or implausible.
 
-    `parsed` is feedparser's reading. It knows rare forms, but makes up a day for those that it misreads.
+    `parsed` is feedparser's result for the same text. feedparser knows rare formats, but invents a day when
+    it misreads a date.
     """
     time_ms = parse_date(text)
     guess = calendar.timegm(parsed) * 1000 if parsed and 1970 <= parsed.tm_year <= 9999 else None

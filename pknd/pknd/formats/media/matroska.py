@@ -1,4 +1,4 @@
-"""Parser of the size, duration and title of Matroska and WebM videos, which precede the frames."""
+"""Parser of the headers of Matroska and WebM videos, which give the size, duration and title."""
 
 from __future__ import annotations
 

@@ -117,7 +117,10 @@ def _make_range_reader(file: BinaryIO) -> ReadAt:
 
 
 def _heif_dimensions(read: ReadAt, size: int) -> tuple[int, int] | None:
-    """Find the width and height of a HEIC or AVIF picture. The largest listed size is the whole picture's."""
+    """Find the width and height of a HEIC or AVIF picture.
+
+    The file may list several sizes. The largest is the size of the whole picture.
+    """
     dimensions = [(0, 0)]
     is_sideways = False
     with suppress(BadFormat, struct.error):

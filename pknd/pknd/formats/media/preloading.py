@@ -17,7 +17,10 @@ from pkn_system import system
 
 _IMPORTED_BY_C = ("_strptime", "unicodedata", "copyreg")
 _STDLIB_PARSERS = frozenset({"email", "zipfile", "xml", "html", "json", "re", "encodings"})
-"""Standard library packages that parse untrusted bytes. Others lazily import debuggers and servers."""
+"""Standard library packages that parse untrusted bytes, and whose lazy imports are preloaded.
+
+The other packages are skipped, since their lazy imports include debuggers and servers.
+"""
 _NEVER_PRELOADED = (
     "tkinter",
     "PIL.ImageQt",
@@ -38,10 +41,13 @@ def import_eagerly() -> None:
 
 
 def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]) -> None:
-    """Load all codecs and the modules that loaded functions import, then sandbox the process.
+    """Load every module that may be needed later, and then sandbox the process.
 
-    Optional libraries that are not loaded yet stay out. Any later import fails, and `on_late_import` is
-    called with its name, since a library may hide that failure.
+    These modules are all the codecs, and the targets of the import statements inside loaded functions.
+    Optional libraries that are not loaded yet are left out.
+
+    Any later import fails. `on_late_import` is then called with the module's name, since a library may hide
+    the failure.
     """
     codecs = (codec.name for codec in pkgutil.iter_modules(encodings.__path__, "encodings."))
     pending = {*_IMPORTED_BY_C, *codecs}
@@ -65,7 +71,10 @@ def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]
 
 
 def _fill_chardet_caches() -> None:
-    """Let chardet read its tables, which it does on first use, in cached functions without arguments."""
+    """Make chardet load its data tables now, by calling its cached functions that take no arguments.
+
+    chardet would otherwise read the tables on first use, when the process can no longer open files.
+    """
     for name, module in list(sys.modules.items()):
         for member in list(vars(module).values()) if name.startswith("chardet.") else ():
             if hasattr(member, "cache_info"):
@@ -89,7 +98,7 @@ class _ImportBlocker:
 
 
 def _late_imports(function: FunctionType) -> Iterator[str]:
-    """Yield the modules that a function imports when it runs and that must be preloaded."""
+    """Yield the modules to preload for a function, from the import statements in its body."""
     library = str(function.__globals__.get("__name__")).partition(".")[0]
     if library in ("__main__", "_distutils_hack", "pkn_system") or (
         library in sys.stdlib_module_names and library not in _STDLIB_PARSERS

@@ -1,14 +1,17 @@
 """Sandboxed process that parses media files and documents: `python -m pknd.formats.media.process`.
 
-With the argument `feeds` or `articles` it parses feeds or web pages instead, with other libraries.
+With the argument `feeds` or `articles`, the process parses feeds or web pages instead, with other libraries.
 
-Such files come from other people, and their parsers have had bugs that let a file run code. So the parsers
-run here, with access only to the bytes of one file. After starting, the process drops all the rights that its
-system lets it drop (SECURITY.md). It has at most 512 MiB, 20 seconds a file, and no environment.
+Such files come from other people, and parsers have had bugs that let a file run code. So the parsers run
+here, with access only to the bytes of one file. After starting, the process drops all the rights that the
+operating system lets it drop (SECURITY.md). It gets at most 512 MiB, 20 seconds a file, and no environment
+variables.
 
-The daemon sends JSON requests (`pknd.base.worker`) for "facts", a "small" picture, a document's "layout" or
-"picture", or its "scanned" pages and their "pixels". The process requests byte ranges of the file (`R`: an
-offset of 8 bytes and a length of 4) and receives them (`B`). It reports failures for the log (`F`).
+The daemon sends JSON requests (`pknd.base.worker`). "facts" asks for metadata and text, and "small" for a
+thumbnail. "layout" asks for a document as HTML, and "picture" for one of its pictures. "scanned" asks which
+pages are scans, and "pixels" for the image of one page.
+
+The process reads the file by asking the daemon for byte ranges.
 """
 
 from __future__ import annotations
@@ -25,9 +28,13 @@ from pknd.base.worker import Pipes
 from pknd.formats.media.preloading import import_eagerly, preload_and_confine
 
 READ = b"R"
+"""Type of the message that asks the daemon for a `BYTE_RANGE` of the file."""
 BYTES = b"B"
+"""Type of the message in which the daemon sends the requested bytes."""
 FAILED = b"F"
+"""Type of the message that reports a failure for the daemon's log."""
 BYTE_RANGE = struct.Struct(">QI")
+"""The body of a `READ` message: an offset in 8 bytes, and a length in 4 bytes."""
 MAX_MEMORY_BYTES = 512 * 1024 * 1024
 TIMEOUT_SECONDS = 20
 MAX_READ_BYTES = 1024 * 1024

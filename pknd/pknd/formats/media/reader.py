@@ -18,11 +18,17 @@ from pknd.formats.missing_text import ExtractionProblem
 RangeReader = Callable[[int, int], bytes]
 """A function that reads `count` bytes at an offset, or fewer at the end of the file."""
 IDLE_SECONDS = 30
-"""Time until an idle process ends. An import sends its next request sooner, and the process costs 60 MB."""
+"""How long an idle reader process is kept.
+
+That is longer than the pauses within an import. The process is not kept for ever, since it takes 60 MB.
+"""
 _START_SECONDS = 60
-"""A virus scanner reads each library when it is first loaded."""
+"""Time limit for starting the process. It is long, since a virus scanner reads each library at first use."""
 _GRACE_SECONDS = 5
-"""Extra time for a process that is starting, or that has switched off its own alarm."""
+"""Time that the daemon waits for a reply beyond the process's own time limit.
+
+The process may still be starting, or may have switched off its own timer.
+"""
 _MAX_LOGGED_FAILURES = 5
 """Limit on the log lines for one file."""
 _MAX_TRIES = 2
@@ -32,27 +38,31 @@ _OTHER_MEDIA_TYPES = frozenset({PDF, "application/ogg"})
 
 
 def has_media_facts(media_type: str) -> bool:
-    """Tell whether a file of this type states a size, a duration or a number of PDF pages."""
+    """Tell whether files of this type have metadata to read: dimensions, a duration or a PDF's page count."""
     return (
         media_type.startswith(_MEDIA_TYPE_PREFIXES) and media_type != "image/svg+xml"
     ) or media_type in _OTHER_MEDIA_TYPES
 
 
 class PageImage(NamedTuple):
-    """A rendered page: one grey byte for each pixel, and the text that the page already has as text."""
+    """A page that was rendered for OCR."""
 
     width: int
     height: int
     grey: bytes
+    """The pixels, as one byte of grey each."""
     embedded_text: str
+    """The text that the file already stores for the page, and that needs no OCR."""
 
 
 class MediaReader:
-    """Client of one reader process, which starts at the first request and again after it has died.
+    """Client of one reader process. The process is started on demand, and restarted if it has died.
 
-    The process ends after half a minute without requests. Several threads may send requests, and they wait
-    for each other. If the process is killed, the request is tried once more, or with `raises_kills` it raises
-    ProcessKilled.
+    The process ends after half a minute without requests. Several threads may send requests, which are served
+    one at a time.
+
+    If the process is killed during a request, the request is tried once more. With `raises_kills`,
+    ProcessKilled is raised instead.
     """
 
     def __init__(self, formats: str = "media", *, raises_kills: bool = False) -> None:
@@ -89,7 +99,7 @@ class MediaReader:
         return _decode_reply(answer) or Facts(problem=ExtractionProblem.READER)
 
     def extract_picture(self, name: str, read: RangeReader, size: int) -> bytes | None:
-        """Extract one of the `pictures` that a document's layout names. Blocking."""
+        """Extract a document's picture. `name` is one of the `pictures` from `read_layout`. Blocking."""
         return self.send_request({"do": "picture", "name": name, "size": size}, read, size) or None
 
     def make_thumbnail(self, media_type: str, read: RangeReader, size: int, *, max_side: int) -> bytes | None:
@@ -98,7 +108,7 @@ class MediaReader:
         return self.send_request(request, read, size) or None
 
     def find_scanned_pages(self, media_type: str, read: RangeReader, size: int) -> list[int] | None:
-        """List the numbers, from 1, of the pages that are pictures. Return None on failure. Blocking."""
+        """List the numbers (from 1) of the scanned pages. Return None on failure. Blocking."""
         answer = self.send_request({"do": "scanned", "type": media_type, "size": size}, read, size)
         return (
             [number for number, is_scan in enumerate(answer[:_MAX_PAGES], 1) if is_scan] if answer else None

@@ -14,18 +14,18 @@ from pknd.formats.media.facts import SIZE_HEADER
 from pknd.formats.media.parsers import orient_and_flatten
 
 _MAX_PIXELS = 16_000_000
-"""A page of A3 at 300 dots an inch nearly fits."""
+"""Size limit for a rendered page. An A3 page at 300 dpi nearly fits."""
 _PDF_RENDER_SCALE = 300 / 72
-"""tesseract is trained for 300 dots an inch."""
+"""Scale that renders a PDF at 300 dpi, the resolution for which tesseract is trained."""
 _TARGET_LETTER_PIXELS = 26
 _MAX_SIDE_PIXELS = 32_000
-"""tesseract counts pixels in 16 bits."""
+"""Limit on a picture's width and height, since tesseract stores coordinates in 16 bits."""
 _SHARP = Image.Resampling.NEAREST
 _SMOOTH = Image.Resampling.BICUBIC
 
 
 def flag_scanned_pages(file: BinaryIO, media_type: str) -> bytes:
-    """Return a byte for each page, which is 1 if it is a picture. An animation has one page."""
+    """Return one byte for each page: 1 if the page is a picture, else 0. An animation counts as one page."""
     if media_type != PDF:
         with Image.open(file) as picture:
             return b"\1" * (getattr(picture, "n_frames", 1) if picture.format == "TIFF" else 1)
@@ -66,7 +66,10 @@ def render_page(
 
 
 def _remove_background(picture: Image.Image, step: int) -> Image.Image:
-    """Draw all that differs from the local background as dark on white, so that no panel hides its text."""
+    """Make the local background white, and everything that differs from it dark.
+
+    OCR can then also read text that stands on a coloured panel.
+    """
     coarse = picture.resize((picture.width // step or 1, picture.height // step or 1), _SHARP)
     background = coarse.filter(ImageFilter.MedianFilter(9)).resize(picture.size, _SHARP)
     return ImageChops.invert(ImageChops.difference(picture, background))

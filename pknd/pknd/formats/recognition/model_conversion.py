@@ -1,4 +1,7 @@
-"""Conversion of a Whisper model from Hugging Face for CTranslate2, whose own converter needs PyTorch."""
+"""Conversion of a Whisper model from Hugging Face's format to CTranslate2's.
+
+CTranslate2's own converter is not used, because it needs PyTorch.
+"""
 
 from __future__ import annotations
 

@@ -18,12 +18,15 @@ _LINE_END_HYPHEN = re.compile(r"(?<=[^\W\d_])-\n(?=[a-zß-öø-ÿα-ωа-я])")
 _GAP_IN_UNSPACED_SCRIPT = re.compile(rf"(?<=[{UNSPACED_RANGES}])\s(?=[{UNSPACED_RANGES}])")
 _TSV_COLUMNS = 12
 _LIKELY_CONFIDENCE, _SURE_CONFIDENCE, _CERTAIN_CONFIDENCE = 60, 80, 90
-"""Confidences from 0 to 100. Of a page upside down, about a tenth of the letters are sure."""
+"""Thresholds for tesseract's confidence in a word, which runs from 0 to 100.
+
+Even on an upside-down page, about a tenth of the letters reach `_SURE_CONFIDENCE`.
+"""
 _MIN_LEGIBLE_FRACTION, _MIN_GOOD_FRACTION = 0.35, 0.75
-"""Shares of the letters that are sure."""
+"""The fractions of the letters that must reach `_SURE_CONFIDENCE` for a legible and for a good result."""
 _MIN_LETTER_PIXELS = 16
 _MIN_EDGE_CONTRAST = 40
-"""Grey levels of difference at the edge of a letter. A scanner's grain has fewer."""
+"""Least difference in grey levels that counts as the edge of a letter. A scanner's noise is weaker."""
 _MAX_SKEW_POINTS = 20_000
 _SKEW_ANGLES = np.arange(-20, 20.5, 0.5)
 _MIN_SKEW_DEGREES = 1.5
@@ -51,13 +54,14 @@ class OcrResult:
         # The grain of a photo produces many shorter words.
         self.words = words = [word for word in self._all_words if WORD.search(word.text)]
         self.sure_letter_count = sum(len(word.text) for word in words if word.confidence >= _SURE_CONFIDENCE)
+        """The number of letters in the words whose confidence reaches `_SURE_CONFIDENCE`."""
         self._sure_fraction = self.sure_letter_count / max(sum(len(word.text) for word in words), 1)
         self.is_legible = self._sure_fraction >= _MIN_LEGIBLE_FRACTION
         default_height = max(page.width, page.height, 1200) // 100
         self.letter_height = (
             max(median_low(min(word.box[2:]) for word in words), 1) if words else default_height
         )
-        """Their usual height in pixels."""
+        """The median height of the letters, in pixels."""
         grey = np.frombuffer(page.grey, np.uint8).reshape(page.height, -1)[::2, ::2].astype(np.int16)
         # Letters have corners, and the lines of tables and panels have few.
         self._corners = np.abs(np.diff(np.diff(grey, axis=0))) > _MIN_EDGE_CONTRAST
@@ -68,7 +72,7 @@ class OcrResult:
                 max(left // 2 - 2, 0) : (left + width) // 2 + 2,
             ] = False
         self.coverage = 1 - int(uncovered.sum()) / max(int(self._corners.sum()), 1)
-        """The share of the page's detail that lies within words."""
+        """The fraction of the page's sharp corners, such as letters have, that lie within found words."""
 
     def is_good(self, min_coverage: float) -> bool:
         is_blank = not (self.words or self._corners.any())
@@ -79,7 +83,7 @@ class OcrResult:
         )
 
     def estimate_skew(self) -> float:
-        """Return the angle in degrees at which lines of text stand out most, across the page or down it."""
+        """Estimate by how many degrees the lines of text are tilted from the horizontal or the vertical."""
         points = np.argwhere(self._corners)
         if not len(points := points[:: len(points) // _MAX_SKEW_POINTS + 1]):
             return 0
@@ -94,7 +98,7 @@ class OcrResult:
     def paragraphs(self, *, is_strict: bool = False) -> Iterator[str]:
         """Yield the paragraphs that were recognised with enough confidence.
 
-        Line breaks are kept, since the check for secrets reads lines.
+        Line breaks are kept, since the check for keys and passwords works line by line.
         """
         for _, group in groupby(self._all_words, key=lambda word: word.paragraph):
             words = list(group)

@@ -14,11 +14,17 @@ from pknd.base.programs import find_program
 from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, is_kill_status
 
 NICENESS = 10
-"""A tenth of the CPU share of other programs. With less, a busy machine would exceed the timeouts."""
+"""The `nice` value for recognition, which gives it a tenth of the CPU share of other programs.
+
+With a smaller share, recognition would exceed its timeouts on a busy machine.
+"""
 _MAX_MEMORY_BYTES = 2 * 1024**3
-"""Address space. The libraries of ffmpeg alone take a third of it."""
+"""Limit on a program's address space. The libraries of ffmpeg alone take a third of it."""
 _TIMEOUT_SECONDS = 600.0
-"""Limit for a page or half a minute of sound. Each needs a few seconds, but other programs have priority."""
+"""Time limit for one page, or for half a minute of sound.
+
+The work takes only a few seconds of CPU time, but runs at low priority.
+"""
 _FFMPEG_SIGTERM_STATUS = 255
 """ffmpeg catches SIGTERM, and then ends with this status."""
 UNKNOWN_FORMAT = "it is damaged, or of an unknown format"
@@ -30,7 +36,10 @@ _INSTALLERS = {
     "winget": ("winget install", {"tesseract": "UB-Mannheim.TesseractOCR", "ffmpeg": "Gyan.FFmpeg"}),
     "brew": ("brew install", {LANGUAGE_PACK: "tesseract-lang"}),
 }
-"""Each package manager's command, and its names of packages where they differ. A Mac's `apt` is Java's."""
+"""For each package manager, its install command and the package names that differ from pkn's names.
+
+Debian's manager is detected by `apt-get`, because `apt` on a Mac is a Java tool.
+"""
 
 
 class MissingDependency(Exception):
@@ -57,7 +66,10 @@ class UnknownFormat(RecognitionFailed):
 
 
 def install_command(program: str | None, languages: Sequence[str] = ()) -> str | None:
-    """Return the command that installs a program and tesseract's language packs, or None if none does."""
+    """Return the shell command that installs a program and tesseract's language packs.
+
+    Return None if the package manager has no package to install.
+    """
     command, names = _INSTALLERS[next(filter(find_program, _INSTALLERS), "brew")]
     packs = (
         names.get(LANGUAGE_PACK, "").format(code=language, dashed=language.replace("_", "-"))
@@ -68,7 +80,7 @@ def install_command(program: str | None, languages: Sequence[str] = ()) -> str |
 
 
 class ProgramOutput:
-    """The standard output of a running program, whose input a background thread writes."""
+    """The standard output of a running program. A background thread writes the program's input."""
 
     def __init__(
         self, process: Popen[bytes], input_chunks: Iterable[bytes], stopped: threading.Event

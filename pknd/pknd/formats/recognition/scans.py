@@ -35,16 +35,19 @@ _LANGUAGE_PACKS = dict(
 _MAX_OUTPUT_BYTES = 8 * 1024 * 1024
 _LOCAL_THRESHOLD_OPTIONS = ("-c", "thresholding_method=2", "-c", "thresholding_kfactor=0.15")
 _GOOD_COVERAGE, _GOOD_PRINT_COVERAGE = 0.95, 0.25
-"""The share of a picture's detail that a good reading explains. Printed pages also have figures."""
+"""The least `OcrResult.coverage` of a good result, for a picture and for a printed page.
+
+The threshold for printed pages is lower, since they also have figures.
+"""
 _MIN_WRITING_WORDS, _MIN_WRITING_COVERAGE = 5, 0.5
-"""An illegible picture with less is taken for a photo."""
+"""An illegible picture with fewer words or less coverage counts as a photo without any writing."""
 _ILLEGIBLE_MESSAGE = (
     "is illegible; it may be blurred, handwritten, or in a language that scan_languages lacks"
 )
 
 
 def language_packs_for(languages: Sequence[str]) -> list[str]:
-    """Return tesseract's language packs for some language tags, with English for a language that has none."""
+    """Return the names of tesseract's language packs for some language tags. The fallback is English."""
     return list(
         dict.fromkeys(
             _LANGUAGE_PACKS.get(tag.lower()) or _LANGUAGE_PACKS.get(primary(tag), "eng") for tag in languages
@@ -53,9 +56,10 @@ def language_packs_for(languages: Sequence[str]) -> list[str]:
 
 
 class Tesseract:
-    """Wrapper of the installed tesseract, using the requested languages that it has. All methods block.
+    """Wrapper of the program tesseract. All methods block.
 
-    The constructor raises `MissingDependency` if tesseract cannot be used.
+    Of the requested languages, only those whose language packs are installed are used. The constructor raises
+    `MissingDependency` if tesseract cannot be used.
     """
 
     def __init__(self, runner: ProgramRunner, reader: MediaReader, languages: Sequence[str]) -> None:
@@ -91,7 +95,11 @@ class Tesseract:
     def recognise(
         self, media_type: str, read: RangeReader, size: int, start: int, stop: int | None = None
     ) -> Iterator[RecognitionStep]:
-        """Yield the result of each scanned page between two positions, or raise `RecognitionFailed`."""
+        """Run OCR on the scanned pages from position `start` to `stop`, and yield each page's result.
+
+        Each page takes up `POSITIONS_PER_PAGE` positions, which number its paragraphs. Raise
+        `RecognitionFailed` if the file or a page cannot be read.
+        """
         if (pages := self._reader.find_scanned_pages(media_type, read, size)) is None:
             raise RecognitionFailed("it is damaged, encrypted, or of an unknown format")
         min_coverage = _GOOD_PRINT_COVERAGE if media_type in (PDF, "image/tiff") else _GOOD_COVERAGE
@@ -125,7 +133,7 @@ class Tesseract:
     def _run_ocr_passes(
         self, picture: PageImage, render: Callable[[float, int], PageImage | None], min_coverage: float
     ) -> Iterator[OcrResult]:
-        """Run OCR on a page as it is. If the result is poor, retry it cleaned and straightened.
+        """Run OCR on a page as it is. If the result is poor, clean and straighten the page and try again.
 
         Up to four rotations are tried.
         """
@@ -162,7 +170,10 @@ class Tesseract:
 
 
 def _merge_paragraphs(best: OcrResult, others: Sequence[OcrResult], embedded_text: str) -> Iterator[str]:
-    """Yield the best pass's paragraphs that are not embedded text, then any that only other passes found."""
+    """Yield the paragraphs of the best OCR pass, and then those that only the other passes found.
+
+    Paragraphs that only repeat `embedded_text`, the text that the file already stores, are left out.
+    """
 
     def terms(text: str) -> set[str]:
         return set(WORD.findall(text.casefold()))

@@ -1,4 +1,7 @@
-"""Decoding of a recording's or video's sound by ffmpeg, through a pipe, into time windows for Whisper."""
+"""Decoding of the sound of a recording or video, and its splitting into short windows for Whisper.
+
+ffmpeg does the decoding, and gets the file through a pipe.
+"""
 
 from __future__ import annotations
 
@@ -17,19 +20,19 @@ from pknd.formats.recognition.programs import NoSound, ProgramRunner, Recognitio
 from pknd.formats.recognition.steps import WINDOW_SECONDS
 
 SAMPLE_RATE = 16_000
-"""Samples a second, of 16 bits each."""
+"""The number of samples a second. Each sample has 16 bits."""
 SAMPLE_COUNT_BYTES = 4
-"""Length of the number that begins Whisper's reply: the count of samples that it has transcribed."""
+"""Size of the first field of Whisper's reply, which says how many samples were transcribed."""
 _CHUNK_BYTES = 256 * 1024
 _MAX_INDEX_BYTES = 64 * 1024 * 1024
 _ALLOWED_FORMATS = "aac,aiff,amr,asf,avi,caf,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,wav"
-"""No playlists, which name other files and addresses."""
+"""The formats that ffmpeg may read. Playlists are excluded, since they point to other files and URLs."""
 _INPUT_OPTIONS = (
     f"-nostdin -v quiet -protocol_whitelist pipe -format_whitelist {_ALLOWED_FORMATS} -threads 1 -i pipe:0"
 )
 _MAX_TRACKS = 8
 _MAX_SILENT_AMPLITUDE = 32
-"""On a scale that ends at 32,768."""
+"""The highest sample value that counts as silence. Full volume is 32,768."""
 _SAMPLE_TABLE_PATH = (b"trak", b"mdia", b"minf", b"stbl")
 _OFFSET_TYPES = {b"stco": ">u4", b"co64": ">u8"}
 
@@ -107,7 +110,10 @@ def _transcribe_tracks(
 
 
 def _select_tracks(runner: ProgramRunner, ffmpeg: str, read: ReadAt, size: int) -> list[int]:
-    """List the sound tracks to mix, such as a call and the microphone, without translations."""
+    """List the sound tracks to mix, such as a call's track and the microphone's track.
+
+    Tracks in a further language are translations, and are left out.
+    """
     # A spare track comes first. Without any, ffmpeg would take the picture.
     listing = "-f lavfi -i anullsrc -map 1 -map 0:a? -c copy -t 0 -map_metadata:g -1 -f ffmetadata pipe:1"
     with runner.start(
@@ -120,7 +126,11 @@ def _select_tracks(runner: ProgramRunner, ffmpeg: str, read: ReadAt, size: int) 
 
 
 def _mix_to_mono(stereo: bytes) -> bytes:
-    """Mix two channels. A wrongly wired microphone gives them opposite signs, and their sum is silent."""
+    """Mix two channels into one.
+
+    A wrongly wired microphone gives the channels opposite signs. Such channels are subtracted, since their
+    sum would be silent.
+    """
     left, right = np.frombuffer(stereo[: len(stereo) // 4 * 4], "<i2").reshape(-1, 2).T.astype(np.int64)
     return bytes(((left + right if left @ right >= 0 else left - right) // 2).astype("<i2").tobytes())
 

@@ -59,7 +59,10 @@ WHISPER_MODELS = {
 }
 _MAX_RECORDING_SECONDS = 12 * 3600
 _WINDOW_TIMEOUT_SECONDS = 900.0
-"""Time for one window. It needs a few seconds, but all other programs come first."""
+"""Time limit for transcribing one window (up to half a minute) of sound.
+
+The work takes only a few seconds of CPU time, but runs at low priority.
+"""
 _IDLE_SECONDS = 60.0
 
 

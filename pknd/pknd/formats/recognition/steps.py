@@ -8,17 +8,16 @@ from typing import NamedTuple
 from pkn_protocol.records.recognised import Paragraph
 
 WINDOW_SECONDS = 30
-"""The longest sound of one step, and so of one paragraph."""
+"""Maximum length of a window, the piece of sound that is transcribed at once into one paragraph."""
 
 
 class RecognitionStep(NamedTuple):
-    """The paragraphs recognised in one page or window of sound, up to the position `end`.
-
-    `progress` is the fraction of the file that is done, if known.
-    """
+    """The result of recognising one page, or one window of sound."""
 
     paragraphs: Sequence[Paragraph]
     end: int
+    """The position in the file up to which recognition is done. For sound it is in seconds."""
     progress: float | None
+    """The fraction of the file that is done, if known."""
     problem: str | None = None
-    """The reason why this stretch could not be read."""
+    """The reason why a part of the file could not be recognised, or None."""

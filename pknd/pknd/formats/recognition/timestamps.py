@@ -1,4 +1,4 @@
-"""Choice of where the next window of sound begins, from Whisper's timestamps around each sentence."""
+"""Choice of where the next window of sound begins, using the timestamps that Whisper gives each sentence."""
 
 from __future__ import annotations
 
@@ -8,15 +8,16 @@ from pknd.formats.recognition.sound import SAMPLE_RATE
 from pknd.formats.recognition.steps import WINDOW_SECONDS
 
 MAX_TOKENS = 224
-"""The model stops after this many tokens. Fast speech and some scripts reach the limit."""
+"""Most tokens that Whisper produces for a window. Fast speech and some writing systems reach the limit."""
 _SAMPLES_PER_TICK = SAMPLE_RATE // 50
-"""Samples between two consecutive timestamp tokens."""
+"""The number of samples in one unit of Whisper's timestamps, which is 20 ms."""
 
 
 def measure_finished_part(ticks: Sequence[int], sample_count: int) -> tuple[int, int]:
     """Return how many tokens and samples of a window are final and need not be transcribed again.
 
-    `ticks` has each token's timestamp, and a negative number for a token of text.
+    `ticks` has one number for each token: the time for a timestamp token, and a negative number for a text
+    token.
     """
     sentence_ends = [index for index in range(1, len(ticks)) if ticks[index - 1] < 0 <= ticks[index]]
     # The model closes its last sentence and begins no other if it has heard all.

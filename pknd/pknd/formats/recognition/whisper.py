@@ -29,31 +29,44 @@ from pknd.formats.recognition.steps import WINDOW_SECONDS
 from pknd.formats.recognition.timestamps import measure_finished_part
 
 _MAX_MEMORY_BYTES = 6 * 1024**3
-"""Address space, which also suffices for a large model."""
+"""Limit on the process's address space. It is enough even for a large model."""
 _FRAME_SAMPLES = 400
 _HOP_SAMPLES = 160
 _MAX_SILENT_AMPLITUDE = 1e-3
-"""Sound that never exceeds this share of the full scale is not given to the model."""
+"""The highest amplitude that counts as silence, where 1 is full volume. Silence is not transcribed."""
 _MAX_NO_SPEECH, _MIN_LIKELIHOOD, _MAX_COMPRESSION = 0.6, -1.0, 2.4
-"""In silence and hum Whisper invents words, or repeats them. These limits are those of its makers."""
+"""Thresholds for detecting the words that Whisper invents or repeats in silence and background noise.
+
+The values are those that Whisper's authors use.
+"""
 _MAX_INVENTED_BYTES = 60
-"""Whisper can be sure of a short invention, such as "Thanks for watching!"."""
+"""Length up to which a transcript is doubted even if Whisper is confident of it.
+
+Whisper can be confident of a short invented phrase, such as "Thanks for watching!".
+"""
 _NO_REPEAT_OPTIONS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
-"""Options for a second try. In the first try they would change what a speaker really says twice."""
+"""Options that suppress repetition, for a second try after a repetitive result.
+
+The first try does without them, since they would alter words that the speaker really repeats.
+"""
 _MIN_ADVANCE_SAMPLES = 3 * SAMPLE_RATE
-"""Least advance after a window without speech. It limits how often the same sound is transcribed."""
+"""Least distance from the start of a window without speech to the start of the next window.
+
+This limits how often the same sound is transcribed.
+"""
 _PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
 _BYTE_BY_CHAR = {chr(byte): byte for byte in _PRINTABLE} | {
     chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE}))
 }
-"""The tokenizer writes each byte as a printable character."""
+"""Table for decoding tokens, in which the tokenizer writes each byte as a printable character."""
 
 
 class WindowTranscript(NamedTuple):
-    """The sentences in a window's first `samples_done` samples, and the model's confidence in them."""
+    """The transcript of one window of sound, with the model's confidence in it."""
 
     sentences: list[bytes]
     samples_done: int
+    """How many samples, from the window's start, the sentences cover."""
     no_speech_probability: float
     likelihood: float
 
@@ -88,7 +101,10 @@ class WhisperModel:
         return transcript.samples_done.to_bytes(SAMPLE_COUNT_BYTES, "big") + text
 
     def transcribe(self, samples: Floats) -> WindowTranscript:
-        """Transcribe a window with timestamps. Without them, the model often stops after one sentence."""
+        """Transcribe a window of sound.
+
+        The model is asked for timestamps, since it often stops after one sentence if it writes none.
+        """
         whisper = self._whisper
         encoded = whisper.encode(ctranslate2.StorageView.from_array(self._mel_spectrogram(samples)))
         task = (
@@ -143,7 +159,10 @@ def _is_repetition(text: bytes) -> bool:
 
 
 def _mel_filters(count: int) -> Floats:
-    """Make triangles of equal area on Slaney's scale, which is linear up to 1 kHz and then logarithmic."""
+    """Build the mel filter bank: `count` triangular filters of equal area.
+
+    The filters are spaced on Slaney's mel scale, which is linear up to 1 kHz and logarithmic above.
+    """
     step = np.log(6.4) / 27
     mels = np.linspace(0, 15 + np.log(SAMPLE_RATE / 2000) / step, count + 2)
     corners = np.where(mels < 15, mels * 200 / 3, 1000 * np.exp((mels - 15) * step))

@@ -1,1 +1,1 @@
-"""Audience changes, which give an item other readers by replacing it with a copy."""
+"""Changes to who can read an item. Such a change replaces the item with a copy for the new readers."""

@@ -1,4 +1,4 @@
-"""Planning of a folder's move to another circle: the items to move, and the folders' titles and order."""
+"""Planning of a folder's move to another circle (team): its items, and its subfolders' titles and order."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ class FolderMove:
     new_path: str
     items: tuple[ItemState, ...]
     copies: Mapping[Cid, EarlierCopy]
-    """Copies that the target circle already has, by the ids of their originals. A move ignores them."""
+    """Copies of the items that the target circle already has, by the id of each original.
+
+    This is filled only when the folder is copied. It is empty when the folder is moved.
+    """
 
     def target_path(self, path: str | None) -> str:
         """Return the path that this folder, or one of its subfolders, will have in the target circle."""
@@ -78,7 +81,8 @@ def plan_folder_settings(
 ) -> dict[tuple[str, str], Placement]:
     """Work out the titles and sort positions that moved folders get in their new circle.
 
-    Only folders with an item from `moving_items` count. Values that the new circle has already set are kept.
+    Only the folders that contain one of `moving_items` are included. A title or position that the new circle
+    has already set is kept.
     """
     paths = set[str]()
     for path in (state.path or TOP for state in folder.items if state.item in moving_items):

@@ -1,4 +1,7 @@
-"""Lookup of the copies of a folder's items in another circle, and of their changes (SPEC, Pages)."""
+"""Lookup of the copies that an earlier copying of a folder made in another circle (SPEC, Pages).
+
+It also tells whether such a copy is up to date.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +27,19 @@ from pknd.storage.store.records.states import state_of
 
 @value_class
 class EarlierCopy:
-    """Existing copy of an item in another circle, which copying the folder again may update."""
+    """Existing copy of an item in another circle. Copying the folder again may update this copy."""
 
     state: ItemState
     base: StoredRecord | None
-    """The last version that came from the original. An update replaces it, and so merges with edits."""
+    """The copy's last version that was taken from the original, or None if that is unknown.
+
+    An update is written on top of this version, so that it merges with the edits made to the copy.
+    """
     has_later_erasure: bool = False
-    """Whether a version after `base` was erased. It may have been an update, whose words must not return."""
+    """Whether a version of the copy was erased after `base` was stored.
+
+    The erased version may have been an update. Another update would then bring the erased words back.
+    """
 
     def skip_reason(self, view: PeopleView) -> str | None:
         """Return the reason why the copy cannot be updated, or None if it can."""
@@ -46,7 +55,7 @@ class EarlierCopy:
 def find_copies(
     db: sqlite3.Connection, target_paths: Mapping[Cid, str], circle: str, folder: str, view: PeopleView
 ) -> dict[Cid, EarlierCopy]:
-    """Find a circle's copies of some items, among the items that are or were inside `folder`.
+    """Find the copies of some items in `circle`. Only copies that are or were inside `folder` count.
 
     `target_paths` maps each original's id to the folder in which a new copy would be put.
     """
@@ -109,7 +118,7 @@ def find_copies(
 
 
 def is_copy_trashed(db: sqlite3.Connection, original: Cid, circle: str) -> bool:
-    """Tell whether a circle has an attachment's copy in its trash."""
+    """Tell whether a copy of the attachment `original` is in the trash of `circle`."""
     query = "SELECT item FROM moved CROSS JOIN record ON record.rowid = record WHERE old = ? AND audience = ?"
     return any(state_of(db, item).is_trashed for (item,) in db.execute(query, (original, circle)).fetchall())
 
@@ -121,11 +130,12 @@ def _is_within(path: str | None, folder: str) -> bool:
 def _find_copy_by_title(
     db: sqlite3.Connection, original: ItemState, target_path: str, same_title_items: Sequence[ItemState]
 ) -> EarlierCopy | None:
-    """Find a copy that does not name its original in `source`, by its title and folder.
+    """Find an item's copy by title and folder, for a copy whose `source` field does not name the item.
 
-    Release 0.5 wrote no `source`, and an erasure of words drops it.
+    Release 0.5 did not write that field, and an erasure of words removes it.
 
-    A title alone prevents a second copy, but does not allow an update.
+    If only the title matches, the result has no `base`. It then prevents a second copy, but cannot be
+    updated.
     """
     for state in same_title_items:
         first_version = get_record(db, state.item)
@@ -150,7 +160,10 @@ def _find_copy_by_title(
 def is_copy_current(
     db: sqlite3.Connection, base: StoredRecord, content: ParsedContent, files: Collection[Cid]
 ) -> bool:
-    """Tell whether a copied version has this title, tags and content, and shows these attachments."""
+    """Tell whether the copy's version `base` matches `content`, and embeds all the attachments `files`.
+
+    The title, the tags, the URL and the content are compared.
+    """
     body = require_item_body(base)
     return (
         (body.title, set(body.tags), body.url) == (content.title, set(content.tags), content.url)

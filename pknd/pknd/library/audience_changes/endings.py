@@ -1,4 +1,7 @@
-"""Records that close or delete the originals after an audience change, and save history and signatures."""
+"""Records that deal with the original items once an audience change has copied them.
+
+These records redirect or delete the originals, and save their history and signatures.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ from pknd.storage.store.records.states import state_of
 
 
 def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Precondition]:
-    """List the checks that nothing which a plan copies or deletes has changed by the time of the commit."""
+    """List the checks to run at commit, which ensure that the items that a plan touches are unchanged."""
     carried_annexes = [annex.record.item_id for annex in plan.annexes.to_copy] if plan.annexes else []
     deleted = {*plan.retracted, *plan.erased, *carried_annexes}
     read_items = {plan.item.id, *(attachment.id for attachment in plan.attachments), *deleted}
@@ -56,7 +59,10 @@ def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[P
 def plan_leftover_attachments(
     db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView
 ) -> list[AttachmentPlan]:
-    """Plan what happens to retracted items' attachments that do not move, such as those of old versions."""
+    """Plan what happens to the attachments that stay behind when an audience change retracts items.
+
+    An example is a picture that only an old version embeds.
+    """
     ending_items = [
         replaced.id for replaced in (plan.item, *plan.attachments) if replaced.fate is not OriginalFate.STAYS
     ]
@@ -73,7 +79,11 @@ def draft_closing_versions(
     plan: AudienceChangePlan,
     copies: Mapping[Cid, Record],
 ) -> list[UnsignedVersion]:
-    """Draft the move notices, the annexes, and the private notes that save the deleted items' history."""
+    """Draft the records that are written when the originals are replaced by their `copies`.
+
+    These are the "This has moved" notices, the annexes (files with a page's signatures and comments), and
+    private notes with the history of the deleted items.
+    """
     drafts = list[UnsignedVersion]()
     page = copies[plan.item.id].item_id
     if (annexes := plan.annexes) is not None:
@@ -97,7 +107,10 @@ def draft_closing_versions(
 def plan_deletions(
     db: sqlite3.Connection, retracting: Retractor, people: PeopleView, plan: AudienceChangePlan
 ) -> Iterator[Deletion]:
-    """Yield the erasures and retractions of the originals, and of the annexes that were copied."""
+    """Yield the erasures and retractions that delete the originals after an audience change.
+
+    Annexes (files with a page's signatures and comments) that were copied are deleted too.
+    """
     for annex in plan.annexes.to_copy if plan.annexes else ():
         state = state_of(db, annex.record.item_id)
         yield plan_deletion(db, annex, state, people, DeletionMode.ERASE) or retracting.draft_retraction(

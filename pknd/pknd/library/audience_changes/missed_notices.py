@@ -1,7 +1,8 @@
-"""Background loop that withdraws the user's edits which missed their item's move to more readers.
+"""Background loop that withdraws the edits which the user made without knowing that the item had moved.
 
-Such an edit is a second head beside the move notice, and would keep the old item alive. It was not written
-for the new readers, so it becomes a private draft (SPEC, Records, Moved items).
+When an item gets more readers, a copy replaces it, and the old item's last version is a "This has moved"
+notice. An edit that is concurrent with the notice would keep the old item alive. The edit was not written for
+the new readers, so it becomes a private draft (SPEC, Records, Moved items).
 """
 
 from __future__ import annotations
@@ -39,13 +40,19 @@ from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 
 _ARRIVAL_SECONDS = 10.0
-"""Longest wait for the item that replaces a moved one. A mailbox never brings a public item."""
+"""Longest wait for the new copy of a moved item.
+
+The copy may never come: a mailbox (a team's files on a shared drive) does not deliver public items.
+"""
 _CATCH_UP_SECONDS = 60.0
-"""Longest wait for the records of peers. The old item is listed meanwhile."""
+"""Longest wait for the sync with peers to catch up. Until then, the old item still appears in lists."""
 
 
 class MissedNotices:
-    """Service that turns the user's edits which missed a move notice into private drafts or copies."""
+    """Service that withdraws the user's edits that were concurrent with a "This has moved" notice.
+
+    Each such edit is kept as a private draft or a private copy.
+    """
 
     def __init__(self, env: Environment, publisher: Publisher, erasing: ErasureService) -> None:
         self._env = env
@@ -127,7 +134,10 @@ class MissedNotices:
         )
 
     def _draft_private_copy(self, version: StoredRecord) -> UnsignedVersion:
-        """Draft a private copy of a missed version: a file, or a text whose new item the user lacks."""
+        """Draft a private copy of a version that the user wrote without knowing of the item's move.
+
+        This is used for a file, and for a text if the user does not have the item's new copy.
+        """
         copy = draft_copy(self._env.store, version, PRIVATE, self._publisher.people)
         parsed = replace(copy.parsed, title=private_copy_title(copy.parsed.title, version.record.item_id))
         return replace(copy, parsed=parsed).with_fields(was=(), handle=None)

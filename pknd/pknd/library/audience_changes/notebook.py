@@ -1,4 +1,7 @@
-"""Service that makes notes for trusted people private, before an invitation gives them to a new friend."""
+"""Service that changes the audience of the user's notes from `trusted` to `private`.
+
+It is used before an invitation, which would otherwise let the new friend read those notes.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ class TrustedNotes:
         self._audience_changer = audience_changer
 
     async def make_private(self) -> AsyncGenerator[Progress | Readable, None]:
-        """Make each item private. At the end, raise DomainError if any is still for trusted people."""
+        """Make all the user's `trusted` items private. Raise DomainError at the end if any are left."""
         trusted_filter = ItemFilter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
         total = (await self._people.summarise_readable()).items
         problem = ""

@@ -111,7 +111,7 @@ class AudienceChangePlan:
 
 
 def find_changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> StoredRecord:
-    """Find the current version of an item. Raises DomainError unless the user may change its audience."""
+    """Find the current version of an item. Raise DomainError unless the user may change its audience."""
     if split_version(ref)[1] is not None:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")
     named_version = find_item(db, ref)
@@ -256,7 +256,7 @@ def _needs_admin(
 ) -> bool:
     """Tell whether a move to `new_audience` needs admin rights, because others wrote in the item.
 
-    Raises DomainError if the user may not make that move, or has not confirmed it.
+    Raise DomainError if the user may not make that move, or has not confirmed it.
     """
     is_allowed = is_admin(state, people) and new_audience in people.circles and new_audience != state.circle
     if is_own(state, people.me):
@@ -283,7 +283,7 @@ def _needs_admin(
 def _list_erased_ids(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
     """List the ids to erase from the old circle when an admin moves an item to another circle.
 
-    The attachments that no other item embeds come first, and the item itself last.
+    The list begins with the attachments that no other item embeds, and ends with the item itself.
     """
     if item.fate is not OriginalFate.ERASED:
         return ()
@@ -296,7 +296,7 @@ def _list_erased_ids(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, .
 def _plan_circle_attachments(
     db: sqlite3.Connection, note: ItemState, linked: Sequence[Cid], new_audience: str, erased: Collection[Cid]
 ) -> list[ReplacedItem]:
-    """Choose the attachments to copy when a note moves to another circle, including other members'."""
+    """Choose the attachments to copy when a note moves to another circle, whoever uploaded them."""
     attachments = []
     for cid in dict.fromkeys(linked):
         version = current_version(db, cid)
@@ -365,7 +365,10 @@ def _decide_fate(
 def _list_retracted_ids(
     db: sqlite3.Connection, replaced: ReplacedItem, new_audience: str, people: PeopleView
 ) -> list[Cid]:
-    """List the ids to retract for one replaced item, including those left by its earlier audience changes."""
+    """List the ids to retract when an item is replaced by its copy.
+
+    Besides the item's own id, these may be the old ids that it had before earlier audience changes.
+    """
     candidates = (
         [] if replaced.fate is OriginalFate.STAYS else [replaced.version, *earlier_notices(db, replaced.id)]
     )
@@ -409,7 +412,7 @@ def _plan_attachments(
 def _check_origin(
     db: sqlite3.Connection, version: StoredRecord, new_audience: str, people: PeopleView
 ) -> None:
-    """Refuse to share an excerpt more widely if it may quote another person's non-public text."""
+    """Refuse a wider audience for an excerpt that may come from another person's non-public text."""
     while (source := require_item_body(version).derived_from) is not None:
         origin = get_record(db, source)
         if origin is not None and origin.record.audience in (

@@ -1,7 +1,8 @@
-"""Repair for items that the user made private after taking a backup, and then restored that backup.
+"""Repair of the items that were made private after a backup was taken, once that backup is restored.
 
-To make an item private, pkn writes a private copy and deletes the shared item. The backup lacks the copy,
-and peers may send back only the deletion. So pkn writes the private copy again before it deletes the item.
+To make an item private, pkn writes a private copy and deletes the shared item. The backup lacks the private
+copy, and peers may send back only the deletion. So pkn writes the private copy again before it applies the
+deletion.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from pknd.storage.store.records.lost_audience_changes import lacks_successor, wa
 from pknd.storage.store.records.states import current_version
 
 _CATCH_UP_SECONDS = 60.0
-"""Longest wait for the records of peers. The item stays shared meanwhile."""
+"""Longest wait for the sync with peers to catch up. Until then, the item stays shared."""
 
 
 class RepeatedAudienceChanges:
@@ -40,7 +41,7 @@ class RepeatedAudienceChanges:
     async def alerts(self) -> list[Alert]:
         """Return an alert for each private item that could not be recreated after a backup was restored.
 
-        Only failures since the daemon started are known.
+        Only the failures since the daemon's start are reported.
         """
         return self._failures
 

@@ -118,7 +118,7 @@ class AudienceChanger:
         return replace(reply, published=await self._publish_plan(plan, parsed))
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
-        """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
+        """Move a folder to another circle, item by item. Skip and report the items that cannot be moved."""
         store = self._env.store
         people = self._publisher.people
         now = self._env.now()
@@ -359,9 +359,9 @@ class AudienceChanger:
 
 
 def _check_scope(plan: AudienceChangePlan, scopes: set[object]) -> None:
-    """Refuse a repeated plan that shares or deletes other items than the first, which the user confirmed.
+    """Raise DomainError if a retry's plan affects other items than the first plan, which the user confirmed.
 
-    `scopes` collects what each plan of this change affects.
+    `scopes` is shared by all tries of one change. Each call adds the items of `plan` and their fates to it.
     """
     scopes.add(frozenset((replaced.id, replaced.fate) for replaced in (plan.item, *plan.attachments)))
     if len(scopes) > 1:
@@ -374,7 +374,7 @@ def _check_erasure_limit(
 ) -> None:
     """Raise DomainError if a move erases too many of other people's records.
 
-    After too many erasures, members with a pkn older than 0.4 could no longer sync.
+    After too many erasures, members who run a release older than 0.4 could no longer sync.
     """
     foreign_records = [record for record in erased_records(db, plans) if record.author != people.me]
     room = remaining_erasures(db, people, foreign_records[0].audience or PUBLIC) if foreign_records else None

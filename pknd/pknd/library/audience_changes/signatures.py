@@ -1,4 +1,7 @@
-"""Plans for a page's signatures and comments when a move deletes its original (SPEC, Sign-offs)."""
+"""Planning of how to keep a page's signatures and comments when a move deletes the original page.
+
+See SPEC, Sign-offs.
+"""
 
 from __future__ import annotations
 
@@ -17,25 +20,25 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 @value_class
 class AnnexPlan:
-    """Plan for the annexes, the files that preserve a moved page's signatures and comments.
-
-    The new annexes are for `audience`, which is the target section or the user alone.
-    """
+    """Plan for the annexes, the files that preserve a moved page's signatures and comments."""
 
     audience: str
+    """Who can read the new annexes: the section (part of a team) that the page moves to, or only the user."""
     new_readers: frozenset[AuthorId]
-    """The section's members who could not read the signatures and comments."""
+    """The members of the target section who could not read the signatures and comments before."""
     to_copy: tuple[StoredRecord, ...]
-    """Annexes of an earlier move that are copied for `audience`, and then deleted."""
+    """Annexes from an earlier move of the page. They are copied for `audience`, and then deleted."""
     left_behind: tuple[StoredRecord, ...]
+    """Annexes from an earlier move of the page that stay with their old readers."""
 
 
 def plan_annexes(
     db: sqlite3.Connection, state: ItemState, new_audience: str, people: PeopleView, *, is_agreed: bool
 ) -> AnnexPlan | None:
-    """Plan the annexes of a page that moves to `new_audience`. Return None if it needs none.
+    """Plan the annexes (files of signatures and comments) for a page that moves to `new_audience`.
 
-    `is_agreed` means that the user has agreed to show the signatures and comments to new readers.
+    Return None if the page needs no annex. `is_agreed` means that the user has agreed to show the signatures
+    and comments to new readers.
     """
     if (source_circle := people.circles.get(state.circle or "")) is None:
         return None

@@ -189,7 +189,10 @@ def describe_folder_move(
 def _describe_updates(
     folder: FolderMove, plans: Sequence[AudienceChangePlan], up_to_date_count: int, people: PeopleView
 ) -> Iterator[str]:
-    """Describe what happens to a folder's earlier copies, of which `up_to_date_count` need no update."""
+    """Yield the sentences that tell the user what copying a folder again does to the existing copies.
+
+    `up_to_date_count` is the number of copies that need no update.
+    """
     if updates := [(plan.item, plan.base.record.id) for plan in plans if plan.base]:
         new_readers = _audience_with_members(people, folder.target)
         titles = _format_titles(replaced.version for replaced, _ in updates)
@@ -217,7 +220,10 @@ def summarise_change(
     people: PeopleView,
     lines: Sequence[str],
 ) -> ReadersChanged:
-    """Complete the description of a page's or a folder's move with its losses, annexes and warnings."""
+    """Build the reply that describes the move of a page or folder, starting from the sentences `lines`.
+
+    The reply adds warnings, counts of what is deleted, and what happens to signatures and comments.
+    """
     pages = {plan.item.id for plan in plans}
     deleted = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
     files = {cid for cid in deleted - pages if state_of(db, cid).is_attached}
@@ -397,9 +403,9 @@ def describe_history(
 def _annexed_remarks(
     db: sqlite3.Connection, plans: Iterable[AudienceChangePlan], now: int
 ) -> Iterator[Record]:
-    """Yield the remarks that a section gets a copy of.
+    """Yield the signatures and comments that are copied along when pages move to a section of a team.
 
-    They are not lost, so only `_describe_annexes` mentions them.
+    These are not counted as lost, so only `_describe_annexes` mentions them.
     """
     for plan in plans:
         if plan.annexes and plan.annexes.audience != PRIVATE:

@@ -13,7 +13,7 @@ from typing import Generic, TypeVar
 _T = TypeVar("_T")
 _WORD = re.compile(r"\w+")
 _PHRASE_WORDS = 3
-"""Words in a phrase. Unrelated texts share many words, but few phrases."""
+"""Default number of words in a phrase. Unrelated texts have many words in common, but few phrases."""
 _HASHED_PHRASE_WORDS = 4
 """Number of words in a hashed phrase. A three-word phrase could be guessed from its hash."""
 _MAX_HASHED_CHARS = 20_000
@@ -22,9 +22,9 @@ _HASH_MASK = (1 << 20) - 1
 """Mask that cuts hashes to 20 bits, so that a hash does not identify its phrase."""
 _MIN_MATCH_RATIO = 0.65
 _MAX_EXTRA_PHRASES = 20
-"""Number of phrases by which a matching text may exceed twice the length of the indexed text.
+"""Margin in the length limit for a match, which is twice the indexed text's phrases plus this number.
 
-A longer text has only used the indexed text as a template.
+A longer text is no copy of the indexed text. At most it used the indexed text as a template.
 """
 
 

@@ -130,9 +130,10 @@ def find_legacy_comments(parsed: ParsedContent) -> set[bytes]:
 def was_hidden_by_user(
     db: sqlite3.Connection, passages: set[bytes], items: Iterable[Cid], me: AuthorId
 ) -> bool:
-    """Tell whether the user's last version of one of the items hid one of the passages.
+    """Tell whether one of `passages` was a hidden comment in the user's last version of one of `items`.
 
-    Only their beginnings count, or a changed word in a passage would reveal the others.
+    Only the first few characters of a passage are compared. Otherwise changing one word of a passage would
+    reveal its other words.
     """
     beginnings = tuple({passage[: len("%%i in (")] for passage in passages})
     own_versions = (
@@ -197,7 +198,11 @@ def copy_hidden_comments(original: str, changed: str, media_type: str | None) ->
 
 
 def _insert_comments(shared: bytes, comments: Sequence[Insertion], media_type: str | None) -> str | None:
-    """Insert hidden comments at their offsets, or else at the top. Return None if neither hides them."""
+    """Insert hidden comments into the text `shared`, so that they still count as comments.
+
+    They are put at their offsets. If that would expose them, they are put at the top instead. Return None if
+    they would be exposed there too.
+    """
     # A comment that ends up inside code would be published with the next edit.
     for insertions in (
         sorted(comments, key=lambda insertion: insertion[0]),
@@ -210,7 +215,7 @@ def _insert_comments(shared: bytes, comments: Sequence[Insertion], media_type: s
 
 
 def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> bool:
-    """Tell whether a merged `text` still hides every `<!-- -->` or `%%` comment of the texts it came from.
+    """Tell whether every `<!-- -->` or `%%` comment of `sources` is still hidden in their merged `text`.
 
     Another person's edit can put a comment inside a code block, where it would be published.
     """
@@ -226,7 +231,7 @@ def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> b
 def _relocate_comments(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
     """Work out where the hidden comments of the text `before` belong in its edited form `after`.
 
-    A comment whose line has changed goes below the nearest unchanged line above it.
+    If a comment's line has changed, the comment is placed after the closest earlier line that is unchanged.
     """
     old = before.split(b"\n")
     new = after.split(b"\n")

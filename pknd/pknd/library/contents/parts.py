@@ -13,8 +13,9 @@ from pknd.storage.store.store import Store
 def make_range_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
     """Make a blocking `read(offset, count)` function for an item's content. Use it in a worker thread.
 
-    Both functions raise LookupError if a block that they need is not downloaded. They raise BadManifest or
-    BadChunk for damaged content, and OriginalChanged if the file that it was published from has changed.
+    This function and the returned one raise the same errors. LookupError means that a needed block is not
+    downloaded. BadManifest and BadChunk mean that the content is damaged. OriginalChanged means that the file
+    from which the item was published has changed.
     """
     files = store.files
     cids = store.read_blocking(lambda db: list_chunk_cids(db, payload, files))

@@ -106,7 +106,10 @@ def is_content_of(parsed: ParsedContent, payload: Payload, *, verbatim: bool) ->
 
 
 def possible_sizes(parsed: ParsedContent) -> set[int]:
-    """Return a file's possible published sizes: whole, without camera metadata, without hidden comments."""
+    """Return the sizes that a file may have when it is published.
+
+    These are its full size, its size without camera metadata, and its size without hidden comments.
+    """
     try:
         with open_content(parsed) as (read, size):
             # Whole, without camera metadata, and without hidden comments.

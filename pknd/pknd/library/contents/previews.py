@@ -87,7 +87,7 @@ class Media:
         return None if data is None else (kind, data)
 
     async def metadata(self, version: StoredRecord) -> Facts:
-        """Return an item's media metadata, such as width. It is empty if the content is unreadable."""
+        """Return an item's media metadata, such as width. The result is empty for unreadable content."""
 
         def read(payload: Payload, read_range: RangeReader) -> Facts | None:
             return self.reader.read_facts(payload.type, read_range, payload.size, text=False)
@@ -115,7 +115,7 @@ class Media:
         return await self._read_in_thread(version, read)
 
     async def with_document_text(self, detail: ItemDetail, version: StoredRecord) -> ItemDetail:
-        """Add a file's extracted text and recognised words to the details shown for an item."""
+        """Add a file's extracted text, and the text from OCR or transcription, to an item's details."""
         document = await self.extract_document(version)
         extended = detail if document is None else _with_text(detail, document.text, document.missing_text)
         # An episode's page shows the words of its recording. No search for them leads to a transcript.
@@ -208,7 +208,7 @@ def _with_text(detail: ItemDetail, text: str, missing: str | None) -> ItemDetail
 def _with_recognised_words(
     db: sqlite3.Connection, detail: ItemDetail, document: DocumentText, file: Cid
 ) -> ItemDetail:
-    """Add the recognised words of a file to the details of an item that shows it."""
+    """Add the OCR text or transcript of `file` to the details of an item that shows the file."""
     if (version := get_record(db, file)) is None:
         return detail
     words = stored_words(db, version.record)
@@ -230,9 +230,10 @@ def _with_recognised_words(
 
 
 def _recognition_outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome | None:
-    """Return the outcome of recognising a file's words, or None if there is none yet.
+    """Return the outcome of a file's OCR or transcription, or None if there is no outcome yet.
 
-    Another machine may have recognised what this one could not.
+    The stored `words` count as well as the local `job`, since another machine may have succeeded where this
+    machine failed.
     """
     if words.has_gaps or (job.problem and not words.is_complete):
         return RecognitionOutcome(UNREADABLE, job.problem or ILLEGIBLE_PART)

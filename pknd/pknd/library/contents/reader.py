@@ -32,11 +32,14 @@ _RESTORE_FILE_HINT = "put the file back, or import it as it is now"
 _PROGRESS_INTERVAL_SECONDS = 0.1
 """Seconds between two progress reports."""
 _MIN_COUNTED_WAIT_SECONDS = 0.01
-"""Longest timeout that only starts a download, without using up the one wait of `download_optional`."""
+"""A timeout up to this length only starts a download, and does not count as a wait.
+
+`download_optional` waits only once for each version, and such a call does not use that wait up.
+"""
 _OFFLINE_WAIT_SECONDS = 0.5
 """Seconds to wait for a text whose author is not connected. Another member may have a copy."""
 _MAX_TIMED_OUT_IDS = 1000
-"""Number of timed-out text downloads to remember. A forgotten text is waited for once more."""
+"""Number of timed-out downloads to remember. `download_optional` waits again for a forgotten one."""
 
 
 class ContentReader:
@@ -81,7 +84,7 @@ class ContentReader:
         return has_arrived
 
     def failure_reason(self, version: StoredRecord) -> str:
-        """Return why a proxying peer could not supply an item's content, or "" if no reason is known."""
+        """Return why a friend's computer could not relay an item's content, or "" if no reason is known."""
         return self._fetcher.friend_problems.get(version.record.id, "")
 
     async def require(self, version: StoredRecord, timeout_s: float) -> None:

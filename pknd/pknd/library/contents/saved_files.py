@@ -1,7 +1,7 @@
 """Tracking of the non-public items that the user saved to disk as files.
 
-If the user imports such a file later, pkn must not share it with more people than the item had. If the user
-publishes it as an edit, pkn must not silently undo changes that others made in the meantime.
+If the user imports such a file later, pkn must not give it a wider audience than the item had. If the user
+publishes the file as an edit, pkn must not silently undo changes that others made in the meantime.
 """
 
 from __future__ import annotations
@@ -32,13 +32,14 @@ from pknd.storage.store.store import Store
 
 _HEAD_BYTES = 4096
 _CAR_HEADER = b"\xa2\x65roots"
-"""The header of a CAR file, after one byte of length."""
+"""The bytes that identify a CAR (content-addressable archive) file. They follow one length byte."""
 
 
 def widest_copy_audience(record: Record, me: AuthorId) -> str:
     """Return the widest audience to which the user `me` may publish a copy of an item.
 
-    This is the item's own audience. For another author's item outside `public` and circles, it is `private`.
+    That is the item's own audience if the user wrote the item, or if the item is public or belongs to a team.
+    For any other item it is `private`.
     """
     audience = record.audience or PUBLIC
     return audience if record.author == me or audience == PUBLIC or name_in(audience) else PRIVATE
@@ -105,9 +106,9 @@ class SavedFiles:
     def audience_limit(
         self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None
     ) -> str | None:
-        """Return the widest audience for a file that may be a saved copy of a non-public item. Blocking.
+        """Return the widest audience that an imported file may get, or None if there is no limit. Blocking.
 
-        Return None if there is no limit.
+        There is a limit if the file may be a saved copy of a non-public item.
         """
         # A result of None means that there is no limit.
         if parsed.text is not None and not self._origins_by_digest:

@@ -1,4 +1,4 @@
-"""Check that stops a text or a file with keys or passwords from being shared."""
+"""Check that prevents the sharing of a text or file that contains keys or passwords."""
 
 from __future__ import annotations
 

@@ -1,1 +1,4 @@
-"""The trash, retractions and erasures, and private copies of the user's words that others erase."""
+"""Deletion of items: the trash, retractions by an author, and erasures in a team.
+
+This package also saves a private copy of the user's writing when other people erase it.
+"""

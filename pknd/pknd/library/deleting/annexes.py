@@ -48,7 +48,10 @@ _UNSIGNED_WARNING = (
 
 
 def annexes_of(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
-    """List the annexes of a page and of its earlier items, for any audience."""
+    """List a page's annexes (files of its signatures and comments), whatever their audience.
+
+    Annexes that belong to the page's old ids, from before it moved, are included.
+    """
     links_clause = "rowid IN (SELECT record FROM link WHERE target = ?)"
     query = f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {links_clause} AND shown"  # noqa: S608
     return list(
@@ -71,7 +74,10 @@ def shared_remarks(db: sqlite3.Connection, state: ItemState, now: int) -> list[R
 
 
 def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[StoredRecord], list[SignOff]]]:
-    """Yield the versions and the sign-offs of each signed text of a page, if all its versions are stored."""
+    """Yield each text of a page that somebody has signed off, as (versions, sign-offs).
+
+    A text may be the merge of several versions. It is skipped unless all those versions are stored.
+    """
     circle = state_of(db, item).circle
     for base, sign_offs in _group_by_text(
         sign_off for sign_off in sign_offs_on(db, item) if sign_off.record.audience == circle
@@ -88,7 +94,10 @@ def signed_texts(db: sqlite3.Connection, item: Cid) -> Iterator[tuple[list[Store
 def annex_drafts(
     db: sqlite3.Connection, env: Environment, view: PeopleView, old_id: Cid, new_id: Cid, audience: str
 ) -> list[UnsignedVersion]:
-    """Draft the missing annexes of the page `new_id`, from the sign-offs and comments of `old_id`."""
+    """Draft the annexes: files that preserve the sign-offs and comments of the moved page `old_id`.
+
+    They are attached to the page's copy `new_id`. Annexes that the copy already has are left out.
+    """
     state = state_of(db, old_id)
     drafts = list[UnsignedVersion]()
     labels = dict[frozenset[Cid], str]()
@@ -121,7 +130,10 @@ def annex_drafts(
 def draft_signature_copies(
     db: sqlite3.Connection, env: Environment, view: PeopleView, backups: Sequence[SavedRecord]
 ) -> list[UnsignedVersion]:
-    """Draft private files with the signatures on deleted texts, for the user who asked for them."""
+    """Draft private files that preserve the signatures on deleted texts.
+
+    They are for a user who had requested signatures on the page, or had approved it.
+    """
     versions_by_id = {backup.record.id: backup.record for backup in backups if backup.record.is_item}
     drafts = list[UnsignedVersion]()
     for base, sign_offs in _group_by_text(

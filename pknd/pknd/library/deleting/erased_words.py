@@ -34,7 +34,7 @@ from pknd.storage.store.records.seen_versions import read_seen
 from pknd.storage.store.records.states import state_of
 
 _METADATA_LINES = 2
-"""Number of leading entries in `_lines` that hold a version's title and file name."""
+"""Number of entries at the start of the result of `_lines` that hold the title and the file name."""
 
 
 class ErasedWorkFinder:
@@ -66,7 +66,10 @@ class ErasedWorkFinder:
         self.lost_records = [
             backup.record for backup in backups if self._is_lost(backup) and backup.record.id not in safe_ids
         ]
-        """The user's deleted records, except those in `safe_ids`, whose text survives elsewhere."""
+        """The user's deleted records.
+
+        Records in `safe_ids` are left out, since their text survives elsewhere.
+        """
         self._deleted_versions = [
             backup.record for backup in backups if backup.record.is_item and self._is_lost(backup)
         ]
@@ -85,7 +88,7 @@ class ErasedWorkFinder:
         self._heads = {head.record.id: head.record for text in texts for head in text.versions}
 
     def deletion_of(self, record: Record) -> Record:
-        """Return the retraction or drop that deleted a record, or the record itself if none did."""
+        """Return the retraction or `drop` record that deleted `record`. If there is none, return `record`."""
         return self._backups[self._backups[record.id].cause or record.id].record
 
     def retracted_texts(self) -> list[tuple[str, str]]:
@@ -146,7 +149,7 @@ class ErasedWorkFinder:
         ]
 
     def hidden_comments(self) -> list[str]:
-        """List the user's `<!-- -->` comments that were in deleted versions and are in no remaining one."""
+        """List the user's `<!-- -->` comments that only the deleted versions contain."""
         newest = self._history.newest(version.id for version in self._retracted_versions)
         lost_ids = [
             version.id
@@ -175,7 +178,7 @@ class ErasedWorkFinder:
         return uploads
 
     def own_field(self, version: Record, value: str | None) -> str | None:
-        """Return a version's title or file name (`value`) if the user surely wrote it, otherwise None."""
+        """Return `value`, a version's title or file name, if the user certainly wrote it, or else None."""
         foreign = self._foreign_lines(version)
         return value if value and foreign is not None and value.strip() not in foreign else None
 
@@ -197,9 +200,10 @@ class ErasedWorkFinder:
         )
 
     def find_borrowed_lines(self) -> dict[Cid, list[int]]:
-        """Find other people's lines in the remaining versions that have lines by the user.
+        """Find the lines that other people wrote, in each remaining version that also has the user's lines.
 
-        Return line numbers by version id. After a later erasure, these lines must not be kept as the user's.
+        Return the line numbers by version id. They are stored, so that these lines are not saved as the
+        user's after a later erasure.
         """
         deleted_ids = {cid for cid in self._history.versions if get_record(self._db, cid) is None}
         return self._find_heirs() | {
@@ -212,10 +216,10 @@ class ErasedWorkFinder:
         }
 
     def _find_heirs(self) -> dict[Cid, list[int]]:
-        """Find the heirs: other people's current versions that contain lines of the user's erased versions.
+        """Find other people's current versions that contain lines from the user's erased versions.
 
-        Map each heir's id to the numbers of the lines that are not the user's. Nothing else would tell a
-        later erasure that the user wrote part of an heir.
+        Such a version is called an heir. Map each heir's id to the numbers of its lines that the user did not
+        write. Without this map, pkn could not tell at a later erasure that the user wrote part of the heir.
         """
         heads = [head for head in self._heads.values() if self._me not in authors_of(head)]
         own_lines = set[str]()
@@ -232,7 +236,10 @@ class ErasedWorkFinder:
         }
 
     def _has_moved_away(self, version: Record) -> bool:
-        """Tell whether another person has restricted the item, so that only the user's lines are kept."""
+        """Tell whether another person deleted a version by moving its item out of the circle.
+
+        In that case only the user's own lines are kept, and not the whole text.
+        """
         cause = self.deletion_of(version)
         return cause.author != self._me and "ended" in cause.extra
 
@@ -259,7 +266,7 @@ class ErasedWorkFinder:
     def _has_same_content(self, first: Record, second: Record) -> bool:
         """Tell whether two versions have the same title and text, including hidden comments.
 
-        That happens when two machines follow the same folder.
+        Such versions arise when two of the user's machines publish changes from the same folder.
         """
         return (
             self._text(first.id) is not None
@@ -270,8 +277,8 @@ class ErasedWorkFinder:
     def _foreign_lines(self, version: Record) -> set[str] | None:
         """Collect the lines that people other than the user wrote in `version` or its ancestors.
 
-        Return None if another device wrote `version` and this machine lacks the texts to tell.
-        That device then recovers the user's lines itself.
+        Return None if another device wrote `version`, and this machine lacks the earlier texts that show who
+        wrote each line. The other device then recovers the user's lines itself.
         """
         if version.by != self._device and not self._can_attribute_lines(version):
             return None

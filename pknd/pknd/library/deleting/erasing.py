@@ -31,7 +31,7 @@ from pknd.storage.store.sources.source_files import forget_sources
 from pknd.storage.store.store import Store
 
 Deletion = Erasure | UnsignedRecord
-"""An erasure or a retraction."""
+"""A planned deletion: either an `Erasure` plan, or an unsigned retraction record."""
 
 
 class ErasureService:
@@ -43,7 +43,10 @@ class ErasureService:
         self._publisher = publisher
 
     async def withdraw_late_versions(self, item: Cid, versions: Collection[Cid]) -> None:
-        """Delete the user's `versions` for all members, if they still count as having missed an erasure."""
+        """Delete those of the user's `versions` that are still late, for all members.
+
+        A version is late if it was written without knowing of an erasure of words in the item.
+        """
         view = self._publisher.people
         state, stored_versions = await self._store.read(
             lambda db: (state_of(db, item), load_versions(db, versions))
@@ -65,7 +68,7 @@ class ErasureService:
     async def write(
         self, plan: Erasure, in_transaction: TransactionStep | None = None, files: Iterable[Deletion] = ()
     ) -> Record:
-        """Carry out a deletion plan, together with those of its files. Return its last record."""
+        """Carry out a deletion plan and the deletions `files` in one commit. Return the last record."""
         records = await self.build_records([*files, plan])
         stored = await self._publisher.commit(records, in_transaction=in_transaction)
         return records[-1].record if isinstance(records[-1], SignedDraft) else stored[-1][0]

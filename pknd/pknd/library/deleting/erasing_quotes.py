@@ -1,4 +1,4 @@
-"""Search for comments that quote the words that an admin is erasing, even if they quote only a part."""
+"""Search for comments that quote all or part of the words that an admin is erasing."""
 
 from __future__ import annotations
 
@@ -22,10 +22,11 @@ _CONTEXT_CHARS = 500
 def find_quoting_comments(
     remarks: Iterable[Record], words: WordMatcher, texts: Iterable[str]
 ) -> Iterator[tuple[Record, Quote]]:
-    """Yield the comments whose quote or its context reveals the words that an admin is erasing.
+    """Yield the comments whose quote, or the quote's context, reveals words that an admin is erasing.
 
-    `texts` are the item's versions with these words. They show whether a quote starts or ends inside them.
-    Such a quote counts too, if it has at least `_MIN_FRAGMENT_CHARS` characters of the words.
+    A quote that starts or ends in the middle of the words counts too, if it has at least
+    `_MIN_FRAGMENT_CHARS` of their characters. Such quotes are found with the help of `texts`, the texts of
+    the item's versions that contain the words.
     """
     quotes = [
         (remark, remark.body.quote)
@@ -52,9 +53,10 @@ def find_quoting_comments(
 
 
 def _snippets_around(text: str, words: WordMatcher, forms: Iterable[str]) -> Iterator[str]:
-    """Yield a snippet of `text` around each occurrence of the erased words. `forms` are their spellings.
+    """Yield a snippet of `text` around each occurrence of the erased words.
 
-    A snippet adds under `_QUOTE_END_CHARS` characters a side, so any match of that length overlaps the words.
+    `forms` are the spellings of the words. A snippet has fewer than `_QUOTE_END_CHARS` characters on each
+    side of the words. So any piece of that length within the snippet overlaps the words.
     """
     margin = _QUOTE_END_CHARS - _MIN_FRAGMENT_CHARS
     if words.whole_words_only:

@@ -71,13 +71,13 @@ class WordSearchResult:
     problem: str | None = None
     hits: tuple[WordHit, ...] = ()
     spared_hits: tuple[WordHit, ...] = ()
-    """The hits inside longer words, which stay."""
+    """The hits that are only part of a longer word. They are not erased."""
     is_partly_searched: bool = False
-    """Whether the item is a file that may contain the words where pkn cannot search for them."""
+    """Whether the item is a file of which some part could not be searched."""
     may_have_pictures: bool = False
     """Whether the item may contain pictures, which are not searched.
 
-    Only its typed text was searched. That may be only the stamp on a scan, or the caption of a screenshot.
+    Only the item's typed text was searched. In a scan or screenshot, that may be just a stamp or a caption.
     """
 
 
@@ -102,7 +102,10 @@ def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
 
 
 def warn_of_folder_names(db: sqlite3.Connection, circle: str, words: WordMatcher) -> list[str]:
-    """Warn about folders whose present or former name or title contains the words. Erasing leaves these."""
+    """Warn about folders whose present or former name or title contains the words.
+
+    An erasure of words does not remove them from folder names and titles.
+    """
     query = f"SELECT block FROM record WHERE audience = ? AND understood AND kind IN (?, {ITEM_KIND_LIST})"  # noqa: S608
     folders = set()
     for (block,) in db.execute(query, (circle, PLACE)):
@@ -121,7 +124,8 @@ def plan_word_erasure(
 ) -> WordSearchResult:
     """Search one item for the words that an admin wants to erase, and plan their removal.
 
-    Versions and remarks with the words are erased. The current text gets "[erased]" in their place.
+    Versions and remarks that contain the words are erased. In the current text, the words are replaced by
+    "[erased]".
     """
     stored_versions = [
         stored
@@ -244,7 +248,10 @@ def _plan_erasure(
 def _redact_recognised_words(
     db: sqlite3.Connection, state: ItemState, words: WordMatcher, dropped: Sequence[Record]
 ) -> tuple[UnsignedRecord, ...]:
-    """Draft a file's recognised text again without the erased words, so that the rest is not lost."""
+    """Draft new records for a file's OCR text or transcript, with the erased words taken out.
+
+    The old records are in `dropped`. Without new records, the rest of their text would be lost.
+    """
     ids = {record.id for record in dropped}
     if not ids or (version := current_version(db, state.item)) is None:
         return ()
@@ -265,7 +272,10 @@ def _redact_recognised_words(
 
 
 def _is_partly_searched(db: sqlite3.Connection, version: StoredRecord) -> bool:
-    """Tell whether a part of a version's content could not be searched. Recognition may miss words."""
+    """Tell whether some of a version's content could not be searched.
+
+    Text from OCR or transcription does not make a search complete, since recognition may miss words.
+    """
     payload = body_of(version.record).payload
     if payload is None:
         return False
@@ -298,9 +308,11 @@ def _prepare_redacted_version(
 ) -> Callable[[Store], UnsignedVersion]:
     """Return a function that drafts a new version of the item, with "[erased]" in place of `words`.
 
-    `unmerged_texts` has the texts of concurrent versions that will be erased too. Lines that only those texts
-    have are appended to the new version, so that they are not lost. Lines of `earlier_texts`, the current
-    text's earlier versions, are not appended, since a writer has changed or deleted them.
+    `unmerged_texts` are the texts of concurrent versions that will be erased too. Lines that are only in
+    those texts are appended to the new version, so that they are not lost.
+
+    `earlier_texts` are earlier versions of the current text. Their lines are never appended, since a writer
+    has changed or deleted those lines on purpose.
     """
     current_text = read_merged_text(db, files, state.text_merge)
     text = None

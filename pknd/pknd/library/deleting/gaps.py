@@ -1,4 +1,7 @@
-"""Spellings of the "[erased]" marker, called a gap, that keep the Markdown around it intact."""
+"""Insertion of the marker "[erased]", called a gap, into Markdown.
+
+The marker is spelled differently in prose, links and code, so that the surrounding syntax stays intact.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ _AFTER_EMPHASIS = re.compile(r"(?:\*{1,3}|~~|==)([^\W_])")
 
 
 def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int, str]]:
-    """Yield the (begin, end, replacement) edits that put "[erased]" in the sorted `spans` of a text."""
+    """Yield the edits that replace the sorted `spans` of a text by "[erased]", as (begin, end, new text)."""
     verbatim = [
         (begin, end, GAP)
         for begin, end, kind in find_non_prose(text)

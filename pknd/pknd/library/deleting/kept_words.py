@@ -53,27 +53,32 @@ from pknd.storage.store.records.versions import gather_knowledge
 _BATCH_DELAY_SECONDS = 0.5
 """Delay for batching changes, because one erasure may arrive as several records."""
 _TEXT_TIMEOUT_SECONDS = 10.0
-"""Longest wait for an item's remaining text. Without that text, lines that were not erased are copied too."""
+"""Longest wait for the text that remains of an item after an erasure.
+
+If that text does not arrive, the private copy also gets lines that were not erased.
+"""
 _RETRY_SECONDS = 60.0
 
 
 @value_class
 class _SavePlan:
-    """Plan for saving the user's part of one erased item as private items.
-
-    `drafts` are still to be published. `published_drafts` has the drafts published before, each with its
-    item's id.
-    """
+    """Plan for saving the user's part of one erased item as private items."""
 
     precondition: Precondition
     eraser: AuthorId
     drafts: Sequence[UnsignedVersion]
+    """The private items that are still to be published."""
     published_drafts: Sequence[tuple[UnsignedVersion, Cid]]
+    """The private items that were published before, each as (draft, id of the existing item)."""
     borrowed_lines: dict[Cid, list[int]]
+    """For each remaining version, the numbers of the lines that other people wrote."""
     missed_edit_drafts: Sequence[PrivateDraft]
     late_versions: Sequence[Cid]
+    """The versions that were written without knowing of the erasure."""
     has_moved: bool = False
+    """Whether the item was deleted because it moved to another audience."""
     stranded_files: Sequence[AttachmentPlan] = ()
+    """Attachments to make private, since the page that they were uploaded for is gone."""
 
 
 class ErasedWorkSaver:
@@ -84,7 +89,7 @@ class ErasedWorkSaver:
         self._env = env
         self._publisher = publisher
         self._is_waiting = False
-        """Whether an item cannot be handled until the version that survives its erasure has arrived."""
+        """Whether some item is still waiting for the arrival of the version that survives its erasure."""
 
     async def run(self, sync: Sync) -> None:
         """Run the loop that saves the user's erased work as private items.

@@ -1,4 +1,7 @@
-"""Counts of what a deletion destroys, and the signed versions that only an admin may delete."""
+"""Counting of what a deletion destroys, and protection of the versions that others have signed off.
+
+Only an admin may delete such a version.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +77,7 @@ def all_remarks(db: sqlite3.Connection, item: Cid) -> list[Record]:
 
 
 def protected_versions(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> set[Cid]:
-    """Find the versions that another person's sign-off keeps the user from deleting or moving."""
+    """Find the versions that the user may not delete or move, because they have another person's sign-off."""
     if state.circle not in view.circles or is_admin(state, view):
         return set()
     foreign_sign_offs = (
@@ -91,7 +94,7 @@ def protected_versions(db: sqlite3.Connection, state: ItemState, view: PeopleVie
 def deletable_versions(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, versions: Collection[Record]
 ) -> tuple[tuple[Record, ...], tuple[str, ...]]:
-    """Select those of the user's versions that they may delete. Also return warnings about signatures."""
+    """Return a pair: those of `versions` that the user may delete, and warnings about signatures."""
     protected = protected_versions(db, state, view)
     deletable = tuple(version for version in versions if version.id not in protected)
     warnings = [SIGNED_VERSIONS_WARNING] if len(deletable) < len(versions) else []

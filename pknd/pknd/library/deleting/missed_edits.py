@@ -1,6 +1,8 @@
-"""Private drafts of the user's edits that missed an erasure or a move (SPEC, Pages, Levels and Ended items).
+"""Conversion of missed edits to private drafts (SPEC, Pages, Levels and Ended items).
 
-The version that such an edit began with is usually deleted. The store saves it until the draft is made.
+A missed edit is one that the user wrote without knowing that the item had words erased, or had moved. The
+version that the edit is based on is usually deleted. The store keeps a backup of that version until the draft
+is made.
 """
 
 from __future__ import annotations
@@ -55,7 +57,10 @@ from pknd.storage.store.records.versions import level_of, state_records_of
 
 
 class MissedEdits:
-    """Finder of the user's missed edits of one item. Use an instance within one transaction."""
+    """Finder of the edits that the user made to one item without knowing of an erasure or a move.
+
+    Use an instance within one transaction.
+    """
 
     def __init__(
         self, db: sqlite3.Connection, env: Environment, item: Cid, backups: Sequence[SavedRecord]
@@ -76,6 +81,7 @@ class MissedEdits:
         self.has_moved = any(
             record.id in causes and record.extra.get("ended") == ENDED_MOVED for record in copies
         )
+        """Whether the backed-up records were deleted because the item moved to another audience."""
         self._successor = replacement_of(db, item) if self.has_moved else None
         self._deleted_records = {copy.record.id: copy.record for copy in backups if copy.cause is not None}
         if self.state.ended:
@@ -93,9 +99,9 @@ class MissedEdits:
 
     @property
     def is_undecided(self) -> bool:
-        """Whether a version by the user may yet prove to have missed an erasure.
+        """Whether it is still unknown if one of the user's versions was written unaware of an erasure.
 
-        That is known only once the erasure's surviving version has arrived.
+        That is known only once the version that survives the erasure has arrived.
         """
         if self.state.max_level <= self.state.level:
             return False
@@ -120,7 +126,10 @@ class MissedEdits:
         return [draft for edit in edits if edit.head in undrafted and (draft := self.draft_of(edit))]
 
     def draft_of(self, edit: MissedEdit) -> PrivateDraft | None:
-        """Make a private draft from a missed edit. Return None if the edit has no readable text."""
+        """Make a private draft from an edit that missed an erasure or a move.
+
+        Return None if the edit has no readable text.
+        """
         db = self._db
         base_content = self._merged_content(edit.bases)
         if (edited_content := self._merged_content([edit.head])) is None:
@@ -159,7 +168,10 @@ class MissedEdits:
         }
 
     def find_stranded_files(self, people: PeopleView) -> list[AttachmentPlan]:
-        """List the attachments that only missed edits embed, if the user has lost their page."""
+        """List the attachments to make private because the page that they were uploaded for is gone.
+
+        These are the files that are embedded only in edits which missed the page's erasure or move.
+        """
         # The files of a draft of the successor are made private with that draft.
         if self._successor is not None or not (self.state.ended or self.has_moved):
             return []
@@ -181,9 +193,9 @@ class MissedEdits:
         return stranded
 
     def _merged_content(self, versions: Sequence[Cid]) -> DraftContent | None:
-        """Return the merged content of some versions, or None if that fails.
+        """Return the merged content of some versions, or None if they cannot be merged.
 
-        A single version gets the user's hidden comments back.
+        If there is only one version, the user's hidden comments are put back into its text.
         """
         if not versions or any(self._text(cid) is None for cid in versions):
             return None
@@ -222,7 +234,10 @@ class MissedEdits:
 
 
 def put_missed_drafts(db: sqlite3.Connection, drafts: Sequence[PrivateDraft]) -> None:
-    """Store drafts of missed edits, but keep existing ones, in which the user may have typed."""
+    """Store the drafts made from edits that missed an erasure or a move.
+
+    An existing draft with the same id is not overwritten, since the user may have typed in it.
+    """
     for draft in drafts:
         if private_draft(db, draft.id) is None:
             put_private_draft(db, draft)

@@ -28,7 +28,11 @@ from pknd.storage.store.store import Store
 
 
 class AttachmentNarrower:
-    """Builder of attachments' copies for fewer readers, and of note versions that embed those copies."""
+    """Builder of the records that give attachments a smaller audience.
+
+    Each attachment gets a copy for that audience. Each note that embeds the attachment gets a new version
+    that links to the copy.
+    """
 
     def __init__(self, store: Store, publisher: Publisher) -> None:
         self._store = store
@@ -42,9 +46,9 @@ class AttachmentNarrower:
         return [*self._copies, *(record for records in self._records_by_note.values() for record in records)]
 
     def add(self, attachment: AttachmentPlan, audience: str) -> None:
-        """Sign a copy of an attachment for `audience`, and relink the notes that embed it. Blocking.
+        """Sign a copy of an attachment for `audience`, and point the notes that embed it at the copy.
 
-        Raises DomainError if a content is missing, or the disk is full.
+        Blocking. Raise DomainError if some content is not on this machine, or if the disk is full.
         """
         draft = draft_copy(self._store, attachment.stored, audience, self._publisher.people)
         copy = self._publisher.sign_file(
@@ -76,7 +80,10 @@ class AttachmentNarrower:
 def _draft_relinked_versions(
     store: Store, note: ItemState, new_ids: Mapping[Cid, Cid], people: PeopleView
 ) -> list[UnsignedVersion]:
-    """Draft the versions of a note that link to its attachments' copies, as mapped by `new_ids`."""
+    """Draft new versions of a note that link to the copies of its attachments.
+
+    `new_ids` maps each attachment's id to the id of its copy.
+    """
     cid = note.item
     all_versions, sources = store.read_blocking(lambda db: (stored_versions(db, cid), sources_of(db, cid)))
     drafts = []

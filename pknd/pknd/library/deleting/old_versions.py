@@ -113,7 +113,10 @@ class OldVersions:
         )
 
     async def preview_drop(self, ref: str) -> DropPlan:
-        """Name the notes, sent as answers, that deleting the old versions of a question would delete too."""
+        """Warn of the notes that would be deleted along with the old versions of a question.
+
+        These are notes that people sent as answers to the question.
+        """
         return await self._env.store.read(
             lambda db: DropPlan(self._warn_of_lost_notes(db, self._plan_drop(db, ref)[0]))
         )
@@ -139,10 +142,10 @@ class OldVersions:
         ]
 
     async def _drop_before_move(self, notice: StoredRecord) -> tuple[tuple[Record, ...], tuple[str, ...]]:
-        """Delete and return the user's versions that remain under an item's old id after an audience change.
+        """Delete the user's versions that remain under an item's old id after an audience change.
 
-        `notice` is the "This has moved" version that points to the new id. It is kept.
-        Warnings about signatures are returned too.
+        `notice` is the "This has moved" version that points to the new id. The notice is kept. Return the
+        deleted versions, and warnings about signatures.
         """
         item = notice.record.item_id
         me = self._env.keys.author

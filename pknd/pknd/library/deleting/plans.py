@@ -62,14 +62,15 @@ class DeletionMode(Enum):
 
     TRASH = auto()
     ARCHIVE = auto()
-    """Retract the user's work, but only trash an own page that others wrote on."""
+    """Like `RETRACT`, but a page that the user owns and others have edited only goes to the trash."""
     RETRACT = auto()
+    """Delete the user's own work. This is the default."""
     ERASE = auto()
     """Delete other people's work too, as far as the user may."""
 
 
 def deletion_mode_of(request: RetractRequest, *, is_remark: bool = False) -> DeletionMode:
-    """Return the deletion mode that a request's flags ask for. A remark cannot be archived."""
+    """Return the deletion mode that a request's flags ask for. `archive` is ignored for a remark."""
     if request.words is not None:
         return DeletionMode.ERASE
     if request.trash:
@@ -80,36 +81,42 @@ def deletion_mode_of(request: RetractRequest, *, is_remark: bool = False) -> Del
 
 
 class DeletionOutcome(StrEnum):
-    """Effect that a deletion has on one item. `TAKEN_BACK` removes the user's own versions.
-
-    `CLEANED` removes certain words from the item and its history.
-    """
+    """Effect that a deletion has on one item."""
 
     TRASHED = "trashed"
     TAKEN_BACK = "taken-back"
+    """Only versions that the user wrote are removed."""
     ERASED = "erased"
     CLEANED = "cleaned"
+    """Certain words are removed from the item and its history."""
 
 
 @value_class
 class Erasure:
-    """Plan for trashing or erasing an item, or parts of it. `dropped` lists the records to erase.
-
-    `draft_survivor` builds a new version that stays, which is only a placeholder if the whole item is erased.
-    Otherwise `survivor_id` may name an existing version that stays.
-    """
+    """Plan for trashing or erasing an item, or parts of it."""
 
     state: ItemState
     outcome: DeletionOutcome
     dropped: tuple[Record, ...] = ()
+    """The records to erase."""
     draft_survivor: Callable[[Store], UnsignedVersion] | None = None
+    """A function that drafts the new version which remains after the erasure.
+
+    If the whole item is erased, that version is only a placeholder.
+    """
     survivor_id: Cid | None = None
+    """The existing version that remains after the erasure, if any. It is ignored with `draft_survivor`."""
     moves_to_trash: bool = False
     ended: str | None = None
+    """Why the whole item ends ("erased" or "moved"), or None if the item goes on existing."""
     notes: tuple[str, ...] = ()
+    """Sentences that tell the user what the plan does."""
     warnings: tuple[str, ...] = ()
     redacted_words: tuple[UnsignedRecord, ...] = ()
-    """Drafts of a file's recognised text without the erased words, which replace the dropped records."""
+    """New records for a file's OCR text or transcript, with the erased words taken out.
+
+    They replace the records of that text in `dropped`.
+    """
     preconditions: tuple[Precondition, ...] = ()
     """Further checks for the commit, besides the check that the heads of `state` are unchanged."""
 
@@ -119,9 +126,10 @@ class Erasure:
 
     @property
     def raises_level(self) -> bool:
-        """Whether the plan erases words from the history, which starts a new erasure level.
+        """Whether the plan erases words from the item's versions, and so raises its erasure level.
 
-        Edits that miss such an erasure count as late.
+        The level is a number that tells which erasure of words a version follows. An edit that was written
+        without knowing of the erasure has a lower level. It is called late, and is left out of the text.
         """
         versions = (record.id for record in self.dropped if record.is_item)
         return self.outcome is DeletionOutcome.CLEANED and not set(self.state.late_versions).issuperset(
@@ -130,7 +138,7 @@ class Erasure:
 
     @property
     def lost_records(self) -> list[Record]:
-        """The records whose content is lost: all erased ones, except versions copied into the new version."""
+        """The erased records whose content is lost. Versions copied into the new version do not count."""
         copied_ids = (
             () if self.draft_survivor is None or self.erases_whole_item else self.state.readable_versions
         )
@@ -142,7 +150,10 @@ class Erasure:
 
 
 def has_other_authors(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool:
-    """Tell whether an item is in one of the user's circles and has other authors. Erased versions count."""
+    """Tell whether an item is in one of the user's circles and has authors besides the user.
+
+    The authors of erased versions count too.
+    """
     by_others = "+author <> ?5 AND +audience = ?6"
     query = (
         f"SELECT 1 FROM {distinct_records_sql('?1')} AND kind IN (?2, ?3) AND {by_others}"  # noqa: S608
@@ -257,7 +268,8 @@ def plan_version_erasure(
 def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Erasure:
     """Extend a deletion plan so that the item's current text survives the deletion.
 
-    A text merged from concurrent versions is saved as a new version, since their ancestor may get deleted.
+    If the text is merged from concurrent versions, it is saved as a new version. The merge needs their common
+    ancestor, which the plan may delete.
     """
     state = plan.state
     if plan.raises_level and len(state.text_merge.merged) == 1 and _has_editable_text(db, state):
@@ -360,7 +372,7 @@ def _plan_trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleV
 
 
 def _plan_withdrawal(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure | None:
-    """Plan to erase the versions that the user wrote of another person's item. Return None if there are none.
+    """Plan to erase the user's versions of another person's item. Return None if the user wrote none.
 
     Unlike a retraction, this lets the user edit the item again later.
     """

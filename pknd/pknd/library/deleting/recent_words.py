@@ -13,11 +13,17 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
 
 _RETENTION_SECONDS = 3600
-"""How long erased words are remembered. An open tab asks at once, a sleeping one when it is shown."""
+"""How long erased words are remembered.
+
+An active browser tab has its text cleaned at once. A sleeping tab does so only when it is shown again.
+"""
 
 
 class RecentlyErasedWords:
-    """The words that the user erased in the last hour, with their circles. They are never written to disk."""
+    """The words that the user erased in the last hour, and the circles in which they were erased.
+
+    The words are never written to disk.
+    """
 
     def __init__(self, env: Environment) -> None:
         self._env = env

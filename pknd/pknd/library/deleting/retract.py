@@ -98,8 +98,8 @@ class Retractor:
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
         """Retract the user's items and remarks. Yield progress, then a summary.
 
-        Retracting all items of the last import also undoes that import's audience changes. `is_single` turns
-        this off, for a user who asked to delete just one item.
+        If the targets are all the items of the last import, that import's audience changes are undone too.
+        With `is_single` they are not undone, since the user asked to delete just one item.
         """
         to_restore = (
             set()
@@ -172,7 +172,10 @@ class Retractor:
         )
 
     async def _find_moved_originals(self, targets: Sequence[RetractionTarget]) -> list[RetractionTarget]:
-        """Find the "This has moved" originals of the `targets` items, so that they are deleted too."""
+        """Find the old items that `targets` replaced in audience changes, so that they are deleted too.
+
+        Such an old item shows only a "This has moved" notice.
+        """
         # An item leaves such a copy behind when it gets other readers.
         view = self._people.view
         target_items = {target.item for target in targets}
@@ -186,7 +189,7 @@ class Retractor:
         )
 
     async def _keep_history(self, item: Cid) -> None:
-        """Copy a moved item's history and annexes for its successor, before the old item is retracted."""
+        """Save a moved item's history, comments and signatures privately, before it is retracted."""
         store = self._env.store
         view = self._people.view
         now = self._env.now()
@@ -233,7 +236,7 @@ class Retractor:
     async def withdraw_attachment(
         self, attachment: AttachmentPlan, in_transaction: TransactionStep | None = None
     ) -> None:
-        """Delete one attachment, or narrow its audience, as planned. Raises DomainError if it has to stay."""
+        """Delete one attachment or narrow its audience, as planned. Raise DomainError if that fails."""
         records, _, kept_attachments = await self.draft_withdrawals([attachment])
         if kept_attachments:
             raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept_attachments.popitem()[1].note}")
@@ -244,8 +247,9 @@ class Retractor:
     ) -> tuple[list[SignedDraft | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:
         """Draft the records that delete attachments, or replace them by copies for fewer readers.
 
-        Also return the copies' ids by their originals' item ids, and the outcomes of the attachments that
-        have to stay, by version id.
+        Return three values. The first is the records. The second maps each replaced attachment's item id to
+        the id of its copy. The third has the outcome of each attachment that has to stay as it is, by version
+        id.
         """
         store = self._env.store
         narrowing = AttachmentNarrower(self._env.store, self._publisher)
@@ -287,9 +291,10 @@ class Retractor:
         return make_outcome("kept", f"stays for {readers}: {reason}")
 
     def prepare_fingerprints(self, db: sqlite3.Connection, item: Cid) -> TransactionStep:
-        """Prepare to delete an item so that a later import does not publish its text again.
+        """Return a function that stores fingerprints (hashes) of the text of an item about to be deleted.
 
-        Return a function that stores hashes of the text. Call it in the transaction that deletes the item.
+        The fingerprints keep a later import from publishing the text again. Call the function in the
+        transaction that deletes the item.
         """
         fingerprints = _fingerprints(db, self._env.store.files, item)
 
@@ -310,7 +315,8 @@ class Retractor:
     ) -> UnsignedRecord:
         """Draft the retraction of an item or remark.
 
-        For a `moved` item whose copy is not stored yet, `new_audience` is the audience of that copy.
+        `moved` means that a copy for other readers replaces the item. If that copy is not stored yet, pass
+        its audience as `new_audience`.
         """
         extra = seen_fields(db, item, self._env.keys.author)
         if original := _find_original_comment(db, item, self._env.keys.author):
@@ -383,13 +389,16 @@ class Retractor:
 
 
 def _find_original_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> Cid | None:
-    """Find the original of a comment that the user passed on."""
+    """Find the comment that the user's comment `name` is a forwarded copy of, or None if it is no copy."""
     copies = (get_record(db, cid) for _, cid, _ in find_remark_versions(db, name, me))
     return next((original_of(copy.record) for copy in copies if copy), None)
 
 
 def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:
-    """Build the fields that tell a circle that an item has moved, so no colleague's import brings it back."""
+    """Build the fields of a retraction that mark an item as moved out of its circle.
+
+    They keep a colleague's import of the same file from bringing the item back.
+    """
     source = source_hash_of(db, state_of(db, item))
     return {"ended": ENDED_MOVED} if source is None else {"ended": ENDED_MOVED, "source": source}
 
@@ -485,7 +494,10 @@ def _newest_own_version(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Stor
 
 
 def may_delete_alone(db: sqlite3.Connection, view: PeopleView, notice: StoredRecord) -> bool:
-    """Tell whether the user needs no admin rights to delete the old item of a "This has moved" notice."""
+    """Tell whether the user may delete a moved item's original without admin rights.
+
+    `notice` is the original's last version, which says "This has moved".
+    """
     state = state_of(db, notice.record.item_id)
     return (
         notice.record.author == view.me

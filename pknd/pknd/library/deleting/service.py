@@ -85,7 +85,10 @@ _OLD_VERSIONS_WARNING = "the versions from before it moved stay in pkn:{}"
 
 
 _FilePlan = tuple[AttachmentOutcome, Deletion | None]
-"""The outcome for a file that a deletion leaves unused, and the plan to delete it, or None if it stays."""
+"""What happens to a file that a deletion leaves unused: (outcome to report, deletion).
+
+The deletion is None if the file stays.
+"""
 
 
 @value_class
@@ -140,7 +143,7 @@ class DeletionService:
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
         """Delete the items, versions or remarks that `request` selects. Yield progress, then a summary.
 
-        An interruption does not bring back what is already deleted.
+        If the call is interrupted, the deletions made so far are not rolled back.
         """
         store = self._store
         view = self._publisher.people
@@ -244,7 +247,7 @@ class DeletionService:
     async def erase(
         self, plan: Erasure, *, erases_others: bool = False, moved: bool = False
     ) -> tuple[Record, list[AttachmentOutcome]]:
-        """Carry out an erasure plan, and delete the files that it leaves unused in the same commit."""
+        """Carry out an erasure plan. In the same commit, delete the files that the erasure leaves unused."""
 
         def read(db: sqlite3.Connection) -> tuple[list[_FilePlan], TransactionStep | None]:
             files = self._plan_orphans(db, plan.lost_records, erases_others=erases_others)
@@ -262,9 +265,9 @@ class DeletionService:
     async def _erase_target(
         self, target: _ErasureTarget, request: RetractRequest, files: dict[str, AttachmentOutcome]
     ) -> list[RetractedItem]:
-        """Trash or erase one target, planning again after a write conflict.
+        """Trash or erase one target. After a write conflict, plan again and retry.
 
-        Add the outcomes of its unused files to `files`.
+        For each attachment that the deletion leaves unused, an outcome is added to `files`.
         """
         plans = [target.plan]
         erases_others = deletion_mode_of(request) is DeletionMode.ERASE
@@ -303,10 +306,10 @@ class DeletionService:
     def _plan_targets(
         self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]
     ) -> tuple[list[_ErasureTarget], list[RetractionTarget], list[str]]:
-        """Sort the targets of a delete request into those to trash or erase, and those to retract.
+        """Plan a delete request. Return (targets to trash or erase, targets to retract, warnings).
 
-        The third list has warnings about what stays: transcripts, and the history of items that have moved.
-        It also names the received notes that go with a question.
+        The warnings name what stays, such as transcripts and the history of items that have moved. They also
+        name the notes that were received as answers and are deleted with their question.
         """
         view = self._publisher.people
         deletions: dict[str, _ErasureTarget] = {}
@@ -449,7 +452,7 @@ def _find_successor(db: sqlite3.Connection, result: RetractedItem) -> str | None
 
 
 def _erases_too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> bool:
-    """Tell whether the plans erase so much that members with a pkn before 0.4 could no longer sync."""
+    """Tell whether the plans erase so much that members on a release before 0.4 could no longer sync."""
     dropped = Counter(
         plan.state.circle or "" for plan in plans for record in plan.dropped if record.author != view.me
     )

@@ -17,7 +17,10 @@ from pkn_protocol.live.tree import StepTree
 from pkn_protocol.text.gaps import GAP
 
 _LEAF_NODE_TYPES = frozenset(("horizontal_rule", "hard_break", "image", "wiki_link", "math", "raw_inline"))
-"""ProseMirror node types that occupy one position. Other nodes occupy one position at each end."""
+"""ProseMirror node types that count as one position in a document.
+
+A container node counts one position for its start and one for its end.
+"""
 _MAX_POSITIONS = 2_000_000
 _WORD = re.compile(r"\w{4,}")
 _BAD_STEP_ERRORS = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
@@ -30,10 +33,13 @@ _UNTOUCHED_CELL: _Cell = "", False
 def recover_typed_text(
     tree: StepTree, tip: bytes, should_recover: Callable[[Batch], bool], remaining_text: str
 ) -> list[str]:
-    """Replay a draft's edits up to the id `tip`. List the text typed in batches that pass `should_recover`.
+    """Replay a shared draft's edits, and list the passages that selected edits have typed.
 
-    `remaining_text` is the page's text after an erasure. It is used to blank out erased words in pasted
-    passages.
+    The edits are stored in batches. `tip` is the id of the last batch to replay, and `should_recover` selects
+    the batches whose text is wanted.
+
+    `remaining_text` is the page's text after an erasure. It shows which words were erased, so that they can
+    be blanked out in pasted passages.
     """
     batches = tree.batches(tree.branch(tip))
     start = tree.start
@@ -42,7 +48,10 @@ def recover_typed_text(
     erased_words = others_words - set(_WORD.findall(remaining_text))
 
     def without_erased(text: str) -> str:
-        """Blank out erased words in `text` if at least half its words are by others, as after pasting."""
+        """Blank out the erased words in `text` if the text seems to be pasted.
+
+        A text seems pasted if at least half its words also occur in other people's text.
+        """
         words = _WORD.findall(text)
         if 2 * sum(word in others_words for word in words) < len(words):
             return text

@@ -1,4 +1,7 @@
-"""Search for words to erase in a team, its sections and the user's drafts, and a report of what stays."""
+"""Search of a team, its sections and the user's drafts for the words that an admin wants to erase.
+
+The search also reports the occurrences that will not be erased.
+"""
 
 from __future__ import annotations
 
@@ -51,9 +54,9 @@ _LEFTOVER_WARNINGS = {
 
 
 class WordSearch:
-    """One search for the words that an admin wants to erase, which plans an erasure for each page.
+    """One search for the words that an admin wants to erase. It plans an erasure for each page with hits.
 
-    With `is_verification`, the erasure is already done, and each hit is reported as a leftover.
+    With `is_verification`, the search checks a finished erasure, and reports each hit as a leftover.
     """
 
     def __init__(
@@ -83,7 +86,10 @@ class WordSearch:
         }
         self._confirmed_digests = None if request.shown is None else set(request.shown.split())
         self.digests = list[str]()
-        """A hash of the hits of each page or draft that is to be cleaned. A confirmation sends them back."""
+        """For each page or draft that is to be cleaned, a hash of its hits.
+
+        The client sends the hashes back with the user's confirmation, so that changed hits are noticed.
+        """
         self._problems = list[str]()
         self._unsearchable_files: dict[str, dict[Cid, str]] = {
             _UNSEARCHABLE_WARNING: {},
@@ -112,7 +118,10 @@ class WordSearch:
             )
 
     def replan(self, db: sqlite3.Connection, item: Cid) -> Erasure | None:
-        """Search a changed item again. Return its new plan, or None if no confirmed hits are left."""
+        """Search a changed item again and return its new plan.
+
+        Return None if the item has no hits left, or if its hits are no longer those that the user confirmed.
+        """
         self.plans = []
         self._search_items(db, [item])
         return self.plans[0][1] if self.plans else None
@@ -205,9 +214,10 @@ class WordSearch:
                 )
 
     def _search_legacy_drafts(self, db: sqlite3.Connection) -> None:
-        """Report the drafts of release 0.4 that contain the words.
+        """Report the drafts from release 0.4 that contain the words.
 
-        They cannot be cleaned here, because only an editor can turn their steps into text.
+        Those drafts cannot be cleaned here. They are stored as editing steps, which only the browser's editor
+        can turn into text.
         """
         cleaned_refs = {draft.id for draft in self.drafts.values()}
         for row in (candidate for candidate in draft_rows(db) if candidate.survived_drops is not None):
@@ -229,7 +239,7 @@ class WordSearch:
     def _decide_erasure(
         self, ref: str, title: str, circle: str, finding: WordSearchResult, *, can_erase: bool
     ) -> bool:
-        """Tell whether the words are to be erased in a page, and record the hits that stay as leftovers."""
+        """Tell whether to erase the words in a page. Record any hits that will not be erased as leftovers."""
         is_target = circle in self._target_circles
         make_leftover = partial(WordsLeft, ref, title, audience_label(self._view, circle))
         if finding.spared_hits and is_target:
@@ -253,7 +263,10 @@ class WordSearch:
         return will_erase
 
     def _is_confirmed(self, ref: str, title: str, hits: Sequence[WordHit]) -> bool:
-        """Tell whether the user's confirmation covers a page's hits. Edits of other lines do not matter."""
+        """Tell whether a page's hits are the same that the user confirmed.
+
+        Edits to lines without a hit do not matter.
+        """
         lines = sorted({(hit.before, hit.words, hit.after) for hit in hits})
         self.digests.append(digest := blake2b(repr((ref, lines)).encode(), digest_size=8).hexdigest())
         if self._confirmed_digests is None or digest in self._confirmed_digests:
@@ -262,10 +275,10 @@ class WordSearch:
         return False
 
     def _hits_for_display(self, hits: Sequence[WordHit], mask: str = GAP) -> tuple[WordHit, ...]:
-        """Shorten a list of hits for display, and mask the words unless this is a dry run.
+        """Shorten a list of hits for display, and mask the searched words unless this is a dry run.
 
-        In a dry run the user is about to decide, and must see them. Other output often ends in a script's
-        log.
+        In a dry run the user must see the words in order to decide. The output of a real run often ends up in
+        a script's log.
         """
         listed_hits = hits[:_MAX_HITS]
         mask_words = self._words.mask_in

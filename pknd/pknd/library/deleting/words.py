@@ -1,4 +1,7 @@
-"""Matching of the words that an admin erases, in a text as readers see it, in its URLs and in its source."""
+"""Matching of the words that an admin erases.
+
+The words are looked for in a text's rendered form, in its URLs, and in its source.
+"""
 
 from __future__ import annotations
 
@@ -23,33 +26,34 @@ _MIN_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""
 _CONTEXT_CHARS = 60
 _UNSPACED_SCRIPTS = lazy_pattern(f"[{UNSPACED_RANGES}\u1100-\u11ff\uac00-\ud7a3]")
-"""Scripts in which no space marks the end of a word. Korean counts too, since it appends particles."""
+"""Writing systems in which no space marks the end of a word.
+
+Korean is included, since it attaches particles to the ends of words.
+"""
 _EQUIVALENT_CHARS = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
 _SYNTAX_WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
-"""Generous pattern for the syntax between two letters of one word."""
+"""Loose pattern for the markup that may stand between two letters of a word, as in `pass**word**`."""
 _SPACE = re.compile(r"[^\S\n]*+(\n)?[^\S\n]*+")
 _NAME_IN_TAG = re.compile(r"""=\s*(?:"[^"]*"|'[^']*'|[^\s>]+)|([\w-]+)""")
 
 
 @value_class
 class Hit:
-    """One occurrence of the words, with the text before and after it in its line.
-
-    `source_spans` are its positions in the source. Syntax such as Markdown's may stand between them.
-    """
+    """One occurrence of the searched words, with the text before and after it on the same line."""
 
     before: str
     words: str
     after: str
     source_spans: tuple[tuple[int, int], ...]
+    """The occurrence's (begin, end) ranges in the source. There are several if markup interrupts it."""
     is_spared: bool
-    """Whether it is only a part of a longer word, and so is not erased."""
+    """Whether the occurrence is only a part of a longer word, and so is not erased."""
 
 
 class WordMatcher:
-    """Matcher for the words to erase. Ignores case, Unicode normalization, spacing and formatting.
+    """Matcher for the words to erase. It ignores case, Unicode normalisation, spacing and formatting.
 
-    Words of letters alone match only as whole words, unless `inside` is true.
+    A query that consists only of letters matches only whole words, unless `inside` is true.
     """
 
     def __init__(self, query: str, *, inside: bool = False) -> None:
@@ -75,21 +79,22 @@ class WordMatcher:
         return any(not hit.is_spared for text in texts if text for hit in self.find_hits(text))
 
     def erase_from(self, text: str, media_type: str = "text/plain") -> str:
-        """Put "[erased]" in place of the words. The syntax around and between them stays."""
+        """Replace the words by "[erased]". Any markup around and between the words is kept."""
         spans = sorted(span for hit in self.find_hits(text) if not hit.is_spared for span in hit.source_spans)
         is_markdown = spans and media_type == MARKDOWN
         gaps = markdown_gaps(text, spans) if is_markdown else ((*span, GAP) for span in spans)
         return TracedText(text).with_edits(gaps).text
 
     def mask_in(self, line: str) -> str:
-        """Replace the words by "…" in any spelling, also inside longer words."""
+        """Replace every spelling of the words by "…", even inside longer words."""
         spans = sorted(span for hit in self.find_hits(line) if not hit.is_spared for span in hit.source_spans)
         return self._pattern.sub("…", TracedText(line).with_edits((*span, "…") for span in spans).text)
 
     def find_hits(self, text: str) -> Iterator[Hit]:
         """Yield each occurrence of the words in a text once.
 
-        The text as readers see it is searched first, and decides whether a match is a whole word.
+        The rendered text is searched before the source. So the rendered text decides whether a match is a
+        whole word.
         """
         decoded = (source := TracedText(text)).decoded()
         if not any(self._prefilter.search(reading.text) for reading in {source, decoded}):

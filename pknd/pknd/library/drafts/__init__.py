@@ -1,1 +1,4 @@
-"""The user's unpublished texts: saving, listing and deleting them, also across erasures and moves."""
+"""The user's drafts (unpublished texts): saving, listing and deleting them.
+
+This package also updates a draft when its page has text erased, or moves to another audience.
+"""

@@ -20,7 +20,7 @@ from pknd.storage.store.drafts import DraftRow
 from pknd.storage.store.private_drafts import DraftCause, PrivateDraft, draft_files, private_drafts
 
 TREE_ID_PREFIX = "steps-"
-"""Prefix of the id of a draft that is stored only as a tree of editing steps."""
+"""Prefix for the id of a draft that has no saved text, but only the live editor's tree of editing steps."""
 
 
 def diff_from_published(before: str, after: str) -> str:
@@ -51,7 +51,10 @@ def describe_draft(db: sqlite3.Connection, draft: PrivateDraft, page: Page | Non
 
 
 def unsaved_trees(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
-    """List a page's step trees that no tab has saved as text, such as those of release 0.4."""
+    """List a page's step trees (stored live-editing histories) whose text no browser tab has saved.
+
+    Drafts from release 0.4 are of this kind.
+    """
     tabs = {tab for draft in private_drafts(db, page.state.item) for tab in draft_point_of(draft).clock}
     return [row for row in trees_to_keep(db, page) if tabs.isdisjoint(row.own_clock)]
 

@@ -74,7 +74,11 @@ async def save_words_as_note(
 def _find_deletion(
     db: sqlite3.Connection, env: Environment, item: Cid
 ) -> tuple[Record | None, str | None, bool]:
-    """Find the record that deleted a page, its surviving title, and whether its draft was to go too."""
+    """Look up how a page was deleted. Return (deleting record, remaining title, is intended).
+
+    The title is that of the page or of its copy after a move, and is None if both are gone. The last value is
+    true if the user erased the whole page on this device, and so wants its draft deleted too.
+    """
     query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
     deletion = next((decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
     states = [state_of(db, candidate) for candidate in (*successor_items(db, item), item)]
@@ -87,7 +91,10 @@ def _find_deletion(
 
 
 def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: DraftBase) -> DraftContent | None:
-    """Find the text that a draft began with. Release 0.4 kept it only in the tree of a shared draft."""
+    """Find the text that a draft started from.
+
+    Release 0.4 stored that text only with the editing steps of the shared draft, so look there too.
+    """
     if base.content is not None:
         return base.content
     for start in (stored_draft.tree.start for stored_draft in load_drafts(db, base.item)):
@@ -105,11 +112,14 @@ def leftover_draft_id(draft: PrivateDraft) -> str:
 def save_leftover_draft(
     db: sqlite3.Connection, env: Environment, item: Cid, draft: PrivateDraft, *, is_mixed: bool
 ) -> None:
-    """Save in a new draft what the private note cannot take: attached files, and a mixed text.
+    """Save what remains of a deleted page's draft as a new draft.
 
-    In a mixed text, only its writer can tell their own words from the page's.
+    The user's own words normally go into a private note. The new draft takes what that note cannot: the
+    attached files, and with `is_mixed` the whole text.
 
-    Unlike a note, a draft stays out of search, exports and the user's other machines.
+    `is_mixed` means that pkn cannot tell the user's words from the page's words. Only the user can separate
+    them. A draft suits such a text, because unlike a note it is not searched, exported or synced to the
+    user's other machines.
     """
     *_, is_intended = _find_deletion(db, env, item)
     if is_intended or not (is_mixed or draft_files(db, draft.id)):
@@ -141,7 +151,10 @@ def _plan_note(
 def recover_unsaved_typing(
     db: sqlite3.Connection, env: Environment, page: Page, numbers: Sequence[int]
 ) -> list[str]:
-    """Recover from stored step trees the text that the user typed and that no tab has saved."""
+    """Recover the text that the user typed in the live editor, and that no browser tab has saved.
+
+    The text is rebuilt from the stored editing steps of the shared drafts whose row numbers are in `numbers`.
+    """
     me = env.keys.author
     item = page.state.item
     remaining = "\n".join(

@@ -1,4 +1,8 @@
-"""Rebasing of a draft after its page was published from it, had text erased, or moved (SPEC, Live)."""
+"""Rebasing of a draft: carrying its changes over to the current text of its page (SPEC, Live).
+
+A draft's base is the text that the draft started from. A rebase is needed after some of the draft's edits
+were published, after text was erased in the page, and after the page moved to another audience.
+"""
 
 from __future__ import annotations
 
@@ -41,15 +45,15 @@ class RebaseStatus(Enum):
     STANDS = auto()
     """No erasure or move affects the draft."""
     MERGED = auto()
-    """The draft's base is gone, so its changes were merged onto the surviving text."""
+    """The text that the draft started from is gone. The draft was merged onto the page's current text."""
     WAITS = auto()
-    """The surviving text has not arrived."""
+    """The text that the draft must be merged onto has not arrived yet."""
     ENDED = auto()
-    """The page is gone, and the user can read no successor."""
+    """The page is gone, and has not moved to a copy that the user can read."""
 
 
 class DraftRebaser:
-    """Rebases drafts onto the current state of one page. It is valid within one read of the store."""
+    """Rebaser of drafts onto the current state of one page. Use an instance within one read transaction."""
 
     def __init__(self, db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId) -> None:
         self._db = db
@@ -58,7 +62,11 @@ class DraftRebaser:
         self.page = read_page(db, files, item, me)
 
     def find_base(self, draft: PrivateDraft, base: DraftBase, versions: tuple[Cid, ...]) -> DraftBase:
-        """Find the base of a draft whose form names `versions`. `base` is the last base sent to its tab."""
+        """Find a draft's base, the text and versions that the draft's changes apply to.
+
+        `versions` are the page's versions that the editor's form names. `base` is the base that was last sent
+        to the editor's browser tab.
+        """
         page = self.page
         point = draft_point_of(draft)
         is_current = set(versions) == set(page.state.text_merge.merged)
@@ -81,7 +89,7 @@ class DraftRebaser:
         return DraftBase(base.item, versions, level, self._to_content(text))
 
     def rebase(self, draft: PrivateDraft, base: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
-        """Rebase a draft onto its page's current text, or onto the successor of a page that has moved."""
+        """Rebase a draft onto its page's current text. If the page has moved, use the page's new copy."""
         page = self.page
         state = self.page.state
         level = self.page.level
@@ -131,7 +139,11 @@ class DraftRebaser:
         return merged, RebaseStatus.MERGED
 
     def rebase_copy(self, draft: PrivateDraft, origin: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
-        """Remove from a new text the words copied from the page that are now erased or restricted."""
+        """Update the draft of a new text that began as a copy of this page.
+
+        Copied words are removed if they have since been erased from the page, or if the user has lost access
+        to the page.
+        """
         state = self.page.state
         present = draft.content
         start = origin.content or DraftContent()
@@ -188,14 +200,21 @@ class DraftRebaser:
         return is_missing or self.page.level > base.level or self.page.has_erased(base.versions)
 
     def _had_erased_words(self, base: DraftBase) -> bool:
-        """Tell whether words were erased from a base. Use the drops, since a moved page has no level."""
+        """Tell whether an admin erased words from the versions that a draft started from.
+
+        This checks the `drop` records and not the page's erasure level, since a moved page has no level.
+        """
         return any(set(drop.record.replaces) & set(base.versions) for drop in self._word_drops())
 
     def _word_drops(self) -> list[Drop]:
         return [drop for drop in drops_of(self._db, self.page.state.item, by_admins=True) if drop.cleaned]
 
     def _was_copied(self, draft: PrivateDraft, base: DraftBase) -> bool:
-        """Tell whether an admin copied a late edit's lines and erased it. That raises no level."""
+        """Tell whether an admin copied lines of the draft into the page, and erased the draft's source edit.
+
+        The source is a late edit, one that was written without knowing of an erasure of words. Erasing a late
+        edit does not raise the page's erasure level, so this case needs its own check.
+        """
         if base.content is None or len(load_versions(self._db, draft.late_versions)) == len(
             draft.late_versions
         ):
@@ -205,9 +224,9 @@ class DraftRebaser:
         return current is not None and not added_lines.isdisjoint(self._to_content(current).text.splitlines())
 
     def _remove_published_edits(self, draft: PrivateDraft, base: DraftBase) -> PrivateDraft:
-        """Rebase a draft whose batches have been published, keeping only the typing outside those batches.
+        """Rebase a draft whose live-editing changes have been published, keeping only its other changes.
 
-        Otherwise lines would appear twice.
+        Without this, the published lines would appear twice.
         """
         point = draft_point_of(draft)
         state = self.page.state
@@ -254,7 +273,11 @@ class DraftRebaser:
         *,
         level_has_risen: bool,
     ) -> DraftContent:
-        """Merge the texts without their hidden comments, which could otherwise land in code and be read."""
+        """Merge the changes from `start` to `present` into the page's `current` text.
+
+        Hidden comments are taken out for the merge, and put back afterwards. A merge could otherwise move a
+        comment into a code block, where readers would see it.
+        """
 
         def strip_comments(content: DraftContent) -> DraftContent:
             return replace(

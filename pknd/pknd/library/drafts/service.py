@@ -43,34 +43,34 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
 _REMEMBER_GONE_MS = 10 * 60_000
-"""How long to remember when a page was first found gone. After that, a tab waits for a successor again."""
+"""How long to remember the time at which a page was first found to be gone.
+
+That time starts a short wait for the page's new copy, in case the page has moved. Once the time is forgotten,
+the wait starts again.
+"""
 
 
 @value_class
 class DraftForm:
-    """A draft as its editor submitted it.
-
-    `versions` are the page's versions that the editor names. `opened_stamp` is the stamp that the draft had
-    when the editor opened it.
-    """
+    """A draft as the browser's editor submitted it."""
 
     draft: PrivateDraft
     versions: tuple[Cid, ...] = ()
+    """The versions of the page that the editor says it is editing."""
     opened_stamp: str = ""
+    """The draft's `stamp` (browser tab and number of its last save) when the editor opened the draft."""
 
 
 @value_class
 class RebasedDraft:
-    """A draft after it was rebased onto its page.
-
-    `original_base` is the base of the text as it was submitted. `is_redundant` means that it has no changes
-    left to publish.
-    """
+    """A draft after its changes were carried over to the current text of its page."""
 
     draft: PrivateDraft
     status: RebaseStatus = RebaseStatus.STANDS
     is_redundant: bool = False
+    """Whether the draft has no changes left to publish."""
     original_base: DraftBase | None = None
+    """The text and versions that the draft was based on before this rebase."""
     page: Page | None = None
 
 
@@ -83,13 +83,13 @@ class Drafts:
         self._items = items
         self._live = live
         self.lock = asyncio.Lock()
-        """Lock that is held from reading a draft until it is written."""
+        """Lock that is held from reading a draft until writing it back."""
         self.drafted_items: set[str] = set()
-        """Ids of the items with unpublished changes. Kept in memory, since each page view needs them."""
+        """Ids of the items with unpublished changes. The set is in memory, since every page view needs it."""
         self._gone_since: dict[Cid, int] = {}
 
     async def build_base(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> DraftBase:
-        """Build the base for a new draft from the text and versions that an editor opens."""
+        """Build a new draft's base (its starting point) from the text and versions that an editor opens."""
 
         def read_level(db: sqlite3.Connection) -> int:
             if not all(time_of(db, cid) for cid in versions):
@@ -105,7 +105,7 @@ class Drafts:
         return await self._env.store.read(partial(self._rebase_form, form=form))
 
     async def rebase_when_ready(self, form: DraftForm) -> RebasedDraft:
-        """Rebase a form's draft, waiting briefly for a text or a successor page that has not arrived yet."""
+        """Rebase a form's draft. Wait briefly if the page's text or a moved page's copy is missing."""
         results: list[RebasedDraft] = []
 
         async def has_arrived() -> bool:
@@ -177,7 +177,11 @@ class Drafts:
         file_names: Collection[str] = (),
         new_files: Mapping[DraftFile, bytes] | None = None,
     ) -> RebasedDraft:
-        """Store a form's draft with the attached files `file_names`. `new_files` has those not stored yet."""
+        """Store a form's draft and its attached files.
+
+        `file_names` names all the attached files. `new_files` has the contents of the files that are not
+        stored yet.
+        """
 
         def write(db: sqlite3.Connection) -> None:
             draft = rebased.draft
@@ -205,9 +209,10 @@ class Drafts:
             schedule_erasure(db)
 
     def _release_trees(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
-        """Mark the user's batches in a draft as published.
+        """Mark the user's live-editing changes that a draft contains as published.
 
-        A step tree with no further batches by the user can then be deleted.
+        A step tree (the stored history of a live-editing session) can be deleted once it has no unpublished
+        changes by the user.
         """
         if rebased.original_base is not None:
             mark_batches_published(
@@ -221,12 +226,15 @@ class Drafts:
             schedule_erasure(db)
 
     async def delete(self, rebased: RebasedDraft) -> None:
-        """Delete a published or discarded draft, and withdraw the late versions that it came from."""
+        """Delete a draft that was published or discarded.
+
+        If the draft was made from late versions (edits that missed an erasure), withdraw those versions too.
+        """
         async with self.lock:
             await self.delete_while_locked(rebased)
 
     async def delete_while_locked(self, rebased: RebasedDraft) -> None:
-        """Delete a draft and withdraw its late versions. The caller must hold `lock`."""
+        """Delete a draft as `delete` does. The caller must hold `lock`."""
         draft = rebased.draft
         if draft.late_versions and draft.base is not None:
             await retry_on_conflict(
@@ -243,7 +251,10 @@ class Drafts:
         (self.drafted_items.add if has_any else self.drafted_items.discard)(cid_text(item))
 
     async def keep_own_words(self, rebased: RebasedDraft, item: Cid) -> Cid | None:
-        """Delete a draft whose page is gone. Return the private note with the user's words, if any."""
+        """Delete a draft whose page is gone, and save the user's own words from it as a private note.
+
+        Return the note's id, or None if there is no note.
+        """
         draft = rebased.draft
         base = rebased.original_base
         start = await self._env.store.read(lambda db: find_base_content(db, draft, base) if base else None)
@@ -263,11 +274,19 @@ class Drafts:
         return await save_words_as_note(self._env, self._publisher, item, passages, delete)
 
     async def find_leftover(self, draft: PrivateDraft) -> PrivateDraft | None:
-        """Find the new draft in which `keep_own_words` saved the files or mixed text of `draft`."""
+        """Find the new draft in which `keep_own_words` saved the remains of `draft`.
+
+        The remains are the attached files, and a text in which the user's words could not be told from the
+        page's.
+        """
         return await self._env.store.read(lambda db: stored.private_draft(db, leftover_draft_id(draft)))
 
     async def discard(self, name: str, form: DraftForm | None = None) -> Draft:
-        """Discard a draft. `form` is its open editor, which may have more typing than was saved."""
+        """Discard a draft.
+
+        If an editor has the draft open, `form` is the editor's state. It may include typing that was not
+        saved.
+        """
         store = self._env.store
         view = self._publisher.people
 
@@ -341,7 +360,11 @@ class Drafts:
         return await self._env.store.read(lambda db: stored.read_draft_file(db, draft_id, name))
 
     async def record_early_file(self, file: Cid, item: Cid) -> None:
-        """Record a file that is published before its page, for the colleagues in the editor."""
+        """Remember a file that was published during live editing of the page `item`.
+
+        Such a file is published before the text that embeds it, so that colleagues in the editor can see the
+        file.
+        """
         await self._env.store.write(lambda db: stored.put_early_file(db, file, item))
 
     def _pending_drafts(self, db: sqlite3.Connection, item: Cid | None) -> list[RebasedDraft]:
@@ -365,13 +388,16 @@ class Drafts:
 
 
 def _is_superseded(stamp: str, other: str) -> bool:
-    """Tell whether `other` is the stamp of a later save by the same tab."""
+    """Tell whether `other` marks a later save than `stamp`, by the same browser tab.
+
+    A stamp has the form `TAB.NUMBER`.
+    """
     (tab, _, number), (other_tab, _, other_number) = stamp.partition("."), other.partition(".")
     return tab == other_tab and (len(number), number) < (len(other_number), other_number)
 
 
 def _add_legacy_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
-    """Add the vector clock to a draft from an editor of release 0.4, which only counted the batches."""
+    """Add a vector clock to a draft from an editor of release 0.4, which only counted its edit batches."""
     match note := read_live_state(draft):
         case {"key": str(key), "count": int(count)} if draft.base is not None and "clock" not in note:
             for tree in (
@@ -386,7 +412,7 @@ def _add_legacy_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDra
 
 
 def _prepare_for_resuming(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
-    """Add what the editor needs to resume a draft, such as whether its steps are still stored."""
+    """Add what the editor needs to resume a draft, such as whether the draft's editing steps still exist."""
     point = draft_point_of(draft)
     rows = draft_rows(db, draft.base.item) if draft.base else []
     if not point.is_ahead:

@@ -34,14 +34,20 @@ from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.links import linking_items
 
 _TREE_GRACE_MS = 10 * 60_000
-"""How long to keep a step tree after its last tab. That tab may still reconnect, or submit its form."""
+"""How long to keep the editing steps of a shared draft that no browser tab has open any more.
+
+The last tab may still reconnect, or submit its form.
+"""
 _SAVE_GRACE_MS = 3000
-"""Time for a tab to save its text after its last batch."""
+"""Time that a browser tab gets to save its text, after it sent its last batch of edits."""
 _GATHER_SECONDS = 0.5
 
 
 class DraftSweeper:
-    """Background loop that rebases or deletes stored drafts, their step trees and their unused files."""
+    """Background loop that rebases stored drafts, and deletes the drafts that are no longer needed.
+
+    It also deletes their step trees (stored live-editing histories) and their unused files.
+    """
 
     def __init__(
         self, env: Environment, publisher: Publisher, items: Items, live: LiveEditing, drafts: Drafts
@@ -53,7 +59,7 @@ class DraftSweeper:
         self._drafts = drafts
         self._retry_delays: list[float] = []
         self._failed_files: set[Cid] = set()
-        """Files that could not be withdrawn. The daemon tries again at its next start."""
+        """Files that could not be retracted or made private. The daemon tries again at its next start."""
 
     async def run(self) -> None:
         store = self._env.store
@@ -158,7 +164,10 @@ class DraftSweeper:
                 self._retry_delays.append(SUCCESSOR_WAIT_SECONDS)
 
     async def _withdraw_stranded_files(self, item: Cid) -> None:
-        """Make the files in a moved page's draft private. Publishing it copies them for the new readers."""
+        """Make private the files that the user attached in a draft of a page that has since moved.
+
+        When the draft is published, the files are copied for the page's new readers.
+        """
 
         def read(db: sqlite3.Connection) -> list[AttachmentPlan]:
             files = {
@@ -187,7 +196,7 @@ class DraftSweeper:
                 self._failed_files.add(file)
 
     async def _sweep_files(self, item: Cid) -> None:
-        """Retract the files that were shared in the editor, and that no version or draft shows."""
+        """Retract the files that were shared during live editing, but that no version or draft embeds."""
 
         def read(db: sqlite3.Connection) -> dict[Cid, bool]:
             if not (files := set(stored.early_files(db, item)) - self._failed_files):
@@ -214,7 +223,10 @@ class DraftSweeper:
 
 
 def _is_saved_by_other_tab(db: sqlite3.Connection, draft: PrivateDraft) -> bool:
-    """Tell whether another tab of the same shared draft has saved all of this one's text."""
+    """Tell whether `draft` is a duplicate, because another browser tab has saved all of its text.
+
+    Both tabs must have been editing the same shared draft.
+    """
     point = draft_point_of(draft)
     comments = set(comments_in(draft.content.text))
     if draft.base is None or point.is_ahead or not point.clock or draft.late_versions:

@@ -52,7 +52,10 @@ from pknd.storage.store.records.states import current_version, state_of
 _FETCH_SECONDS = 10.0
 _CATCH_UP_SECONDS = 30
 _RETRY_SECONDS = 60.0
-"""Retry interval for an edit whose files are missing. No event says when a friend has them."""
+"""Retry interval for a suggested edit whose attached files are missing.
+
+Polling is needed, since no event tells when a friend's computer can supply the files.
+"""
 _GATHER_SECONDS = 0.05
 
 
@@ -65,14 +68,17 @@ class SuggestionDecider:
         self._items = items
         self._lock = asyncio.Lock()
         self._checked_pages: dict[Cid, tuple[int, int]] = {}
-        """For each page, the count and the last row id of its records at the last check."""
+        """For each page, (number of records, highest row id) at the last check.
+
+        A page whose numbers are unchanged is not checked again.
+        """
 
     async def accept(
         self, ref: str, request: MergeRequest, *, timeout_s: float, is_automatic: bool = False
     ) -> Merged:
         """Publish a reader's suggested edit as the item's next version.
 
-        With `is_automatic`, a title conflict or a missing attachment stops it.
+        With `is_automatic`, raise DomainError if the titles conflict or an attachment is missing.
         """
         store = self._env.store
         async with self._lock:

@@ -185,7 +185,10 @@ class AttachmentService:
         return EditWithFiles(request, tuple(uploads), tuple(notes))
 
     async def attach_from_draft(self, ref: str, change: EditWithFiles) -> EditWithFiles:
-        """Copy for a moved page's readers the files that the user attached before learning of the move."""
+        """Copy a draft's attachments for the page's new readers, if the page has moved to another audience.
+
+        The user attached these files before learning of the move, so they do not have the page's audience.
+        """
         request = change.request
         store = self._store
         if request.path is None and "pkn:" not in (request.text or ""):

@@ -87,7 +87,7 @@ def load_content(store: Store, version: StoredRecord, people: PeopleView) -> Par
 def draft_copy(store: Store, version: StoredRecord, audience: str, people: PeopleView) -> UnsignedVersion:
     """Draft a copy of an item for a new audience. The content gets a new encryption key. Blocking.
 
-    Raises DomainError if the content is not on this machine, or too large to copy.
+    Raise DomainError if the content is not on this machine, or is too large to copy.
     """
     old_item = version.record.item_id
     parsed = load_content(store, version, people)
@@ -110,7 +110,7 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
 
 
 def _awaits_saved_article(db: sqlite3.Connection, version: StoredRecord, people: PeopleView) -> bool:
-    """Tell whether a bookmark's saved article is missing here, and another own device may have it."""
+    """Tell whether a bookmark's saved article is missing here, but may be on the user's other devices."""
     if not has_page(version.record) or saved_page(db, version.record):
         return False
     other_devices = set(devices_of(db, people.me)) - {DEVICE.get(db)}
@@ -144,7 +144,7 @@ def draft_moved_notice(db: sqlite3.Connection, heads: list[StoredRecord], new_it
 
 
 def draft_restoration(store: Store, notice: StoredRecord, people: PeopleView) -> UnsignedVersion:
-    """Draft a version that gives a moved item its content back. Blocking.
+    """Draft a version that undoes a move, by restoring the original item's content. Blocking.
 
     `notice` is the item's current version, which only says "This has moved".
     """

@@ -30,13 +30,16 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
-"""Item kinds that an excerpt keeps from its original. An excerpt of any other kind becomes a note."""
+"""Kinds of item whose excerpts have the same kind. An excerpt of any other item becomes a note."""
 _OLD_CLIENT_HINT = "with a pkn before 0.3, publish the text as a new note instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
 
 
 def capture_cutting(original: StoredRecord, request: CutRequest) -> ParsedContent:
-    """Parse the passage that the user chose from an item. Blocking. Raises DomainError if it has no text."""
+    """Parse the text of a cutting, the excerpt that the user chose from an item. Blocking.
+
+    Raises DomainError if the excerpt has no text.
+    """
     item = original.record.body
     if not isinstance(item, Item):
         raise DomainError(
@@ -70,7 +73,10 @@ def draft_cutting(
     people: PeopleView,
     default_audience: str,
 ) -> tuple[UnsignedVersion, tuple[str, ...]]:
-    """Draft a new item from a passage of another item. Also return warnings about who can read it."""
+    """Draft a new item from a passage of another item.
+
+    Return the draft, and warnings about who can read the new item.
+    """
     # This refuses to leak another person's non-public text. A wider audience needs the user's confirmation.
     audience, notes = _choose_audience(
         original, state, parsed, request.audience, people=people, default_audience=default_audience

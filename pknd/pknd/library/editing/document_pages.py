@@ -65,18 +65,20 @@ _FETCH_SECONDS = 30.0
 
 @value_class
 class ConversionResult:
-    """Result of converting a file into a page.
-
-    `record` is the page's version. If it is None, the caller publishes the file as it is.
-    """
+    """Result of converting a file into a page."""
 
     record: Record | None = None
+    """The page's version. None if nothing was converted, so the caller publishes the file as it is."""
     notes: tuple[str, ...] = ()
+    """Warnings for the user."""
     is_unchanged: bool = False
 
 
 class DocumentConverter:
-    """Service that previews documents and converts them into pages, with pictures and original attached."""
+    """Service that previews documents and converts them into pages.
+
+    A document's pictures and its original file become attachments of the page.
+    """
 
     def __init__(
         self,
@@ -93,6 +95,7 @@ class DocumentConverter:
         self._media = media
 
     async def layout(self, ref: str) -> Facts | None:
+        """Render the document `ref` for its preview."""
         return await self._media.render_document(await self._env.store.read(lambda db: find_item(db, ref)))
 
     async def picture(self, ref: str, number: str) -> tuple[str, bytes] | None:
@@ -180,9 +183,10 @@ class DocumentConverter:
         return not has_reader_role(people, audience) if audience in people.circles else is_own
 
     async def convert_stored_file(self, ref: str, link_targets: Mapping[str, str]) -> ConversionResult:
-        """Publish the stored file `ref` as a page for the same readers, or reuse one made from it before.
+        """Convert the stored file `ref` into a page, and publish the page for the file's readers.
 
-        `link_targets` maps each link in the file to the id of the item that the link points to.
+        If the file was converted before, return the existing page instead. `link_targets` maps each link in
+        the file to the id of the item that the link points to.
         """
         file, state = await self._env.store.read(lambda db: find_with_state(db, ref))
         record = file.record
@@ -261,9 +265,10 @@ class DocumentConverter:
 def _find_uploaded_pictures(
     db: sqlite3.Connection, draft: UnsignedVersion, page: ConvertedPage
 ) -> dict[str, Cid]:
-    """Map file name to item id for each picture of `page` that an earlier version has already uploaded.
+    """Find the pictures of `page` that were already uploaded with a version that `draft` replaces.
 
-    The earlier versions are those that `draft` replaces. Pictures with equal names have equal content.
+    Return a map from file name to item id. Comparing names is enough, because pictures with equal names have
+    equal content.
     """
     earlier_versions = (
         stored.record for version_id in draft.replaces if (stored := get_record(db, version_id))

@@ -43,7 +43,10 @@ _LIST_OR_TABLE_ROW = re.compile(r"\s*(?:[-*+] |\d+[.)] |\|)")
 
 
 def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
-    """Turn a request to append into a request with the full text. Lists and tables get no blank line."""
+    """Turn a request to append some text into an edit request that has the item's whole new text.
+
+    A blank line is put before the appended text, unless that text continues a list or a table.
+    """
     added = (request.append or "").strip("\r\n")
     text = (item.text or "").rstrip("\r\n")
     if not added.strip() or request.path or request.text is not None or request.restore:
@@ -135,7 +138,10 @@ def apply_edit(
 def _warn_of_ignored_fields(
     version: StoredRecord, parsed: ParsedContent, request: EditRequest
 ) -> tuple[str, ...]:
-    """Warn about front matter fields that the edit ignores, such as `title:` if the request sets another."""
+    """Warn about the front matter fields that an edit ignores.
+
+    For example, `title:` is ignored if the request gives a different title.
+    """
     if request.text is None or parsed.media_type == "text/html":
         return ()
     differs = {
@@ -152,7 +158,7 @@ def _warn_of_ignored_fields(
 def _warn_of_overwriting(
     store: Store, version: StoredRecord, request: EditRequest, view: PeopleView
 ) -> tuple[str, ...]:
-    """Warn if the user downloaded the item as a file, and this edit overwrites others' changes since then."""
+    """Warn if an edit overwrites changes that others made after the user downloaded the item as a file."""
     if request.shown or request.base or request.restore or (request.path is None and request.text is None):
         return ()
     item = version.record.item_id
@@ -178,9 +184,10 @@ def _parse_new_content(item: Item, request: EditRequest) -> ParsedContent:
 def _choose_title(
     store: Store, item: Item, parsed: ParsedContent, request: EditRequest, old_text: str | None
 ) -> tuple[str, bool | None]:
-    """Choose an item's title after an edit.
+    """Choose an item's title after an edit. Return the title and a flag.
 
-    Also return True if a person chose the title, False if pkn generated it, and None if that does not change.
+    The flag is True if a person chose the title, and False if pkn generated the title. None means that the
+    item keeps its previous flag.
     """
     has_new_content = request.path is not None or request.text is not None
     # An editor sends the title that it showed. A suggestion sends the title that pkn generated for it.

@@ -72,7 +72,8 @@ def _merge_across_audience_change(
 ) -> ItemText | None:
     """Merge a re-imported file with the edits made in pkn, if the item's audience changed in between.
 
-    That change gave the item a new id, and the merge base has the old id. Return None if no merge results.
+    An audience change gives an item a new id. So the common ancestor of the file and the edits is a version
+    under the item's old id. Return None in any other case, and if the merge fails.
     """
     # The item got other readers, and so a new id. The merge's base is a version under the old id.
     earlier_items = {notice.record.item_id for notice in earlier_notices(db, file_version.record.item_id)}

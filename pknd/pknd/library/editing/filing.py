@@ -1,6 +1,7 @@
 """Moving of items between folders, and saving of folder titles and sort order.
 
-Each change is published as a `place` record, which neither changes nor reveals an item's text.
+Each change is published as a `place` record. Such a record holds an item's or folder's position or a folder's
+title, so it neither changes nor reveals an item's text.
 """
 
 from __future__ import annotations
@@ -38,13 +39,15 @@ CLOCK_AHEAD_REASON = (
 
 @dataclass(slots=True)
 class FolderChanges:
-    """Unsaved changes to a folder tree: new folders for items, new sort order, and new folder titles.
+    """Unsaved changes to folder trees: moves of items, new sort order, and new folder titles.
 
-    Each circle has a tree, and so has the user. `folders` is keyed by (tree id, folder path).
+    Each circle (team) has one folder tree, and the user has one of their own.
     """
 
     items: dict[Cid, Placement] = field(default_factory=dict)
+    """The new folder and sort key of each item, by item id."""
     folders: dict[tuple[str, str], Placement] = field(default_factory=dict)
+    """The new title and sort key of each folder, by (tree id, folder path)."""
 
     def set_folder(self, tree: str, path: str, **settings: str | None) -> None:
         self.folders[tree, path] = replace(self.folders.get((tree, path), Placement(folder=path)), **settings)  # type: ignore[arg-type]

@@ -1,7 +1,8 @@
 """Background task that publishes the merged text of concurrent edits as a new version, called a join.
 
-Normally each reader merges the edits locally, which needs their common ancestor version.
-A circle member without access to the old versions needs the join instead (SPEC, Pages, Merging).
+Normally each reader's machine merges the edits itself. That needs the version on which both edits are based.
+A team member who cannot decrypt old versions lacks that version, and so needs the join (SPEC, Pages,
+Merging).
 """
 
 from __future__ import annotations
@@ -29,14 +30,20 @@ from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.states import state_of
 
 TURN_SECONDS = 5.0
-"""Delay between the authors' turns to publish a merged version, so that usually only one does."""
+"""Time that each author waits for the previous author to publish a merged version.
+
+The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
+"""
 _GATHER_SECONDS = 0.5
 _CATCH_UP_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
 _TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
 
 _ReadableEpochs = Mapping[str, set[frozenset[bytes]]]
-"""For each circle, the sets of epochs readable by members who lack access to its full history."""
+"""For each circle, what its members without access to the full history can decrypt.
+
+Each inner set has the epochs (periods of one circle key) that one such member can decrypt.
+"""
 
 
 class JoinPublisher:
@@ -48,7 +55,7 @@ class JoinPublisher:
         self._deadlines: dict[tuple[Cid, ...], float] = {}
         """For each set of concurrent versions, the time at which this device publishes their merge.
 
-        It does so only if no peer has by then.
+        The deadline is dropped if a peer publishes the merge first.
         """
 
     async def run(self, sync: Sync) -> None:
@@ -120,9 +127,10 @@ class JoinPublisher:
     def _queue_position(
         self, db: sqlite3.Connection, state: ItemState, readable_epochs: _ReadableEpochs
     ) -> int | None:
-        """Return this machine's place in the queue of authors who may publish an item's merged text.
+        """Return this machine's position in the queue of authors who may publish an item's merged text.
 
-        0 means at once. Return None if no member needs the merged version, or the user may not publish it.
+        At position 0 the machine publishes at once. Return None if no member needs the merged version, or if
+        the user may not publish that version.
         """
         merged = state.text_merge.merged
         keys = self._env.keys

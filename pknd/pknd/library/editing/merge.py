@@ -133,9 +133,10 @@ def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view
 def find_discarded_versions(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: MergeRequest, me: AuthorId
 ) -> tuple[Sequence[str], Sequence[str]]:
-    """Detect a merge request that keeps the current text as it is, and so discards the conflicting versions.
+    """Find the conflicting versions that a merge request discards by leaving the current text unchanged.
 
-    Return the references of (kept versions, discarded versions). Both are empty for any other merge.
+    Return two lists of version ids: the kept versions, and the discarded versions. Both lists are empty for
+    any other kind of merge request.
     """
     if request.text is None or request.title is not None:
         return (), ()
@@ -228,7 +229,7 @@ def _check_related(target: StoredRecord, other: StoredRecord, ancestry: Ancestry
 
 
 def _check_readers(target_version: StoredRecord, other: StoredRecord, me: AuthorId) -> None:
-    """Refuse a merge that would show a text to more people than its author chose."""
+    """Refuse a merge that would show the text of `other` to people outside its author's chosen audience."""
     audience = other.record.audience or PUBLIC
     target = target_version.record.audience or PUBLIC
     is_same_team = audience == target and name_in(target) is not None

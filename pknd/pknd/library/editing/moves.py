@@ -1,4 +1,7 @@
-"""Planning of a move, which gives an item or a folder a new parent folder, position or folder title."""
+"""Planning of a move, which puts an item or a folder into another folder or at another position.
+
+A move can also set the title of a folder.
+"""
 
 from __future__ import annotations
 
@@ -29,11 +32,13 @@ from pknd.storage.store.records.trees import Child, FolderEntry, TreeReader, sor
 
 @dataclass(slots=True)
 class Move(FolderChanges):
-    """Planned move of an item or a folder. The `moved_items` change folder, other items only their rank."""
+    """Planned move of an item or a folder."""
 
     destination: str = TOP
     moved_items: set[Cid] = field(default_factory=set)
+    """The items that change folder. A neighbour that only gets a new sort key is not among them."""
     notes: list[str] = field(default_factory=list)
+    """Messages for the user about side effects of the move."""
 
 
 def plan_move(db: sqlite3.Connection, view: PeopleView, request: MoveRequest, now: int) -> Move:
@@ -127,7 +132,8 @@ class _MovePlanner:
     def _rename_folder(self, reader: TreeReader, old: str, new: str) -> None:
         """Plan to rename the folder `old` to `new` by moving all its items, keeping their order.
 
-        The folder keeps its title and position, in the user's folder tree and in each affected circle's.
+        The folder keeps its title and position. That applies to the user's own folder tree, and to the tree
+        of each circle that has items in the folder.
         """
         move = self.move
         moved_folders = set[tuple[str, str]]()
@@ -179,7 +185,7 @@ class _MovePlanner:
     ) -> None:
         """Plan where `moved` sorts in the folder `parent`: first, or beside the entry that the user named.
 
-        `moved` is an item id or a folder path. `former` is that folder's path before the move.
+        `moved` is an item id or a folder path. If `moved` is a folder, `former` is its path before the move.
         """
         children = reader.children(parent)
         neighbour = self._neighbour
@@ -217,7 +223,10 @@ class _MovePlanner:
         view = self._view
 
         def is_shared(key: EntryKey) -> bool:
-            """Tell whether `key` is a circle's item in the user's own tree. Both trees share its sort key."""
+            """Tell whether `key` is a circle's item that is being sorted in the user's own folder tree.
+
+            Such an item has only one sort key, so a change also reorders the circle's tree.
+            """
             if isinstance(key, str) or reader.tree != OWN_TREE:
                 return False
             return state_of(self._db, key).circle is not None
@@ -250,9 +259,11 @@ class _MovePlanner:
     def _use_default_order(
         self, parent: str, children: Sequence[Child], order: Sequence[EntryKey], moved: EntryKey
     ) -> None:
-        """Clear the sort key of `moved`, so that the default order puts it after the entry the user named.
+        """Clear the sort key of `moved`, so that the default order puts it after the chosen neighbour.
 
-        This is for an entry that has no sort key and that the user may not move. Such entries sort last.
+        This is needed if the neighbour has no sort key, and the user may not give the neighbour one. Entries
+        without a sort key come last, in the default order.
+
         Raises DomainError if the default order differs from the wanted `order`.
         """
         other_keys = set(order) - {moved}
@@ -271,7 +282,7 @@ class _MovePlanner:
         )
 
     def _warn_of_team_folders(self, path: str) -> None:
-        """Warn that only the user's own folder changed, if a circle also has a folder at `path`."""
+        """If a circle also has a folder at `path`, warn that the move changed only the user's own folder."""
         circles = (
             circle for circle in self._view.circles if self._reader_for_audience(circle).has_items_in(path)
         )
@@ -281,9 +292,11 @@ class _MovePlanner:
             )
 
     def _reader_for_item(self, state: ItemState) -> TreeReader:
-        """Choose the folder tree in which to reorder an item: a circle's tree or a person's.
+        """Choose the folder tree in which to reorder an item, and return a `TreeReader` for that tree.
 
-        A circle's item defaults to the circle's, unless the user puts their own item beside one outside it.
+        By default, a circle's item is reordered in the circle's tree. The exception is an item that the user
+        created and now puts beside an entry from outside the circle. That item is reordered in the user's own
+        tree.
         """
         neighbour = self._neighbour
         if self._audience is not None:

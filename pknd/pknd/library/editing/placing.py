@@ -16,7 +16,8 @@ from pknd.storage.store.records.states import current_version
 def draft_placement(db: sqlite3.Connection, state: ItemState, placement: Placement) -> UnsignedRecord:
     """Draft a `place` record, which moves an item to a folder, or into or out of the trash.
 
-    The newest such change wins, so the record is dated after the previous one. It expires with the item.
+    The newest `place` record wins, so the new record is dated after the previous one. The record expires when
+    the item does.
     """
     head = current_version(db, state.item)
     return UnsignedRecord(
@@ -31,9 +32,9 @@ def draft_placement(db: sqlite3.Connection, state: ItemState, placement: Placeme
 
 
 def draft_trashing(db: sqlite3.Connection, state: ItemState, heads: tuple[Cid, ...]) -> UnsignedRecord:
-    """Draft a `place` record that puts an item's `heads` into the trash.
+    """Draft a `place` record that moves an item to the trash. `heads` are the item's current versions.
 
-    An item that was trashed together with a folder stays with that folder.
+    If the item is already in the trash as part of a folder, it remains part of that trashed folder.
     """
     old_trash_record = get_record(db, Cid(state.trash.id)) if state.is_trashed else None
     old_placement = read_placement(old_trash_record.record) if old_trash_record else Placement()

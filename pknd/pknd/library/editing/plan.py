@@ -30,27 +30,32 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 @value_class
 class SharedEdit:
-    """Extra data for publishing a shared draft: the versions that it builds on, and the people who typed."""
+    """Extra data for publishing a shared draft, a text that several people can edit at once."""
 
     bases: tuple[Cid, ...]
+    """The versions that the draft builds on."""
     writers: tuple[AuthorId, ...]
+    """The people other than the user whose edits are being published."""
     draft_field: bytes
+    """The value of the new version's `draft` field: the draft's id and its vector clock."""
     is_by_others: bool
-    """Whether other people could type in the draft. The author names on their changes are not verified."""
+    """Whether other people were able to type in the draft.
+
+    `writers` cannot tell that, because the author names on a draft's changes are not verified.
+    """
 
 
 @value_class
 class EditPlan:
-    """Data needed to publish an edit.
-
-    `base_version` is the newest version that the edit builds on. `item` and `text` are the content before the
-    edit, merged if the edit builds on several concurrent versions.
-    """
+    """Data needed to publish an edit."""
 
     state: ItemState
     base_version: StoredRecord
+    """The newest version that the edit builds on."""
     item: Item
+    """The item's fields before the edit. The titles and tags of concurrent versions are merged."""
     text: str | None
+    """The item's text before the edit. The texts of concurrent versions are merged."""
     request: EditRequest
     replaces: tuple[Cid, ...]
     kind: ItemKind
@@ -66,10 +71,11 @@ def plan_edit(
     view: PeopleView,
     shared_edit: SharedEdit | None = None,
 ) -> EditPlan:
-    """Plan an edit of the version `target`: find the text that it starts from, and the versions it replaces.
+    """Plan an edit of the version `target`: find the edit's starting text and the versions it replaces.
 
     Raises:
-        DomainError: there is no such version, restoring it changes nothing, or the user may not edit it.
+        DomainError: the version does not exist, a restore would change nothing, or the user may not edit the
+            item.
     """
     _check_edit(db, target, state, request, view)
     is_current = state.is_current(target.record.id) and not request.restore
@@ -164,10 +170,13 @@ def _rebase_edit(
     state: ItemState,
     me: AuthorId,
 ) -> tuple[EditRequest, ItemText]:
-    """Merge an edit with the changes that arrived while the user was editing the text `opened`.
+    """Merge an edit with the changes that arrived while the user was editing.
 
-    Return the updated request and the current text. On a conflict, return `request` and `opened` unchanged.
-    The edit then becomes a concurrent version, and readers see both wordings.
+    `opened` is the text that the user opened in the editor. Return the updated request and the item's current
+    text.
+
+    On a conflict, return `request` and `opened` unchanged. The edit then becomes a concurrent version, and
+    readers see both wordings.
     """
     if opened.ids == state.text_merge.merged or request.path is not None:
         return request, opened

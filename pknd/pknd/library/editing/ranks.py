@@ -1,4 +1,4 @@
-"""Choice of ranks, the sort keys of items and folders. A reordering changes as few of them as possible."""
+"""Choice of ranks, the sort keys of items and folders. A reordering changes as few ranks as possible."""
 
 from __future__ import annotations
 
@@ -21,10 +21,12 @@ def compute_ranks(
     moved: Container[EntryKey],
     may_rank: Callable[[EntryKey], bool],
 ) -> dict[EntryKey, str] | None:
-    """Compute new sort keys (ranks) so that a folder's entries sort as in `order`. Return the changed ranks.
+    """Compute new ranks (sort keys) so that a folder's entries sort as in `order`.
 
-    `moved` are the entries that the user moved. Unranked entries sort last, so those before them get a rank.
-    `may_rank` tells whether an entry's rank may change. Return None if no rank fits between two fixed ones.
+    `moved` are the entries that the user moved. Entries without a rank sort last, so any such entry that must
+    precede a moved entry gets a rank too. `may_rank` tells whether an entry's rank may be changed.
+
+    Return only the changed ranks. Return None if no new rank fits between two ranks that may not be changed.
     """
     current_ranks = {key: None if key in moved else ranks.get(key) for key in order}
     last_moved = max((index for index, key in enumerate(order) if key in moved), default=-1)

@@ -23,10 +23,10 @@ from pknd.storage.store.contents.files import BlockFiles
 def draft_current_text(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, me: AuthorId, discarded: Collection[Cid] = ()
 ) -> UnsignedVersion | None:
-    """Draft a version that saves the merged text of an item's concurrent versions, exactly as readers see it.
+    """Draft a version that saves the merged text of concurrent versions, exactly as readers see that text.
 
-    `discarded` are further versions to supersede, without keeping their changes.
-    Return None if the item is not a text, or if publishing would alter the text.
+    The new version also replaces the versions `discarded`, but leaves out their changes. Return None if the
+    item is not a text, or if publishing would alter the text.
     """
     current = read_merged_text(db, files, state.text_merge)
     if current is None or current.ids != state.text_merge.merged:

@@ -1,4 +1,4 @@
-"""Service behind the control API's routes to merge, excerpt and compare versions."""
+"""Service behind the control API's routes that merge versions, compare versions and publish excerpts."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ from pknd.storage.store.records.version_list import version_number
 
 
 class EditingService:
-    """Service that merges, excerpts and compares versions, and decides on suggestions."""
+    """Service that merges and compares versions, publishes excerpts, and accepts or declines suggestions."""
 
     def __init__(
         self,
@@ -83,7 +83,7 @@ class EditingService:
         return await self.suggestions.decline(ref)
 
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
-        """Merge versions of an item, or accept a suggestion. If they conflict, write nothing."""
+        """Merge versions of an item, or accept a suggested edit. If the texts conflict, write nothing."""
         me = self._env.keys.author
         store = self._env.store
         kept_refs, discarded = await store.read(
@@ -242,7 +242,10 @@ class EditingService:
     async def _prepare_merge(
         self, ref: str, others: tuple[str, ...], timeout_s: float
     ) -> tuple[PlannedMerge, VersionTextLoader, tuple[str, ...]]:
-        """Plan to merge `others` into the item `ref`. Return the plan, version texts and references."""
+        """Plan to merge `others` into the item `ref`, and load the texts of the versions to merge.
+
+        Return the plan, the loader that holds the texts, and the ids of the versions.
+        """
         planned_merge = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._people.view))
         texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
         for version in planned_merge.versions:
@@ -282,9 +285,10 @@ def _check_adds_lines(planned_merge: PlannedMerge, texts: VersionTextLoader) -> 
 
 
 async def _expand_cutting(texts: VersionTextLoader, cutting: StoredRecord, origin: Cid | None) -> None:
-    """Replace an edited excerpt's entry in `texts` by the whole source text, with the excerpt's edits in it.
+    """Expand an edited excerpt to the whole text that it was cut from, keeping the excerpt's edits.
 
-    `cutting` is the excerpt, and `origin` is the id of the version that it was taken from.
+    `cutting` is the excerpt, and `origin` is the id of the version that the excerpt was cut from. The
+    expanded text replaces the excerpt's entry in `texts`.
     """
     # Otherwise a merge would take the lines outside the excerpt as deleted.
     if origin is not None:

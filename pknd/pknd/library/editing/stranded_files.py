@@ -1,4 +1,8 @@
-"""Stranded files: attachments that the user added to a page while it moved, and that only a draft shows."""
+"""Stranded files: attachments that were left with a page's old audience when the page got a new one.
+
+The user attached such a file before learning of the change. Only the user's unpublished draft links to the
+file.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,10 @@ from pknd.storage.store.records.states import state_of
 
 
 def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict[Cid, ItemState]:
-    """Find the user's attachments in a moved page's drafts whose audience is not the page's.
+    """Find the files that the user attached to a page's drafts before learning of the page's new audience.
 
-    Map each id, as the draft has it, to the state of its file.
+    Only files whose audience differs from the page's count. Return a map from the file id that a draft links
+    to, to the current state of that file.
     """
     stranded = {}
     for draft in private_drafts(db, page):
@@ -47,9 +52,9 @@ def link_to_copies(text: str, copies: Mapping[Cid, Cid]) -> str:
 
 
 def relink_drafts(db: sqlite3.Connection, page: Cid, copies: Mapping[Cid, Cid]) -> None:
-    """Point a page's drafts at the published copies of their files.
+    """Rewrite the links in a page's drafts, so that they lead to the published copies of attached files.
 
-    A draft is deleted only once it equals its page.
+    The published page links to the copies, and a draft is deleted only once its text equals the page's.
     """
     # A copy that only the page's author received would count as stranded, and be withdrawn.
     readers = state_of(db, page).audience

@@ -51,7 +51,7 @@ _FETCH_SECONDS = 30.0
 _MAX_MESSAGE_BYTES = 1000
 _MAX_DESCRIPTION_BYTES = 2000
 _CONTEXT_CHARS = 40
-"""Characters of context on each side of a change, in its plain-text description."""
+"""Number of unchanged characters shown before and after a change, in a patch's plain-text description."""
 
 
 async def send_suggestion(

@@ -1,8 +1,8 @@
-"""Alerts for items that an earlier release shared because it mistook a part of a text for code.
+"""Alerts for items that an earlier release shared by mistake, because it took part of a text for code.
 
-It missed a tag such as `#private`, a private note's link to its picture, or a hidden comment. The user's
-texts are scanned once, at the first start. An alert lasts until the user withdraws the item, or shares it
-again on purpose.
+That release then overlooked a tag such as `#private`, a private note's link to its picture, or a hidden
+comment. The user's texts are scanned for such leaks once, at the first start. An alert lasts until the user
+withdraws the item, or shares the item again on purpose.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ _STATUS_WAIT_SECONDS = 2.0
 
 
 class _LeakKind(StrEnum):
-    """What an earlier release missed in a text, and therefore shared."""
+    """Kind of thing that an earlier release overlooked in a text, with the result that something leaked."""
 
     TAG = auto()
     ATTACHMENT = auto()
@@ -82,7 +82,10 @@ class MisreadItemAlerts:
         self._people = people
         self._leaks: list[tuple[str, str]] = []
         self._confirmed_versions: set[Cid] = set()
-        """Tagged versions that the user has since shared on purpose. Their texts are not read again."""
+        """Versions with a private tag whose items the user has since shared on purpose.
+
+        Remembering them saves reading the texts again.
+        """
         self._scan_done = asyncio.Event()
         self._wait_deadline = 0.0
 
@@ -159,7 +162,11 @@ class MisreadItemAlerts:
                 )
 
     def _is_shared_on_purpose(self, db: sqlite3.Connection, tagged: StoredRecord) -> bool:
-        """Tell whether the user has since removed the private tag, or the note's file overrules it."""
+        """Tell whether the user has since chosen to share a note that had a tag such as `#private`.
+
+        The user must have published a later version. The latest such version must either lack the tag, or
+        come from the note's file on disk.
+        """
         if tagged.record.id in self._confirmed_versions:
             return True
         state = state_of(db, item := tagged.record.item_id)
@@ -178,7 +185,8 @@ class MisreadItemAlerts:
 class _LeakScan:
     """One scan of the user's texts for items that were shared by mistake.
 
-    It lists their source files first, because a followed folder soon changes these.
+    The scan first takes a snapshot of the list of source files, because the automatic import of a watched
+    folder soon changes that list.
     """
 
     def __init__(self, db: sqlite3.Connection, env: Environment) -> None:
@@ -190,7 +198,7 @@ class _LeakScan:
         self._sources = all_sources(db)
         self._paths = {source.item: source.path for source in self._sources}
         self._links: list[tuple[Path, Sequence[str], str]] = []
-        """Each note's file, its links, and the audience that it was meant for."""
+        """Tuples of a note's file path, links in that note, and the audience meant to see those links."""
 
     def scan_rows(self, db: sqlite3.Connection, rows: Sequence[tuple[int, bool]]) -> None:
         for row, is_head in rows:

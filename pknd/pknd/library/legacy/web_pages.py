@@ -1,4 +1,7 @@
-"""Conversion of web pages that releases up to 0.5 kept in a table into records, which all own devices get."""
+"""Migration of saved web pages from a local table, which releases up to 0.5 used, to records.
+
+Unlike the table, records reach all of the user's devices.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Companions of a recording: its transcripts and its feed entry, which are shown on one page with it.
+"""Companions of a recording: its transcripts and its feed entry, which are shown on the recording's page.
 
-Readers derive this from signed fields (SPEC, Search, Transcripts). So the order of publishing does not
-matter, and nothing stored can outlast a change of readers.
+Each reader's machine works out the companions from the items' signed fields (SPEC, Search, Transcripts). So
+the order of publishing does not matter. No pairing is stored, so none can go stale when an audience changes.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def is_transcript(version: StoredRecord) -> bool:
 
 
 def downloads_of(db: sqlite3.Connection, entry: Record) -> list[StoredRecord]:
-    """List the files that were downloaded for an entry of a feed, oldest first. Each links to it."""
+    """List the files that were downloaded for a feed entry, oldest first. Each file links to the entry."""
     linking = backlinks(db, entry.item_id, limit=_MAX_BACKLINKS)
     # Two devices may each have written a version.
     files = {file.record.item_id: file for file in reversed(linking) if _may_be_download(file.record, entry)}
@@ -70,7 +70,10 @@ def _may_be_download(file: Record, entry: Record) -> bool:
 
 
 def companion_files(db: sqlite3.Connection, version: StoredRecord) -> list[StoredRecord]:
-    """List the recordings and transcripts shown on an item's page. If the item is one, it comes first."""
+    """List the recordings and transcripts that are shown on an item's page.
+
+    If the item is itself a recording or transcript, it comes first in the list.
+    """
     if version.record.kind == "bookmark":
         return downloads_of(db, version.record) if feed_title(db, version.record) else []
     if not (is_recording(version) or is_transcript(version)):
@@ -83,7 +86,10 @@ def companion_files(db: sqlite3.Connection, version: StoredRecord) -> list[Store
 
 
 def companions_left_behind(db: sqlite3.Connection, leaving: Iterable[StoredRecord]) -> list[StoredRecord]:
-    """List the companion files that stay when the recordings or transcripts in `leaving` go."""
+    """List the recordings and transcripts that belong with a file in `leaving`, but are not in `leaving`.
+
+    `leaving` are the items that are about to be deleted or given another audience.
+    """
     files = {
         version.record.item_id: version
         for version in leaving
@@ -96,7 +102,10 @@ def companions_left_behind(db: sqlite3.Connection, leaving: Iterable[StoredRecor
 
 
 def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> list[StoredRecord]:
-    """Find the files that a player would take together, such as `talk.mp4` and `talk.en.vtt`."""
+    """Find the files that a media player would pair with this one by name.
+
+    For example, `talk.mp4` and `talk.en.vtt` form a pair.
+    """
     title = re.split(
         rf"\.|{_TEAMS_LOCALE_SUFFIX}|{_ZOOM_VIEW_SUFFIX}|{_TEAMS_MEETING_SUFFIX}",
         _folded_file_name(version),

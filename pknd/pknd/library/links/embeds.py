@@ -21,7 +21,10 @@ MAX_EMBED_DEPTH = 4
 _MAX_CHARS = 2_000_000
 """Limit on the total size of the notes embedded in one rendered item."""
 _PLACEHOLDER = re.compile(r'<div id="text-embedded-note-([0-9]{1,2})"></div>')
-"""Placeholder of an embedded note. The sanitizer escapes its characters in text and attributes."""
+"""Pattern of the HTML element that marks where an embedded note goes.
+
+The pattern cannot match inside text or attribute values, because the sanitiser escapes its characters there.
+"""
 _ANCHOR_LINK = re.compile(r'href="((?:\[\[)?#[^"]*)"')
 _ID_ATTRIBUTE = re.compile(r'(<[a-z][^<>]*?)\sid="[^"]*"')
 
@@ -50,9 +53,10 @@ class EmbedLoader:
     async def load_embeds(
         self, text: RenderedText, enclosing: tuple[tuple[str, str], ...] = ()
     ) -> RenderedText:
-        """Load the notes that a text embeds by `![[Note]]`, and put a placeholder for each into its HTML.
+        """Load the notes that a text embeds by `![[Note]]`, and put placeholders into the text's HTML.
 
-        `enclosing` lists the (item id, heading) of the enclosing embeds, to stop cycles and deep nesting.
+        If the text is itself embedded, `enclosing` has the (item id, heading) of each text around it. That
+        list is used to stop cycles and deep nesting.
         """
         if "<img" not in text.html:
             return text

@@ -29,7 +29,10 @@ _WORD_SEPARATORS = re.compile(r"[\s_-]+")
 _WIKI_LINK_SEPARATOR = re.compile(r"\\?\|")
 
 _FileNumbers = int | tuple[int, ...]
-"""File numbers under one key. A single one is a bare int, to save memory."""
+"""The numbers of the files that share one key in a lookup table.
+
+A single number is stored as a bare int, to save memory.
+"""
 
 
 class FileNameIndex:

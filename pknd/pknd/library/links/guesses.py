@@ -15,7 +15,10 @@ from pknd.library.links.file_names import FOLDER_NOTE_NAMES, FileNameIndex, path
 
 _PathParts = tuple[str, ...]
 _MAX_EXTRA_PATHS = 100
-"""How many more link paths than items one file name may have. The paths are compared pairwise."""
+"""Limit on how far the link paths that end in one file name may outnumber the items with that name.
+
+Above the limit nothing is guessed, because each path is compared with all the others.
+"""
 
 
 def guess_link_targets(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:

@@ -35,25 +35,32 @@ class OutgoingLinks:
     """A text's outgoing links: the linked items, the target of each link, and links to missing pages."""
 
     links: tuple[str, ...]
+    """The ids of the linked items."""
     linked: tuple[Linked, ...]
+    """The title and media type of each linked item."""
     targets: dict[str, str]
     missing: tuple[str, ...]
 
 
 @value_class
 class IncomingLinks:
-    """One page of an item's backlinks, their total `count`, and excerpts of the item by non-strangers."""
+    """The items that link to one item."""
 
     backlinks: tuple[Reference, ...]
+    """One page of the list of linking items."""
     count: int
+    """The number of backlinks on all pages."""
     cuttings: tuple[Cutting, ...]
+    """The notes that were cut from the item as excerpts. Strangers' excerpts count as plain backlinks."""
     annexes: tuple[Reference, ...]
+    """The files that hold the item's signatures or comments from before its audience changed."""
 
 
 class LinkCache:
     """Cached lookup of items' links and backlinks, for use during one API request.
 
-    Create it before the database read begins, or it could cache outdated results as current.
+    Create the `LinkCache` before the database read begins. If created later, it could cache outdated results
+    as current.
     """
 
     def __init__(self, memo: Memo, changes: ChangeNotifier, view: PeopleView) -> None:
@@ -62,7 +69,7 @@ class LinkCache:
         self._change_count = changes.count(*_INVALIDATING_TOPICS)
 
     def scan_links(self, text: str) -> tuple[str, ...]:
-        """List the links in a text, as written. The result is cached by the text alone."""
+        """List the links in a text, as written. The result is cached, with the text as the only key."""
         slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text))
         return slot.store(links_of(text), 2 * len(text)) if slot.value is None else slot.value
 

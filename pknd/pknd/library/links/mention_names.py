@@ -17,7 +17,7 @@ from pknd.social.trust.member_names import normalise_name
 from pknd.social.trust.view import PeopleView
 
 KEY_SUFFIX_CHARS = 6
-"""Length of the key suffix that tells two people of one name apart: `@Anna#x7Kq2b`."""
+"""Number of characters of a person's key that are added to an ambiguous name, as in `@Anna#x7Kq2b`."""
 _MAX_NAME_CHARS = 128
 _KEY_SUFFIX = re.compile(rf"#([^\W_]{{{KEY_SUFFIX_CHARS}}})\b")
 _NAME_END_PATTERN = lazy_pattern(NAME_END)
@@ -66,7 +66,10 @@ class MentionIndex:
         return " ".join(re.sub(r"^\W+|[][<>`*\\]", "", name).split()) or "somebody"
 
     def format_mention(self, person: AuthorId) -> str:
-        """Return the `@Name` that mentions this person. A shared name gets a suffix: `@Anna#x7Kq2b`."""
+        """Return the `@Name` that mentions this person.
+
+        If several people have the name, add the end of the person's key, as in `@Anna#x7Kq2b`.
+        """
         name = self.public_name(person)
         is_unique = self._find_people(normalise_name(name)) == (person,)
         return f"@{name}" if is_unique else f"@{name}#{did_key(person)[-KEY_SUFFIX_CHARS:]}"

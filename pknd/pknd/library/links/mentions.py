@@ -103,9 +103,10 @@ def with_mentions(body: Item, parsed: ParsedContent, audience: str, view: People
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
-    """Drop mentions of people not yet involved in the item, in a text that others wrote.
+    """Remove from `body` the mentions of people who are not yet involved in the item.
 
-    Involved are the user, the item's writers and commenters, and people whom an earlier version mentions.
+    This is for a text that other people wrote. The people involved in an item are the user, its writers, its
+    commenters, and anyone whom an earlier version mentions.
     """
     # For text that others wrote: matching any other `@Name` would show them whom the user trusts.
     known = {me}
@@ -201,7 +202,8 @@ def has_mentions(request: _Request) -> bool:
 class Mentions:
     """Service that completes and checks `@Name` mentions as the user types.
 
-    For an existing text, pass its `item`. For a new text, pass its audience as `to`.
+    The methods need to know who will read the text. For an existing text, pass the text's id as `item`. For a
+    new text, pass the audience as `to`.
     """
 
     def __init__(self, env: Environment, people: CurrentView) -> None:
@@ -209,7 +211,10 @@ class Mentions:
         self._people = people
 
     async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[MentionCompletion]:
-        """Suggest people to mention whose name has a word that starts with `typed`. Readers come first."""
+        """Suggest people to mention: those with a word in their name that starts with `typed`.
+
+        People who can read the text come first.
+        """
         view = self._people.view
         word_prefix = " " + normalise_name(typed.removeprefix("@"))
 
@@ -240,7 +245,10 @@ class Mentions:
     async def find_spans(
         self, texts: Sequence[str], to: str = "", *, item: str = ""
     ) -> list[list[tuple[int, int]]]:
-        """Find in each unsaved text the positions of the names that will become mentions, also nicknames."""
+        """Find the start and end of each `@Name` that will notify someone, in each of the unsaved `texts`.
+
+        The user's private nicknames for people count too.
+        """
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> list[list[tuple[int, int]]]:

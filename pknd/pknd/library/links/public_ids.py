@@ -20,9 +20,10 @@ from pknd.storage.store.records.states import state_of
 def with_public_ids(
     db: sqlite3.Connection, commented: Record, text: str, writer: AuthorId, signer: AuthorId
 ) -> str:
-    """Turn `[[Title]]` into `[Title](pkn:ID)` in a comment, as long as it stays within the size limit.
+    """Turn `[[Title]]` into `[Title](pkn:ID)` in a comment, while the comment stays within its size limit.
 
-    Only links to other people's public items change, since readers already have the items of `signer`.
+    Only links to public items change. Links to items of `signer`, the person who signs the comment, stay as
+    they are, because the comment's readers already have those items.
     """
     targets, _ = comment_targets(db, commented, writer, text)
     for link in reversed(find_links(text)):

@@ -1,4 +1,4 @@
-"""Rewriting of a rendered text's links and embedded files, so that they lead to items."""
+"""Rewriting of the links and embedded files in a text's HTML, so that each leads to its item."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class Links:
         )
 
     def is_note(self, item: str) -> bool:
-        """Tell whether a linked item is a text that another one can embed."""
+        """Tell whether a linked item is a Markdown or plain text, which other texts can embed."""
         return item in self._linked and self._linked[item].media_type in _NOTE_TYPES
 
     def rewrite_html(self, rendered: str) -> str:
@@ -135,9 +135,10 @@ def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[L
 def describe_targets(
     db: sqlite3.Connection, targets: Mapping[str, Cid], extra_ids: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Look up the title and type of the items in `targets` (link to item id) and `extra_ids`.
+    """Look up the title and media type of the items in `targets` and `extra_ids`.
 
-    Also return `targets` without the items that are not stored. Trashed items stay in it, but get no title.
+    `targets` maps each link to an item id. Return the items' descriptions, and a copy of `targets` without
+    the items that are not stored here. A trashed item stays in that copy, but gets no description.
     """
     items = current_items(db, dict.fromkeys((*extra_ids, *targets.values())))
     linked = tuple(

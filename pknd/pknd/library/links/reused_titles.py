@@ -1,4 +1,4 @@
-"""Handling of `[[Budget]]` links after that page was renamed and another page took the title "Budget".
+"""Handling of links such as `[[Budget]]` after the page "Budget" was renamed and another took its title.
 
 An existing link keeps its target through edits. A newly typed link leads to the page that has the title now.
 See SPEC, Records, Links by name.
@@ -20,7 +20,7 @@ from pknd.storage.store.records.lookup import get_record
 
 _WORD = re.compile(r"\w+")
 _MAX_COMPARED_LINES = 200
-"""Limit on the changed lines that are compared for one link. Beyond it the link keeps its target."""
+"""Maximum number of changed lines that are compared for one link. With more, the link keeps its target."""
 
 
 def retarget_reused_titles(
@@ -31,11 +31,13 @@ def retarget_reused_titles(
     origin: LinkOrigin,
     base_ids: Sequence[Cid],
 ) -> tuple[dict[str, bytes], str]:
-    """Make a newly typed `[[Budget]]` lead to the page that has the title now, not to one that had it.
+    """Make a newly typed `[[Budget]]` lead to the page that has the title now, not to a renamed page.
 
-    `old_targets` maps links to their targets in the earlier versions `base_ids`. Return it without the
-    outdated targets, and the text to publish. Identical links share one target. So if an old `[[Budget]]`
-    stays in the text, the new one is rewritten as `[[Budget|Budget]]`.
+    `old_targets` maps links to their targets in the earlier versions `base_ids`. Return a pair: `old_targets`
+    without its outdated entries, and the text to publish.
+
+    Identical links in one text must share a target. So if the text still has an old `[[Budget]]`, the newly
+    typed link is rewritten as `[[Budget|Budget]]`.
     """
     titles = TitleResolver(db, origin, include_friends=True)
     targets = dict(old_targets)
@@ -71,9 +73,11 @@ def _lines_with_link(href: str, text: str) -> dict[int, str]:
 def _find_newly_typed(href: str, lines: Mapping[int, str], old_lines: Counter[str]) -> list[int]:
     """Return the numbers of the lines in which the link `href` was newly typed.
 
-    `lines` and `old_lines` are the lines with that link after and before the edit.
-    A line is not new if it keeps at least half of an old line's words, apart from the link.
-    Each old line counts for only one line, so a second copy of it is new.
+    `lines` are the lines that contain the link after the edit. `old_lines` are those that contained it
+    before.
+
+    A line counts as old if it keeps at least half of the words of an old line, not counting the link. Each
+    old line is matched only once, so a second copy of an old line counts as new.
     """
     changed = []
     for number, line in lines.items():
@@ -98,7 +102,10 @@ def _words_beside_link(href: str, line: str) -> set[str]:
 
 
 def _respell_link(text: str, href: str, line_numbers: Iterable[int], origin: LinkOrigin) -> str:
-    """Rewrite `[[A]]` as `[[A|A]]` in the given lines. It looks the same, but can have its own target."""
+    """Rewrite `[[A]]` as `[[A|A]]` in the given lines.
+
+    The rewritten link looks the same to readers, but can have a different target from `[[A]]`.
+    """
     lines = text.split("\n")
     inside = href[2:-2]
     name, bar, label = inside.partition("|")

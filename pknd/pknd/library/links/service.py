@@ -39,7 +39,7 @@ _FORBIDDEN_IN_NAME = re.compile(r"[\[\]|#\\`<*]")
 
 @value_class
 class Completion:
-    """Suggestion for a link that is being typed. `insert` is the Markdown to put into the text."""
+    """Autocompletion entry for a link that is being typed. `insert` is the Markdown to put into the text."""
 
     label: str
     detail: str
@@ -59,7 +59,8 @@ class DraftLinks:
 class LinkService:
     """Service that completes and resolves links as the user types.
 
-    For an existing text, pass its `item`. For a new text, pass its `folder` and its audience as `to`.
+    The methods need to know where the text belongs. For an existing text, pass the text's id as `item`. For a
+    new text, pass the folder as `folder` and the audience as `to`.
     """
 
     def __init__(self, store: Store, people: CurrentView) -> None:

@@ -1,4 +1,4 @@
-"""Link tables. Each version of an item stores one, which maps each link in its text to an item."""
+"""Link tables. Each version of an item stores a table that maps each link in its text to an item."""
 
 from __future__ import annotations
 
@@ -49,7 +49,10 @@ LinkScanner = Callable[[str], Sequence[str]]
 """Function that lists a text's links: `links_of`, or a cached version of it."""
 
 _ENVELOPE_BYTES = 1280
-"""Size of a record without its body: keys, signature, audience, times, and 16 replaced versions."""
+"""Bytes reserved in a record for everything but the body.
+
+That is the keys, the signature, the audience, the timestamps, and the ids of up to 16 replaced versions.
+"""
 _MAX_SEARCHED_VERSIONS = 50
 """Maximum number of earlier versions to search for a link table."""
 _MAX_NAME_CANDIDATES = 5000
@@ -95,7 +98,7 @@ def draft_targets(
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
     """Resolve an unsaved text's links. Return a map from link to item id, and the links to missing pages.
 
-    `known_targets` has the targets that are already known. Links without one are looked up by title.
+    `known_targets` has the targets that are already known. All other links are looked up by title.
     """
     titles = TitleResolver(db, origin, include_friends=True)
     targets = {}
@@ -132,10 +135,12 @@ def add_title_targets(
     is_import: bool,
     is_by_others: bool,
 ) -> Targets:
-    """Look up links such as `[[Budget]]` by title, and return `targets` with the items found added.
+    """Look up links such as `[[Budget]]` by title, and return `targets` extended by the results.
 
-    With `is_import`, only wiki links are looked up. If others wrote the text (`is_by_others`), only hashes of
-    the titles are stored, since a match would tell those people which items this machine holds.
+    With `is_import`, only wiki links (`[[…]]`) are looked up.
+
+    With `is_by_others`, other people wrote the text. Then nothing is looked up, and each link gets only the
+    hash of its title as its target. An item id would tell those people which items this machine holds.
     """
     resolved = dict(targets)
     titles = TitleResolver(db, origin, include_friends=True)
@@ -161,7 +166,10 @@ def add_title_targets(
 
 
 def needs_link_update(db: sqlite3.Connection, record: Record, expected: Targets) -> bool:
-    """Tell whether a published version needs a link update. `expected` maps each link to its right item."""
+    """Tell whether any link in a published version leads elsewhere than it should.
+
+    `expected` maps each link to the item that the link should lead to.
+    """
     table = _read_link_table(db, record)
     mismatched = [
         href
@@ -186,10 +194,12 @@ def choose_link_targets(
     *,
     is_from_file: bool = True,
 ) -> Targets:
-    """Decide which item each link in a new version leads to. `base_ids` are the replaced versions.
+    """Decide which item each link in a new version leads to.
 
-    A link keeps its earlier target, or is resolved as a file link from `path`, the text's file on disk. The
-    file link takes priority if the text was just read from that file (`is_from_file`).
+    There are two sources. A link can keep the target that it had in the replaced versions, `base_ids`. Or a
+    link can be resolved among the files on disk, starting from `path`, the text's own file.
+
+    The files on disk take priority only if the text was just read from its file (`is_from_file`).
     """
     targets: dict[str, bytes] = {href: item for href in hrefs if (item := item_id_in_link(href))}
 
@@ -221,10 +231,10 @@ def _inherited_targets(
     *,
     may_guess: bool,
 ) -> dict[str, bytes]:
-    """Return the targets that the links `unresolved` had in the earlier version `record`.
+    """Look up the targets that some links had in the earlier version `record`, so that an edit keeps them.
 
-    An edit keeps these targets. `hrefs` are all links of the new text. With `may_guess`, links that are
-    missing from the table of `record` are also matched by name.
+    `unresolved` are the links to look up. `hrefs` are all links of the new text. With `may_guess`, a link
+    that is missing from the earlier version's link table is matched to an item by name.
     """
     # Entries stay also where this machine does not hold their items.
     table = _read_link_table(db, record)
@@ -278,9 +288,9 @@ def with_link_table(body: Item, targets: Targets, item: Cid | None) -> Item:
 
 
 def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Return an item's handle, or None if it has none.
+    """Return an item's handle, a random provisional id, or None if the item has no handle.
 
-    A handle is a random id that lets notes link to an item before the item is published and gets its real id.
+    An item gets its real id only when it is published. The handle lets notes link to the item before then.
     """
     in_first_version = (
         "SELECT handle FROM record LEFT JOIN handle ON handle.record = record.rowid WHERE id = ? AND shown"
@@ -311,7 +321,10 @@ def is_trashed(db: sqlite3.Connection, item: Cid) -> bool:
 def _redirect_trashed(
     db: sqlite3.Connection, targets: Mapping[str, Cid], make_titles: Callable[[], TitleResolver]
 ) -> dict[str, Cid]:
-    """Redirect wiki links that lead to a trashed item to a current item of the same name, if any."""
+    """Find new targets for the wiki links whose items are in the trash.
+
+    The new target is an item of the same name outside the trash. Links without such an item are left out.
+    """
     if not (hrefs := [href for href in _wiki_page_links(list(targets)) if is_trashed(db, targets[href])]):
         return {}
     titles = make_titles()
@@ -325,7 +338,10 @@ def _look_up_entries(table: Mapping[bytes, bytes], hrefs: Iterable[str]) -> dict
 def _resolve_from_record(
     db: sqlite3.Connection, record: Record, table: Collection[bytes], entries: Mapping[str, bytes | None]
 ) -> dict[str, Cid]:
-    """Resolve links by their ids and table entries. Guess the rest among the record's linked items."""
+    """Resolve links by the item id written in the link, or by the link's entry in the link table.
+
+    For each remaining link, guess which of the items that `record` links to is meant.
+    """
     targets: dict[str, Cid | None] = {}
     hrefs = list(entries)
     items = resolve_targets(db, record, filter(None, entries.values()))
@@ -409,9 +425,9 @@ def _wiki_page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
 
 
 def _needs_title_lookup(db: sqlite3.Connection, href: str, item: Cid | None, entry: bytes | None) -> bool:
-    """Tell whether to look a link up by its title, because it has no target yet or its target was deleted.
+    """Tell whether a link must be looked up by title, because it has no target or its target was deleted.
 
-    `item` is the item already found for the link, and `entry` is the target stored in the version.
+    `item` is the item already found for the link. `entry` is the link's entry in the version's link table.
     """
     target = item or entry or NOWHERE
     if target != NOWHERE and is_open(target):
@@ -421,7 +437,7 @@ def _needs_title_lookup(db: sqlite3.Connection, href: str, item: Cid | None, ent
 
 
 def _deleted_targets(db: sqlite3.Connection, targets: Iterable[bytes]) -> set[bytes]:
-    """Pick the targets whose items their owners have deleted."""
+    """Return the link targets that refer to an item which its owner has deleted."""
     query = "SELECT column1 FROM found CROSS JOIN retracted ON item BETWEEN column2 AND column3 WHERE owner"
     rows = [(target, *short_id_range(ShortId(_shorten_target(target)))) for target in targets]
     return {target for (target,) in select_from_values(db, query, rows)}

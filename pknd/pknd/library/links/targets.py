@@ -42,11 +42,15 @@ def hrefs_of(parsed: ParsedContent) -> tuple[str, ...]:
 
 
 def private_hrefs(parsed: ParsedContent, audience: str | None) -> tuple[str, ...]:
-    """List the links that no reader sees, and that count as links of a private note.
+    """List the links in a text that its readers do not see. An import treats them as a private note's links.
 
-    They are in hidden comments, or only look like links in a note that limits its readers. There a stray
-    backtick must not turn an attached picture into a file of its own. `audience` is that of the text's item,
-    if it has one.
+    Links inside hidden `<!-- -->` comments are always listed.
+
+    For a note that restricts its audience, anything else that looks like a link is listed too, even inside
+    code. Without that rule, a stray backtick could hide the link to a picture, and the picture would be
+    imported as an independent file.
+
+    `audience` is the audience of the item that was published from this text before, if there is one.
     """
     is_note = parsed.media_type == "text/markdown" or (parsed.name or "").lower().endswith(NOTE_SUFFIXES)
     if (parsed.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note:

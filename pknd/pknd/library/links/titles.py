@@ -33,7 +33,7 @@ from pknd.storage.store.records.lookup import (
 from pknd.storage.store.records.states import state_of
 
 _MAX_LOOKUPS = 2000
-"""Limit on lookups for one text, which may be a stranger's."""
+"""Maximum number of title lookups for one text. The text may come from a stranger, so the work is limited."""
 _NAMELESS_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
 """Links that name no item: URLs for other programs, and citations such as [[1]]."""
 _FILE_SUFFIX = re.compile(
@@ -64,7 +64,7 @@ _NAME_MATCH_QUERY = (
 
 @value_class
 class LinkOrigin:
-    """Author, audience and folder of a text, which decide where its links lead."""
+    """Context of a text that decides where its links lead: the text's author, audience and folder."""
 
     author: AuthorId
     audience: str
@@ -72,7 +72,7 @@ class LinkOrigin:
     owner: AuthorId | None = None  # The person who created the item.
 
     def may_link_by_id(self, audience: str) -> bool:
-        """Tell whether the text may store a link by id to an item that is shared with `audience`."""
+        """Tell whether the text's record may contain the id of a linked item that has this `audience`."""
         # A shared text must not reveal the id of a private item, or of another circle's item.
         return self.audience in (PRIVATE, audience) or (audience != PRIVATE and name_in(audience) is None)
 
@@ -83,7 +83,7 @@ def link_origin_of(db: sqlite3.Connection, record: Record) -> LinkOrigin:
 
 
 class NameMatch(NamedTuple):
-    """Version of an item whose title or file name matches a link."""
+    """Item version whose title or file name matches the name in a link."""
 
     item: Cid
     author: AuthorId
@@ -101,7 +101,7 @@ class NameMatch(NamedTuple):
 
 
 def name_in_link(href: str, folder: str = TOP) -> str:
-    """Extract the title or path that a link names. Return "" if the link names neither."""
+    """Extract the title or path that a link names. Return "" for any other link, such as a URL."""
     if _NAMELESS_LINK.match(href):
         return ""
     is_wiki = href.startswith("[[")
@@ -220,9 +220,10 @@ class TitleResolver:
             yield current
 
     def _follow_audience_change(self, match: NameMatch) -> NameMatch | None:
-        """Follow a matched item to the new id that it got when its audience changed.
+        """Update a match with the new id that its item got when the item's audience changed.
 
-        An item without a new id is returned unchanged if it is in the trash. Otherwise return None.
+        If the item has no new id but is in the trash, return the match unchanged. If the item has no new id
+        and is not in the trash, return None.
         """
         # An item gets a new id when its audience changes.
         head_query = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND head"
@@ -259,9 +260,10 @@ class TitleResolver:
 
 
 def name_targets(db: sqlite3.Connection, item: Cid, limit: int) -> dict[bytes, str | bytes]:
-    """List the hashed names by which links may refer to an item.
+    """Collect the hashes of all names by which a link may refer to an item.
 
-    Map each hash to the title or path that it stands for, or to itself if only the hash is known.
+    Return a map from each hash to the title or path that was hashed. Some former names are known only as a
+    hash. Such a hash maps to itself.
     """
     query = (
         f"SELECT DISTINCT name, folder, {CURRENT_FOLDER} FROM {NAMED_RECORDS}"  # noqa: S608

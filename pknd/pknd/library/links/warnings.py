@@ -90,7 +90,10 @@ def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent)
 
 
 def _describe_narrower_readers(view: PeopleView, origin: LinkOrigin, target: ItemState) -> str | None:
-    """Describe who can read the linked item `target`. Return None if all who see the link can open it."""
+    """Describe the audience of the linked item `target`, for a warning that some readers cannot open it.
+
+    Return None if every reader of the linking text can open `target`.
+    """
     audience = target.audience or PUBLIC
     owner = target.creator
     writer = origin.owner or origin.author

@@ -1,1 +1,4 @@
-"""Real-time collaborative editing: shared drafts, their browser tabs and peers, and their publication."""
+"""Real-time collaborative editing of pages.
+
+Browser tabs and peers edit a shared draft together. The draft is then published as a version of the page.
+"""

@@ -1,4 +1,7 @@
-"""Contact with the peers that edit pages live: "I am editing" announcements, send queues, and connecting."""
+"""Communication with the peers that edit pages in real time.
+
+This module sends and receives "I am editing" announcements, queues outgoing messages, and connects to peers.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +31,22 @@ from pknd.storage.store.drafts import discarded_batches, mark_batches_discarded
 from pknd.storage.store.records.states import state_of
 
 _MESSAGE_BURST, _MESSAGE_RATE = 4000, 1000
-"""Rate limit per peer: burst size, and messages per second. Above it, the connection is read more slowly."""
+"""Rate limit on each peer's messages: the burst size, and the number of messages per second.
+
+If a peer exceeds the limit, its connection is read more slowly.
+"""
 _MESSAGE_COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10, m.Discarded: 10}
-"""Rate-limit costs of expensive messages, which traverse a whole draft or are forwarded to a whole circle."""
+"""For each expensive type of message, how many ordinary messages it counts as in the rate limit.
+
+These messages cause a traversal of a whole draft, or are forwarded to a whole circle.
+"""
 _VISITS_PER_MESSAGE = 100
-"""Number of visited nodes in a draft's tree that count as one message in the rate limit."""
+"""Number of nodes of a draft's edit tree whose traversal counts as one message in the rate limit."""
 _ANNOUNCEMENT_BURST, _ANNOUNCEMENT_RATE = 512, 20
-"""Burst and rate limit on a peer's announcements. More are ignored, as forwarding slows all connections."""
+"""Rate limit on each peer's "I am editing" announcements: the burst size, and the number per second.
+
+Announcements above the limit are ignored, because forwarding them would slow down all connections.
+"""
 _MESSAGE_OVERHEAD_BYTES = 512
 
 
@@ -136,7 +148,10 @@ class Colleagues:
             self.send(connection, announcement)
 
     async def record_discarded(self, item: Cid, own_clock: Clock) -> None:
-        """Store and announce which batches the user has discarded, since colleagues may have copies."""
+        """Record which of their own edits the user has discarded, and tell the item's other editors.
+
+        The other editors may have copies of those edits. `own_clock` is the vector clock of the edits.
+        """
         if own_clock:
             await self._env.store.write(lambda db: mark_batches_discarded(db, item, own_clock))
             await self.send_discarded(
@@ -183,7 +198,7 @@ class Colleagues:
     def dial(self, item: Cid, contact: m.Contact) -> None:
         """Connect in the background to a device that is editing `item`.
 
-        The peer that told us about that device may help to make the connection.
+        The peer that forwarded the device's announcement may help to make the connection.
         """
         if contact not in self._dialling:
             self._dialling.add(contact)

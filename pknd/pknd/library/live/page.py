@@ -1,4 +1,4 @@
-"""The facts about a page that live editing needs: its versions, what was erased, and who may edit it."""
+"""Data about a page that real-time editing needs: its versions, its erasures, and who may edit it."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ from pknd.storage.store.records.versions import shown_level
 
 _MAX_DRAFT_VERSIONS = 64
 SUCCESSOR_WAIT_SECONDS = 10.0
-"""Longest wait for the item that succeeds a page that has ended."""
+"""Longest wait for a page's replacement to arrive, after the page itself has gone.
+
+When a page's audience changes, the page is replaced by a new item.
+"""
 
 
 def is_writer(view: PeopleView, circle: str, person: AuthorId) -> bool:
@@ -48,19 +51,28 @@ def is_member(view: PeopleView, circle: str, person: AuthorId) -> bool:
 
 @value_class
 class Page:
-    """Snapshot of a page for live editing: its state, published drafts and erasures."""
+    """Snapshot of a page for real-time editing: its state, the versions from shared drafts, and erasures."""
 
     state: ItemState
     level: int
-    """The erasure level of the text that readers see. `state` has a new level before its text arrives."""
+    """The erasure level of the displayed text: a number that identifies the last erasure applied to it.
+
+    The level in `state` can be higher, because an erasure may arrive before the cleaned text does.
+    """
     draft_fields: Mapping[Cid, bytes]
-    """The newest versions published from shared drafts, each mapped to its record's `draft` field."""
+    """The `draft` field of each recent version that was published from a shared draft, by version id.
+
+    That field holds the draft's id and the vector clock of the published edits.
+    """
     erased: frozenset[Cid]
-    """The erased versions and their direct predecessors. A draft based on one may contain erased text."""
+    """The erased versions and their direct predecessors. Drafts based on them may contain erased text."""
     legacy_trees: frozenset[int]
-    """The row numbers of the drafts stored by release 0.4 that have outlasted all of the page's drops."""
+    """The row numbers of drafts from release 0.4 that have already survived every erasure of the page.
+
+    `has_erased` counts such a draft as erased only if the whole page was erased.
+    """
     awaits_text: bool
-    """Whether the text that remains after an erasure is still to arrive."""
+    """Whether words were erased from the page, and the cleaned text has not arrived here yet."""
 
     @property
     def is_gone(self) -> bool:
@@ -83,18 +95,20 @@ class Page:
         return None if state.kind == PAGE and is_writer(view, state.circle or "", view.me) else "reader"
 
     def has_erased(self, versions: Collection[Cid], draft_number: int = 0) -> bool:
-        """Tell whether the whole page, or text in one of `versions`, was erased.
+        """Tell whether the whole page was erased, or text in one of `versions` was.
 
-        `draft_number` is the id of a stored draft based on `versions`.
+        If `versions` are the base of a stored draft, pass the draft's row number as `draft_number`. The
+        drafts in `legacy_trees` count as erased only if the whole page was.
         """
         return self.is_gone or (
             draft_number not in self.legacy_trees and not self.erased.isdisjoint(versions)
         )
 
     def base_versions(self, tree: StepTree, clock: Clock) -> list[Cid]:
-        """List the page versions that a shared draft started from, or that were published from it.
+        """List the page versions that a shared draft started from, and those published from the draft.
 
-        `tree` is the draft's edit history. Versions with edits beyond the vector clock `clock` are left out.
+        `tree` is the draft's edit history. A published version is left out if it has edits that the vector
+        clock `clock` does not cover.
         """
         published_ids = (
             cid
@@ -140,16 +154,19 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
 
 
 def _is_survivor_missing(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
-    """Tell whether the version that survives a drop has yet to arrive.
+    """Tell whether a drop (a deletion of versions) names a surviving version that has not arrived yet.
 
-    The wait for it ends once the page has a text that is newer than the drop.
+    Return False once the page has a text that is newer than the drop, since waiting is then pointless.
     """
     is_missing = drop.about is not None and not time_of(db, drop.about)
     return is_missing and drop.record.time > _newest_time(db, state.text_merge.merged)
 
 
 def shows_older_text(db: sqlite3.Connection, state: ItemState, versions: Iterable[Cid]) -> bool:
-    """Tell whether readers see a text older than one of `versions` while a newer one is awaited."""
+    """Tell whether an older text is displayed because the text of a newer version has not arrived yet.
+
+    The displayed text counts as older if it predates at least one of `versions`.
+    """
     return bool(state.text_merge.awaited) and _newest_time(db, state.text_merge.merged) < _newest_time(
         db, versions
     )
@@ -178,9 +195,11 @@ def read_draft_start(
 ) -> DraftStart | None:
     """Build the initial content of a new shared draft from the page's current text.
 
-    `previous` is the initial content of the draft to replace. The result is dated later, so peers prefer it.
-    Return None if the text is not Markdown, too long or not stored, or if this machine lags behind
-    `previous`.
+    If the new draft replaces another draft, `previous` is the initial content of that draft. The result is
+    dated after `previous`, so that peers prefer the new draft.
+
+    Return None if the text is not Markdown, is too long, or is not stored here. Also return None if this
+    machine has yet to receive the versions that `previous` was made from.
     """
     current = read_merged_text(db, files, page.state.text_merge)
     if current is None or current.media_type != MARKDOWN or len(current.ids) > REPLACES:

@@ -1,4 +1,9 @@
-"""Position of a private draft in its page's shared draft, and the stored edit trees that are still needed."""
+"""Relation between a page's private drafts and its shared drafts.
+
+A private draft is the user's own unpublished text. A shared draft is a tree of edits that several people work
+on. This module tells which shared edits a private draft contains, and which stored shared drafts are still
+needed.
+"""
 
 from __future__ import annotations
 
@@ -18,19 +23,23 @@ from pknd.storage.store.private_drafts import PrivateDraft, delete_private_draft
 
 @value_class
 class DraftPoint:
-    """Position in a shared draft up to which a private draft has the edits.
+    """Record of which edits of a shared draft are contained in one of the user's private drafts.
 
-    It mirrors `Note` in the browser's editor. A text that was never in a shared draft has the defaults.
+    The class mirrors the type `Note` in the browser's editor. For a text that was never part of a shared
+    draft, all fields have their default values.
     """
 
     key: bytes = b""
+    """The id of the shared draft."""
     clock: Clock = field(default_factory=dict)
+    """The vector clock of the contained edits: the number of the last batch from each browser tab."""
     authors: Mapping[bytes, AuthorId] = field(default_factory=dict)
+    """The person who typed in each browser tab, by tab id."""
     is_ahead: bool = True
-    """Whether the text has changes that are not among the shared draft's batches of edits."""
+    """Whether the private draft has changes that the shared draft lacks."""
     has_cowriters: bool = False
     shared_text: str | None = None
-    """The text that the shared batches alone produce."""
+    """The text that results from the shared draft's edits alone, without the private changes."""
 
     def own_clock(self, me: AuthorId) -> Clock:
         """Return the part of the vector clock that covers the user's own tabs."""
@@ -51,7 +60,10 @@ def read_live_state(draft: PrivateDraft) -> dict[str, object]:
 
 
 def with_live_state(draft: PrivateDraft, **changes: object) -> PrivateDraft:
-    """Return the draft with `changes` applied to its `live` field, if it has one."""
+    """Return the draft with `changes` merged into the JSON in its `live` field.
+
+    A draft without that field is returned unchanged.
+    """
     if not (live_state := read_live_state(draft)):
         return draft
     return replace(
@@ -60,7 +72,10 @@ def with_live_state(draft: PrivateDraft, **changes: object) -> PrivateDraft:
 
 
 def draft_point_of(draft: PrivateDraft) -> DraftPoint:
-    """Read a private draft's position in the shared draft. Return the defaults if it has no valid one."""
+    """Read from a private draft which edits of the shared draft it contains.
+
+    Return a `DraftPoint` with default values if that information is missing or invalid.
+    """
     with suppress(ValueError, TypeError):
         match live_state := read_live_state(draft):
             case {"key": str(key), "clock": dict(raw_clock), "authors": dict(authors), "ahead": bool(ahead)}:
@@ -76,7 +91,10 @@ def draft_point_of(draft: PrivateDraft) -> DraftPoint:
 
 
 def delete_discarded_texts(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
-    """Delete the private drafts that contain only edits of a discarded shared draft, given its `clock`."""
+    """Delete the private drafts that contain nothing but edits of a discarded shared draft.
+
+    `clock` is the vector clock of the discarded draft.
+    """
     for draft in private_drafts(db, item):
         if (
             not ((point := draft_point_of(draft)).is_ahead or draft.late_versions)
@@ -87,10 +105,12 @@ def delete_discarded_texts(db: sqlite3.Connection, item: Cid, clock: Clock) -> N
 
 
 def trees_to_keep(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
-    """List a page's stored shared drafts with edits of the user that no version or private draft has.
+    """List a page's stored shared drafts that hold the only copy of some of the user's edits.
 
-    A private draft written together with others does not count. Its edit tree stays, so that the colleagues'
-    copies are merged only once.
+    An edit has another copy if a published version or a private draft contains the edit.
+
+    A private draft that was written together with other people does not count as a copy. The shared draft
+    must then stay, so that the colleagues' copies of the same edits are merged only once.
     """
     item = page.state.item
     saved_clocks = (

@@ -102,9 +102,11 @@ def plan_merge(
 ) -> UnsignedVersion | None:
     """Prepare a merge of the user's version with a concurrent version from the same shared draft.
 
-    An ordinary merge would duplicate the words that both contain. Return None if there is nothing to merge.
-    If the other version has all edits of `own_version`, its author merges, unless `own_version` was just
-    published (`is_new`).
+    An ordinary merge would duplicate the words that both versions contain. Return None if there is nothing to
+    merge.
+
+    If the other version already has all edits of `own_version`, the merge is left to the other version's
+    author. The exception is that `own_version` was just published (`is_new`). Then this machine merges.
     """
     state = page.state
     if own_version not in state.heads or own_version not in page.draft_fields or state.is_trashed:

@@ -1,4 +1,7 @@
-"""A page open in this machine's editor tabs: its editing session with peers, and its drafts on disk."""
+"""Real-time editing of one page that is open in this machine's browser tabs.
+
+A `Room` runs the page's editing session with peers, and saves the page's drafts to disk.
+"""
 
 from __future__ import annotations
 
@@ -24,15 +27,24 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import DraftStatus, delete_drafts, discarded_batches
 
 _DRAFT_WAIT_SECONDS = 2.5
-"""Time to wait for the draft of people already editing. Then the user starts one, and the two merge later."""
+"""Time to wait for the shared draft to arrive from people who are already editing the page.
+
+After that time this machine starts a draft of its own. The two drafts are merged later.
+"""
 _MAX_DIALLED_WRITERS = 3
 _MAX_DIALS_PER_ROUND = 12
-"""Maximum number of devices dialled between two announcements. Any member can announce fake writers."""
+"""Maximum number of devices to connect to between two of this machine's "I am editing" announcements.
+
+The limit is needed because any member can announce editors who do not exist.
+"""
 _REDIAL_SECONDS = 5.0
 _MAX_PEERS = 64
 _MAX_EARLIER_DRAFTS = 4
 _RESUME_WINDOW_MS = 10 * 60_000
-"""Time within which a returning writer's draft joins the colleagues' at once. Later the user is asked."""
+"""Maximum age of a saved shared draft that is resumed without asking while colleagues are editing.
+
+An older draft is merged into the colleagues' draft only if the user agrees.
+"""
 _PAGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
 
 
@@ -58,16 +70,22 @@ class Room:
         self.tabs: dict[bytes, Wakeup] = {}
         self.end_reason: str | None = None
         self.is_behind = False
-        """Whether the page has changes, made outside the draft, that the draft lacks."""
+        """Whether the page has changes that the shared draft lacks, because they were made elsewhere."""
         self.drafts = list(drafts)
         self.current_draft = self._choose_draft_to_resume(is_reconnecting=is_reconnecting)
         self.loaded_clock: Clock = (
             self.current_draft.tree.merged_clock() if self.current_draft and not is_reconnecting else {}
         )
-        """The vector clock of the batches loaded from disk. Their writers may have discarded them since."""
+        """The vector clock of the edits that were loaded from disk when the room opened.
+
+        The authors of those edits may have discarded them in the meantime.
+        """
         self._discarded_clocks: dict[m.Contact, Clock] = {}
         self.draft_keys = {draft.tree.key for draft in drafts}
-        """The keys of all drafts that the room has had. A tab in any other draft must keep its own text."""
+        """The ids of all shared drafts that this room has held.
+
+        A browser tab whose draft is not among them must keep its own text, which the room does not have.
+        """
         # A clock that is behind must not make a newcomer the host.
         since = min(
             max([0, *(announcement.count + 1 for announcement in self._other_announcements())]),
@@ -96,9 +114,9 @@ class Room:
         ]
 
     def _choose_draft_to_resume(self, *, is_reconnecting: bool) -> StoredDraft | None:
-        """Choose the saved draft for the editor to continue, or None.
+        """Choose the saved draft that the editor continues. Return None if no draft is suitable.
 
-        The other saved drafts are set aside, and merged in only if the user agrees.
+        The other saved drafts are set aside. They are merged into the current draft only if the user agrees.
         """
         last = next(
             (draft for draft in reversed(self.drafts) if draft.standing is not DraftStatus.EARLIER), None
@@ -122,7 +140,7 @@ class Room:
         return last
 
     async def run(self) -> None:
-        """Keep the editing session up to date with the page, permissions and other writers, until it ends."""
+        """Run the editing session until it ends, reacting to changes of the page, permissions and editors."""
         env = self._env
         seen_count = -1
         next_announcement = 0.0
@@ -253,7 +271,7 @@ class Room:
             self.advance()
 
     def is_discarded(self, tree: StepTree, tab: bytes) -> bool:
-        """Tell whether the person who typed in a tab has discarded all of its batches in `tree`."""
+        """Tell whether a browser tab's edits in the draft `tree` were all discarded by their author."""
         clocks = (
             clock
             for sender, clock in self._discarded_clocks.items()
@@ -306,7 +324,10 @@ class Room:
         return merge_clocks((self.page.published_clock, self.session.tree.clock if self.session.tree else {}))
 
     def earlier_drafts(self) -> list[StoredDraft]:
-        """List the page's older drafts with edits that are neither published nor in the current draft."""
+        """List the page's older drafts that still have unmerged edits.
+
+        An edit is unmerged if it is missing from both the published versions and the current draft.
+        """
         others = [draft for draft in self.drafts if draft is not self.current_draft]
         known = self.known_clock() if others else {}
         unmerged = [

@@ -38,7 +38,10 @@ from pknd.storage.store.drafts import delete_drafts, draft_rows, mark_batches_pu
 from pknd.storage.store.private_drafts import DraftBase
 
 _MERGE_WINDOW_MS = 24 * 3_600_000
-"""Time after publishing during which a version is merged with concurrent versions from the same draft."""
+"""How long after publishing a version this machine watches for concurrent versions of the same shared draft.
+
+A concurrent version that arrives within this time is merged with the published one.
+"""
 _DEBOUNCE_SECONDS = 0.5
 
 
@@ -52,7 +55,7 @@ class Writer:
 
 
 class LiveEditing:
-    """Service that keeps a room for each page open in the editor, and publishes shared drafts."""
+    """Service that runs real-time editing, with one `Room` per open page, and publishes shared drafts."""
 
     def __init__(
         self,
@@ -70,7 +73,7 @@ class LiveEditing:
         self._rooms: dict[Cid, Room] = {}
         self._tabs: dict[str, Tab] = {}
         self.rooms_lock = asyncio.Lock()
-        """Held while a room opens or closes, and while drafts without a room are deleted."""
+        """Lock that is held while a `Room` opens or closes, and while a closed page's drafts are deleted."""
         self._last_published: dict[Cid, tuple[Cid, int]] = {}
         """For each item, the last version that this machine published from a shared draft, and its time."""
         self._has_work = Wakeup()
@@ -97,7 +100,7 @@ class LiveEditing:
         return item in self._rooms
 
     def has_open_edits(self, clock: Clock) -> bool:
-        """Tell whether an open editor has edits from any of the tabs in the vector clock `clock`."""
+        """Tell whether an open shared draft has edits from any browser tab listed in a vector clock."""
         trees = (room.session.tree for room in list(self._rooms.values()) if room.end_reason is None)
         return any(tab in tree.authors for tree in trees if tree is not None for tab in clock)
 
@@ -191,9 +194,10 @@ class LiveEditing:
     async def publish_detached(
         self, ref: str, base: DraftBase, point: DraftPoint, request: EditRequest
     ) -> Published:
-        """Publish a text that was continued privately after it left a shared draft at `point`.
+        """Publish a text that began in a shared draft, and that the user then continued alone.
 
-        The version names that point, so the colleagues' drafts and versions do not repeat its words.
+        `point` says which edits of the shared draft the text contains. The new version records that, so that
+        a merge with the colleagues' drafts and versions does not duplicate those edits.
         """
         store = self._env.store
         me = self._env.keys.author

@@ -17,20 +17,26 @@ from pknd.storage.store.drafts import DraftRow, DraftStatus, draft_rows, read_st
 
 @dataclass(slots=True, eq=False)
 class StoredDraft:
-    """Shared draft in memory, with a record of how much of it is on disk. `number` is its row, or 0."""
+    """Shared draft in memory, which keeps track of how much of it has been saved to disk."""
 
     item: Cid
     tree: StepTree
     time: int
     standing: DraftStatus = DraftStatus.ALONE
+    """Whether the draft exists only on the user's side, is shared with others, or was superseded."""
     was_open: bool = False
-    """Whether the draft was in use in a tab. If so, it is merged into another draft without asking."""
+    """Whether the draft was in use in a browser tab.
+
+    If another draft supersedes such a draft, the two are merged without asking the user.
+    """
     has_own_edits: bool = False
     """Whether the user has typed in the draft. Assumed for every draft loaded from disk."""
     number: int = 0
+    """The number of the draft's database row, or 0 if the draft has not been saved yet."""
     saved_state: tuple[int, DraftStatus | None] = (0, None)
-    """The number of tree nodes and the `standing`, as last written to disk."""
+    """The number of nodes in `tree` and the draft's status (`standing`) at the last save."""
     published: Clock = field(default_factory=dict)
+    """The vector clock of the draft's edits that are published, or that the user has discarded."""
 
     async def save(self, env: Environment, *, touch: bool = False) -> None:
         """Write the draft's unsaved changes to disk. Calls must not overlap."""

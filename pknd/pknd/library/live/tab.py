@@ -34,7 +34,10 @@ def _checked_text(text: object, max_bytes: int) -> str:
 
 
 class Tab:
-    """Browser tab in a `Room`. It remembers the events sent to the browser, so that only changes follow."""
+    """Browser tab that edits a page in a `Room`.
+
+    The object remembers what was already sent to the browser, so that later events carry only changes.
+    """
 
     def __init__(self, room: Room, tab: bytes) -> None:
         self.room = room
@@ -47,7 +50,10 @@ class Tab:
         self._sent_earlier_drafts: list[tuple[StepTree, int, list[Event]]] = []
 
     async def events(self) -> AsyncIterator[Event]:
-        """Yield events for what has changed since the last event, once the draft is saved to disk."""
+        """Yield events that tell the browser what has changed, until the session ends or the tab is replaced.
+
+        The draft is saved to disk before the events about a change are yielded.
+        """
         room = self.room
         while room.end_reason is None and room.tabs.get(self.id) is self.wakeup:
             if events := list(self._pending_events()):
@@ -69,10 +75,13 @@ class Tab:
         self._submit(head, [self._parse_batch(raw_batch) for raw_batch in batches])
 
     def merge_earlier_draft(self, key: str, head: str, steps: str) -> None:
-        """Merge the older draft with id `key` into the current draft, after the edit with id `head`.
+        """Merge an older draft into the current draft.
 
-        `steps` are the changes that the browser computed for the merge. They reuse the ids of the older
-        draft's last edits, so those edits count as merged.
+        `key` identifies the older draft by the id of its last edit. `head` is the id of the current draft's
+        edit that the merge follows. `steps` are the changes that the browser computed for the merge.
+
+        The changes are submitted under the tab ids and sequence numbers of the older draft's last edits.
+        Vector clocks then count the older draft's edits as merged.
         """
         known = self.room.known_clock()
         for draft in self.room.earlier_drafts():
@@ -97,7 +106,10 @@ class Tab:
         self.room.advance()
 
     async def discard_draft(self, key: str) -> None:
-        """Delete this machine's copy of the draft with id `key`. Raises DomainError if others use it."""
+        """Delete this machine's copy of the draft with id `key`.
+
+        Raises DomainError if peers are editing that draft.
+        """
         room = self.room
         drafts = {earlier.tree.head.hex(): earlier for earlier in room.earlier_drafts()}
         if room.current_draft is not None:
@@ -183,7 +195,10 @@ class Tab:
         }
 
     def _describe_typists(self, tree: StepTree, present: Collection[AuthorId]) -> Iterator[Event]:
-        """Describe each tab that has unpublished batches. `after` is the number of its last published one."""
+        """Describe each browser tab that has unpublished edits in the draft `tree`.
+
+        In each description, `after` is the sequence number of the tab's last published batch of edits.
+        """
         room = self.room
         published = self.room.page.published_clock
         for tab, seq in tree.clock.items():
@@ -234,7 +249,7 @@ class Tab:
 
 
 def _count_known_batches(tree: StepTree, known: b.Clock) -> int:
-    """Count the batches at the start of a draft that the vector clock `known` already covers."""
+    """Count how many batches of edits, from the start of a draft, the vector clock `known` covers."""
     return len(list(takewhile(lambda batch: batch.is_in(known), tree.batches(tree.line))))
 
 

@@ -1,1 +1,1 @@
-"""Drafts, and the publisher that signs, encrypts and stores them."""
+"""Unsigned records (drafts), and the publisher that signs, encrypts and stores them."""

@@ -1,6 +1,7 @@
-"""Text analysis of new items: finds the language, a short preview, and the word stems for search.
+"""Text analysis of new items, which finds the language, a short preview, and the word stems for search.
 
-Keep this module's imports few. A bulk import of files waits for a process to load it.
+Keep this module quick to import. A bulk import of files has to wait while a worker process imports the
+module.
 """
 
 from __future__ import annotations

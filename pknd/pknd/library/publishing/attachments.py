@@ -40,7 +40,10 @@ _MAX_LINKING_NOTES = 10_000
 
 @value_class
 class AttachmentPlan:
-    """Plan for an attached file whose note is being deleted: delete it, keep it, or narrow its audience."""
+    """Plan for an attached file whose note is being deleted.
+
+    The file is deleted too, or stays as it is, or gets a narrower audience.
+    """
 
     stored: StoredRecord
     item: Item
@@ -62,10 +65,11 @@ def plan_attachments(
     ending: Collection[Cid] = (),
     copy_audiences: Mapping[bytes, str] = MappingProxyType({}),
 ) -> list[AttachmentPlan]:
-    """Decide what happens to the attachments of retracted items, including attachments of attachments.
+    """Decide what happens to the attachments of deleted (`retracted`) items, and to their attachments.
 
-    In an audience change, `ending` has the items that end without a retraction. `copy_audiences` maps each
-    file that the new, not yet stored copy embeds to the audience of that copy.
+    The last two arguments are for an audience change, which replaces an item by a copy. `ending` are the old
+    items that are replaced without being retracted. The copy is not stored yet, so `copy_audiences` maps each
+    file that the copy embeds to the copy's audience.
     """
     deleted = {*retracted, *ending}
     queue = list(retracted)
@@ -110,9 +114,9 @@ def plan_attachments(
 
 
 def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) -> list[ItemState]:
-    """Find the attachments that only the `dropped` versions link to.
+    """Find the attachments that no version links to, apart from the deleted versions `dropped`.
 
-    A link from any other version keeps an attachment, even from an old or trashed one.
+    A link from any other version keeps an attachment, even if that version is old or in the trash.
     """
     ids = {version.id for version in dropped}
     linked_from = {
@@ -135,7 +139,10 @@ def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:
 
 
 def with_annex_link(body: Item) -> Item:
-    """If `body` is an annex of a page, return it with a link to that page. Otherwise return it unchanged."""
+    """If `body` is an annex, return it with a link to its page. Return any other body unchanged.
+
+    An annex is a file that holds a page's signatures or comments from before the page's audience changed.
+    """
     # The link lets the page find it, also in earlier releases.
     return replace(body, links=tuple(dict.fromkeys((body.annex, *body.links)))) if body.annex else body
 
@@ -209,8 +216,9 @@ def _was_attached_to(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -
 
 
 def _keeps_file(note: Record, audience: str, people: PeopleView) -> bool:
-    """Tell whether `note`, which embeds a file shared with `audience`, keeps that file from being deleted.
+    """Tell whether a note that embeds a file is a reason not to delete the file.
 
-    The user's own notes do, and so do other people's notes in the file's circle.
+    Any note by the user is a reason. Another person's note is a reason only if the note is in the same circle
+    as the file. `audience` is the file's audience.
     """
     return note.author == people.me or (note.audience == audience and name_in(audience) is not None)

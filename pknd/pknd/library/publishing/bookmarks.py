@@ -49,9 +49,9 @@ def title_from_url(url: str) -> str:
 def find_own_bookmark(
     db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, audience: str | None
 ) -> StoredRecord | None:
-    """Find the user's newest bookmark of a URL, preferring one that is shared with `audience`.
+    """Find the user's newest bookmark of a URL, preferring a bookmark that is shared with `audience`.
 
-    Items of `kind` that have this URL count as bookmarks too.
+    An item of the kind `kind`, such as a note, also counts as a bookmark if it has this URL.
     """
     rows = db.execute(
         "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND url = ?"  # noqa: S608

@@ -16,9 +16,9 @@ from pknd.storage.store.records.lookup import time_of
 
 
 def time_after(now: int, earlier: Iterable[int]) -> int:
-    """Choose a timestamp that is at least `now` and later than the `earlier` ones.
+    """Choose a timestamp that is at least `now`, and later than every timestamp in `earlier`.
 
-    Skip times far in the future, because readers would hide a record dated after them.
+    Timestamps far in the future are ignored, because readers would hide a record that is dated so late.
     """
     return max([now, *(time + 1 for time in earlier if time < now + MAX_AHEAD_MS)])
 
@@ -32,7 +32,7 @@ def version_time(db: sqlite3.Connection, state: ItemState, replaces: Collection[
 def with_inherited_fields(body: Item, state: ItemState, time: int) -> Item:
     """Copy an item's inherited fields, such as folder, owner and former names, into its new version.
 
-    Each version repeats them, because a peer may not have the older versions.
+    Each version repeats these fields, because a peer may not have the older versions.
     """
     position = state.position
     own_names = name_hashes_of(body)

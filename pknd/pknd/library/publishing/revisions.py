@@ -21,11 +21,13 @@ def draft_next_version(
     *,
     has_new_text: bool = True,
 ) -> UnsignedVersion:
-    """Draft the version after `base`, with the same fields. The caller may then replace some.
+    """Draft the version that follows `base`, with the same fields. The caller may then change some fields.
 
-    A new text brings its own links. If `parsed` has no content, that of `base` stays. The publisher adds the
-    fields that follow from the item's state, such as its folder and level. `state` must be from the snapshot
-    in which `base` was chosen.
+    With `has_new_text`, the links of `base` are not copied, because the new text has its own links. If
+    `parsed` has no content, the draft keeps the content of `base`.
+
+    The publisher later adds the fields that follow from the item's state, such as the folder and the erasure
+    level. `state` must come from the same database snapshot as `base`.
     """
     body = body_of(base)
     keeps_content = parsed.data is None and parsed.path is None and body.payload is not None

@@ -1,4 +1,4 @@
-"""Links from a text to files uploaded with it: finding them, and replacing file names by item ids."""
+"""Links from a text to the files uploaded with it: finding the links, and turning file names into ids."""
 
 from __future__ import annotations
 
@@ -11,11 +11,12 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 
 _MAX_STEM_BYTES, _MAX_SUFFIX_CHARS = 160, 16
-"""Length limits for a file name that every file system accepts."""
+"""Maximum lengths of a file name's stem and suffix, chosen so that every file system accepts the name."""
 _FORBIDDEN_CHARS = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
 _EMBED_START = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
 _MAX_ALT_TEXT_CHARS = 1000
 UPLOAD_PREFIX = "pkn-upload-"
+"""Start of the name of the temporary folder that holds a browser upload."""
 UPLOAD_ID_BYTES = 16
 _UPLOAD_FOLDER = re.compile(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\\]")
 
@@ -78,7 +79,7 @@ def replace_names_with_ids(text: str, items: Mapping[str, str]) -> str:
 
 
 def embed_markdown(name: str, item: str) -> str:
-    """Write the Markdown that embeds an item under a file name."""
+    """Return the Markdown that embeds an item, with the file name as its alt text: `![name](pkn:ID)`."""
     alt_text = re.sub(r"[\\\[\]`*<]", r"\\\g<0>", name)
     return f"![{alt_text}](pkn:{item})"
 

@@ -33,9 +33,15 @@ from pknd.formats.media.reader import MediaReader
 from pknd.storage.store.sources.web_pages import plain_text
 
 _FETCH_LIMITS = FetchLimits(max_bytes=16 * 1024 * 1024, seconds=20)
-"""Size and time limits of a fetch. A paper as PDF fits, and the user is waiting."""
+"""Size and time limits for fetching a web page.
+
+The size allows for a research paper as a PDF. The time is short, because the user is waiting.
+"""
 _MAX_HTML_BYTES = 4 * 1024 * 1024
-"""Limit on the HTML that is parsed. Its tree takes some fifty times as much memory."""
+"""Maximum amount of HTML that is parsed.
+
+The parse tree takes about fifty times as much memory as the HTML.
+"""
 _URL_OR_MARKUP = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
 _PARAGRAPH = re.compile(r"^.{60}", re.MULTILINE)
 _PARAGRAPH_SEARCH_CHARS = 400
@@ -63,7 +69,7 @@ class WebPage:
 
 
 class WebPageFetcher:
-    """Downloader of web pages and PDFs that extracts their text in sandboxed child processes."""
+    """Downloader of web pages and PDFs. Their text is extracted in sandboxed child processes."""
 
     def __init__(self, client: HttpClient, media: MediaReader) -> None:
         self._client = client
@@ -117,7 +123,10 @@ def entry_as_web_page(title: str, markdown: str) -> WebPage:
 
 
 def with_web_page(item: Item, text: str) -> Item:
-    """Add a preview and the word stems of a web page's `text` to its bookmark, so that search finds it."""
+    """Add a preview and the word stems of a web page's `text` to the page's bookmark.
+
+    Search can then find the bookmark by the page's words.
+    """
     # Bylines and captions often precede the first paragraph.
     first_paragraph = _PARAGRAPH.search(text, 0, _PARAGRAPH_SEARCH_CHARS)
     return replace(
@@ -138,7 +147,10 @@ def copy_web_page_fields(item: Item, previous: Item) -> Item:
 
 
 def is_much_shorter(web_page: WebPage, bookmark: Record) -> bool:
-    """Tell whether a web page has lost a third of the words that a bookmark saved, as behind a paywall."""
+    """Tell whether a web page now has under two thirds as many words as when the bookmark saved it.
+
+    That happens, for example, when the page has moved behind a paywall.
+    """
     saved_words = page_words(bookmark)
     if saved_words is None or not web_page.text:
         return False

@@ -1,1 +1,1 @@
-"""Read-only views of items: details, summaries, bookmark lists and folder trees."""
+"""Views of items: details, summaries, bookmark lists and folder trees. Also operations on whole folders."""

@@ -27,9 +27,9 @@ from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, get_by
 from pknd.storage.store.records.remarks import remarks_on
 
 _NOTE_EXCERPT_BYTES = 4096
-"""Bytes read of a bookmark's note to make its excerpt."""
+"""Number of bytes of a bookmark's note that are read to make an excerpt."""
 _FARTHEST_DISTANCE = 99
-"""Trust distance that sorts last, for a person who is known only from a circle."""
+"""Trust distance given to a person who is known only through a circle (team), so that they sort last."""
 
 
 class _BookmarkRow(NamedTuple):

@@ -61,13 +61,14 @@ _MAX_CACHED_LISTINGS = 256
 
 @value_class
 class FolderListing:
-    """Items and subfolders directly in one folder, in display order. `has_more` says the list was cut off."""
+    """The items and subfolders that lie directly in one folder, in display order."""
 
     path: str
     label: str
     """The folder's title, or its name if it has no title."""
     children: list[Child]
     has_more: bool
+    """Whether the folder has more entries than are listed in `children`."""
 
     @property
     def entries(self) -> list[FolderEntry]:
@@ -81,17 +82,19 @@ class Branch:
     circle: str | None
     author: str | None
     levels: list[FolderListing]
+    """One listing per folder, from the top folder down to the requested folder."""
     is_read_only: bool = False
     """Whether the user has the reader role in the circle."""
 
 
 @value_class
 class TeamTree:
-    """Names of a circle and its restricted sections. `read_only` names all circles the user may only read."""
+    """Names of a circle (team) and of its sections, the parts that only some members can read."""
 
     name: str
     sections: tuple[str, ...]
     read_only: frozenset[str]
+    """The names of all the user's circles and sections in which the user has only the reader role."""
 
 
 _ListingCache = dict[TreeRequest, FolderListing]
@@ -119,7 +122,7 @@ class Collections:
     def teams(self) -> list[TeamTree]:
         """List the user's circles with their sections, without reading the database.
 
-        A team of two stands for a person, and is left out.
+        A circle that only serves as a private channel to one other person (a "team of two") is left out.
         """
         view = self._publisher.people
         names = {
@@ -138,7 +141,10 @@ class Collections:
         return sorted(teams, key=lambda team: name_sort_key(team.name))
 
     async def used_lists(self) -> ListsInUse:
-        """Find which lists of the sidebar have entries. The result is cached with the folder listings."""
+        """Find out which of the sidebar's lists (bookmarks, feeds, public notes) are not empty.
+
+        The result is cached for as long as the folder listings are.
+        """
         listings = self._cached_listings()
         me = self._publisher.people.me
         if self._used_lists_cache[0] is not listings:
@@ -146,7 +152,10 @@ class Collections:
         return self._used_lists_cache[1]
 
     async def list_folders(self, requests: Sequence[TreeRequest]) -> list[FolderListing | None]:
-        """List each requested folder, one level deep. An entry is None if its collection is gone."""
+        """List the direct contents of each requested folder.
+
+        The result has None for a folder whose collection (a person's or circle's folder tree) is gone.
+        """
 
         listings = self._cached_listings()
 
@@ -163,8 +172,8 @@ class Collections:
     async def tree(self, request: TreeRequest, *, include_circles: bool = True) -> Tree:
         """List the items and subfolders of a folder, down to the requested depth.
 
-        With `include_circles`, the user's own tree includes items they created in circles. The web interface
-        shows those only under the circle.
+        With `include_circles`, the user's own tree includes the items that the user created in circles. The
+        web interface turns that off, and shows such items only in the circle's tree.
         """
         top = checked_folder(request.folder)
         top_depth = len(names_in(top))
@@ -255,7 +264,10 @@ class Collections:
         return await self._env.store.read(work)
 
     async def folder_labels(self, places: Collection[tuple[str, str]]) -> dict[tuple[str, str], str]:
-        """Label each (audience, path) with the titles of its last two folders, as in "Parent / Folder"."""
+        """Build a short label for each folder in `places`, which are (audience, folder path) pairs.
+
+        A label has the titles of the last two folders in the path, as in "Parent / Folder".
+        """
         circles = self.circle_names()
 
         def work(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
@@ -312,7 +324,10 @@ class Collections:
         )
 
     def _cached_listings(self) -> _ListingCache:
-        """Return the cache of folder listings, after emptying it if it is stale. Every web page uses it."""
+        """Return the cache of folder listings, after emptying the cache if it is stale.
+
+        The cache matters because every page of the web interface shows folder listings.
+        """
         stamp = self.change_count(), self._env.now() // _CACHE_LIFETIME_MS
         if stamp != self._listing_cache[0] or len(self._listing_cache[1]) > _MAX_CACHED_LISTINGS:
             self._listing_cache = stamp, WordDict()

@@ -1,7 +1,8 @@
-"""Operations on whole folders: creating one, moving one to the trash, and restoring it.
+"""Operations on whole folders: creating a folder, moving it to the trash, and restoring it.
 
-A folder exists only while it holds an item. So a new folder is an empty front page, and a trashed folder is
-the items of one batch (SPEC, Pages, Batches).
+A folder exists only while it holds an item. So creating a folder publishes an empty front page (the folder's
+index page) in it. A trashed folder is a set of items that were trashed together, and so share a batch id
+(SPEC, Pages, Batches).
 """
 
 from __future__ import annotations
@@ -47,46 +48,60 @@ from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.sources.source_files import sources_of
 
 MAX_FOLDER_NAME_CHARS = 100
-"""Limit on a new folder's name, which must fit into a title in any script."""
+"""Maximum length of a new folder's name.
+
+The name becomes an item's title, so it must fit a title's byte limit in any writing system.
+"""
 _RECORDS_PER_COMMIT = 100
 """Number of records stored in one transaction."""
 _MAX_LISTED_ITEMS = 100
 
 
 class TrashPlan(NamedTuple):
-    """Plan for moving a folder to the trash: the items that go with it, and those that stay.
+    """Plan for moving a folder to the trash: the items that are trashed with it, and those that stay.
 
-    The counts are of the items that go. `linking_titles` has the titles of other pages that link to them.
+    All counts refer to the items in `to_trash`.
     """
 
     path: str
     to_trash: list[ItemState]
     staying: list[UnmovedItem]
     linking_titles: list[str]
+    """The titles of the remaining pages that link to an item in `to_trash`."""
     pages: int
     files: int
     with_sign_offs: int
+    """The number of items with sign-offs, such as "I have read this" signatures."""
     pins_and_templates: int
     from_disk: int
+    """The number of items whose source file still exists on disk."""
     shared: int
+    """The number of items that belong to no circle and are not private."""
 
 
 class TrashedFolder(NamedTuple):
-    """Summary of a folder in the trash. `first_items` has the ids and titles of its first pages and files."""
+    """Summary of a folder in the trash."""
 
     key: str
+    """The id by which `Folders.find_trashed` finds this folder."""
     circle: str | None
     path: str
     label: str
     pages: int
     files: int
     first_items: list[tuple[str, str]]
+    """The id and title of each of the folder's first pages and files."""
     trashed: int
+    """The time at which the folder was moved to the trash."""
     trashed_by: Contributor | None
 
 
 class Folders:
-    """Service for the folders of a circle, or of the user's own tree if `circle` is None."""
+    """Service that creates, trashes and restores folders.
+
+    `create` and `plan_trash` work on the folder tree of `circle`, or on the user's own tree if `circle` is
+    None.
+    """
 
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
@@ -149,7 +164,7 @@ class Folders:
         )
 
     async def find_trashed(self, key: str) -> tuple[TrashedFolder, list[Cid]]:
-        """Find a folder that the user may restore, with all its items."""
+        """Find a trashed folder that the user may restore. Return its summary and its items' ids."""
 
         def work(db: sqlite3.Connection) -> tuple[TrashedFolder, list[Cid]]:
             if (items := self._trashed_batches(db, None).get(key)) is None:
@@ -287,7 +302,7 @@ def _as_unmoved(state: ItemState, reason: str) -> UnmovedItem:
 
 
 def _linking_page_titles(db: sqlite3.Connection, item: Cid, to_trash: Container[Cid]) -> dict[Cid, str]:
-    """Map the id of each page that links to an item, and is not in `to_trash`, to its title."""
+    """Find the pages outside `to_trash` that link to an item. Return their titles by page id."""
     query = f"SELECT item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
     pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in to_trash)
     return {state.item: state.text_merge.title for state in pages if state.heads and not state.is_attached}

@@ -10,7 +10,10 @@ from pknd.base.errors import DomainError
 
 
 def checked_period(text: str | None, now: int) -> str | None:
-    """Parse a typed date or period, or return None if there is none. Raises DomainError if it is invalid."""
+    """Parse a date or period that the user typed. Return None if `text` is empty.
+
+    Raises DomainError if `text` is invalid.
+    """
     try:
         return period_of(text, datetime.fromtimestamp(now / 1000).astimezone()) if text else None
     except ValueError as error:

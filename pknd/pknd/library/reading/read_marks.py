@@ -12,17 +12,23 @@ from pknd.storage.store.store import Store
 
 
 class ReadMarks:
-    """Store of the last two versions of each item that the user read, to show "what changed" since then.
+    """Store of the last two texts of each item that the user read, used to show "what changed".
 
-    Two are kept, since the user opens the current page before asking what changed. Each entry is a list of
-    version ids, because one text may merge several versions. Deleting a version deletes its entries.
+    Two texts are kept, because the user opens the current page before asking what changed. The comparison
+    then needs the text that was read before.
+
+    Each text is stored as a list of version ids, because a text may be merged from several versions. Deleting
+    a version also removes its id from these lists.
     """
 
     def __init__(self, store: Store) -> None:
         self._store = store
 
     async def record_reading(self, item: str, shown: Sequence[str]) -> bool:
-        """Record that the user reads the versions `shown`. Return True if they last read different ones."""
+        """Record that the user is reading the versions `shown`.
+
+        Return True if the user has read the item before, and saw different versions that time.
+        """
         texts = await self._store.read(lambda db: last_read_versions(db, item))
         if texts[:1] == [list(shown)]:
             return False
@@ -40,7 +46,10 @@ class ReadMarks:
 
 
 def last_read_versions(db: sqlite3.Connection, item: str) -> list[list[str]]:
-    """List the texts of an item that the user last read, the latest first, each as a list of version ids."""
+    """List the texts of an item that the user read most recently, the latest first.
+
+    Each text is given as the list of the ids of the versions that it was merged from.
+    """
     texts: dict[int, list[str]] = {}
     for age, version in db.execute(
         "SELECT age, id FROM read_mark CROSS JOIN record ON record.rowid = read_mark.record"

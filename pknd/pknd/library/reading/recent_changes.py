@@ -1,4 +1,7 @@
-"""List of a collection's recent changes, such as edits and imports: one for each item or batch."""
+"""List of the recent changes in a person's or a circle's items, such as edits and imports.
+
+The list has one entry per item. A batch (one action on many items, such as an import) gets a single entry.
+"""
 
 # ruff: noqa: S608
 from __future__ import annotations
@@ -45,31 +48,36 @@ IMPORTED = "imported"
 _MAX_RECORDS_PER_ITEM = 20
 """Maximum number of an item's latest records that are read to find its editors."""
 _MAX_SORTED_ITEMS = 200
-"""Up to this many items, sorting them is faster than scanning all records by time."""
+"""Largest number of items for which sorting the items is faster than scanning all records by time."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
 
 class Change(NamedTuple):
-    """The last change of one item or batch. `action` is `ADDED`, `EDITED` or a similar constant."""
+    """The last change of one item, or one batch: an action on many items, such as an import."""
 
     id: str
     title: str
+    """The item's title. For a batch, the title of the trashed folder, or "" if none was trashed."""
     audience: str
     folder: str
     action: str
+    """What happened: `ADDED`, `EDITED` or one of the other constants of this module."""
     people: tuple[Contributor, ...]
     time: int
     is_moved: bool
     excerpt: str
     batch_size: int = 0
-    """The number of items if the change is a batch, or 0. `title` is then that of a trashed folder."""
+    """The number of items in the batch, or 0 if the change concerns a single item."""
     amount_text: str = ""
-    """The pages and files of a batch, in words."""
+    """A phrase for display that says how many pages and files the batch has."""
     blank_front_pages: int = 0
-    """The number of its items that are empty front pages. They stand for folders, not for pages."""
+    """The number of changed items that are empty front pages.
+
+    Such an item exists only to create its folder, so it counts as a folder rather than as a page.
+    """
     is_question: bool = False
     speaker: str | None = None
-    """The person whose words a new item passes on, if they are not its author's."""
+    """The name of the original writer, if the new item's author only forwarded that person's words."""
 
 
 class Changes(NamedTuple):
@@ -89,10 +97,14 @@ def list_recent_changes(
     skip: int,
     limit: int,
 ) -> Changes:
-    """List each item's last change, newest first. `collection` is the ids of some circles, or of one owner.
+    """List the last change of each item in a collection, newest first.
 
-    If the time `since` is given, list only changes by other people that arrived on this machine after it.
-    They count however long ago they were made. Changes from over a day ahead count as the oldest.
+    `collection` is either a list of circle ids, or the id of the person who owns the items.
+
+    If the time `since` is given, list only other people's changes that arrived on this machine after `since`.
+    It does not matter how long ago those changes were made.
+
+    A change that is dated more than a day in the future is sorted as the oldest.
     """
     values: list[object]
     if isinstance(collection, bytes):
@@ -165,7 +177,10 @@ def list_recent_changes(
 def _describe_batch(
     db: sqlite3.Connection, view: PeopleView, row: int, count: int, folder: str
 ) -> Change | None:
-    """Describe a batch by the last of its records to arrive."""
+    """Describe a batch (one action on many items) as one change.
+
+    `row` is the database row of the batch's record that arrived last.
+    """
     if (stored := get_by_rowid(db, row)) is None:
         return None
     record = stored.record
@@ -247,7 +262,8 @@ def _summarise_records(
 ) -> Change | None:
     """Summarise an item's new records as one change, such as "edited". Return None if nothing changed.
 
-    `old_records` has the record just before them, if any. It tells which folder the item was in.
+    `old_records` has the item's last record before `new_records`, if there is one. That record shows which
+    folder the item was in before.
     """
     folder = state.path or TOP
     old_folder = next(filter(None, map(_folder_in_record, old_records)), folder)
@@ -295,7 +311,10 @@ def _folder_in_record(record: Record) -> str | None:
 
 
 def _is_edit(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a record is an edit. Older releases also wrote a version for a move, which is no edit."""
+    """Tell whether a record is an edit of an item.
+
+    Older releases wrote a new version to move an item to another folder. Such a version is not an edit.
+    """
     if not isinstance(new := record.body, Item):
         return False
     previous = get_record(db, record.replaces[0]) if record.replaces else None

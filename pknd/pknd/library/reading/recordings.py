@@ -23,7 +23,7 @@ from pknd.storage.store.sources.feeds import transcript_addresses
 
 
 class Playable(NamedTuple):
-    """A recording that a text embeds, with the length that its record states."""
+    """Facts about a recording that a text embeds: whether it is stored here, and its stated duration."""
 
     is_stored: bool
     duration_ms: int | None

@@ -1,7 +1,9 @@
-"""Cache of rendered texts in the store, so that a page read before opens at once after a restart.
+"""Database cache of texts rendered as HTML, so that a page opens at once even after a restart.
 
-A row is found only by the digest of its inputs, so it is never out of date. Triggers delete it in
-the transaction that deletes any of its words, and the eraser then cleans the file and the backups.
+A rendering is looked up by a hash of everything it was rendered from, so a hit is never out of date.
+
+The cache must not keep deleted words. When any source of a rendering is deleted, SQL triggers delete the
+rendering in the same transaction. The eraser then cleans the database file and the backups.
 """
 
 from __future__ import annotations
@@ -21,21 +23,26 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull, StoreDamaged
 
 _DATABASE_SIZE_DIVISOR = 40
-"""The cache takes at most the database's size divided by this: about 150 pages of a wiki of 1,000."""
+"""Ratio of the database's size to the cache's maximum size.
+
+In a wiki of 1,000 pages, the cache then holds about 150 pages.
+"""
 _MIN_CACHE_BYTES = 256 * 1024
 _MAX_CACHE_BYTES = 16 * 1024 * 1024
 _SOURCE_ROW_BYTES = 250
 _TOUCH_INTERVAL_MS = 3 * 24 * 3_600_000
-"""Minimum time between updates of a row's last use, so that most views write nothing."""
+"""Minimum time between updates of a cache entry's "last used" time, so that most page views write nothing."""
 
 
 @value_class
 class Rendering:
-    """Clean HTML with its table of contents. `embedded` has the digest of each embedded item's inputs."""
+    """A text rendered as sanitised HTML, with its table of contents."""
 
     html: str
     contents: str
+    """The table of contents."""
     embedded: dict[str, bytes]
+    """For each item that the text embeds, a hash of what that item was rendered from."""
 
 
 class RenderingCache:
@@ -72,7 +79,7 @@ class RenderingCache:
         embedded: Sequence[ItemDetail],
         quoted: Collection[Linked],
     ) -> None:
-        """Store a rendering. `quoted` are the linked items whose titles it shows."""
+        """Store a rendering. `quoted` are the linked items whose titles appear in the rendering."""
         cid = parse_cid(item.item)
         now = self._env.now()
 

@@ -34,24 +34,31 @@ from pknd.storage.store.records.states import STATE_OF_ITEM, state_of
 from pknd.storage.store.settings import FAVOURITES_AND_RECENT
 
 PINS_FOLDER, TEMPLATES_FOLDER = "/.pinned", "/.templates"
-"""An item is a pin or template while the folder `<path>/<item id>` has a title (SPEC, Pages, The tree)."""
+"""Special folder paths under which a team's pins and templates are recorded (SPEC, Pages, The tree).
+
+An item is pinned while the folder `/.pinned/<item id>` has a title. Likewise, an item is a template while the
+folder `/.templates/<item id>` has a title.
+"""
 MAX_FAVOURITES = 100
 MAX_VIEWED_PAGES = 50
 _MAX_MARKED_PAGES = {PINS_FOLDER: 24, TEMPLATES_FOLDER: 100}
 _SAVE_DELAY_SECONDS = 30.0
 """Delay for saving page views in one batch. Each commit syncs the disk and wakes all open browser tabs."""
 _VISIT_GAP_MS = 30 * 60_000
-"""A longer pause between two views of a circle's home page starts a new visit."""
+"""Longest pause between two views of a circle's home page that still count as the same visit."""
 
 
 @dataclass(slots=True)
 class _ShelfState:
-    """The user's saved favourites, viewed pages and visit times. Holds no titles, which may be erased."""
+    """The user's saved favourites, viewed pages and visit times.
+
+    Pages are stored by id only, because a stored title would survive the erasure of its page.
+    """
 
     favourites: list[Cid] = field(default_factory=list)
     viewed: list[Cid] = field(default_factory=list)
     visits: dict[str, list[int]] = field(default_factory=dict)
-    """For each circle: when the previous visit ended, and the time of the last view in the latest visit."""
+    """Two timestamps for each circle's home page: the end of the previous visit, and the latest view."""
 
 
 class Shelf:
@@ -153,7 +160,11 @@ class Shelf:
         return await self._env.store.read(lambda db: self._read_marked(db, audience, PINS_FOLDER))
 
     async def templates(self, circle: str) -> list[Shelved]:
-        """List a circle's templates by title. For a section, the templates of its team follow."""
+        """List a circle's templates, sorted by title.
+
+        If the circle is a section (a restricted part of a team), the team's templates are listed after its
+        own.
+        """
         templates: list[Shelved] = []
         for audience in self.template_sources(circle).values():
             marked = await self._env.store.read(
@@ -163,9 +174,10 @@ class Shelf:
         return templates
 
     def template_sources(self, circle: str) -> dict[str, str]:
-        """Map name to id for the circles whose templates a circle can use: itself, and a section's team.
+        """Return the circles whose templates can be used in `circle`, as a map from name to id.
 
-        All members of the circle can read these.
+        These are `circle` itself and, if `circle` is a section of a team, that team. Every member of `circle`
+        can read their templates.
         """
         view = self._publisher.people
         circle_id = find_circle(view, circle).id

@@ -36,7 +36,10 @@ class SourceDevices:
     online: dict[AuthorId, tuple[str, ...]]  # The connected devices of each person.
 
     def for_author(self, author: AuthorId, *, is_stored: bool) -> tuple[str, ...]:
-        """List the devices that may have an author's item: this one if `is_stored`, and the author's."""
+        """List the devices that may have the content of an author's item.
+
+        These are the author's connected devices, and this device if the content is stored here (`is_stored`).
+        """
         return ((self.own,) if is_stored else ()) + self.online.get(author, ())
 
 
@@ -98,9 +101,10 @@ def summary_of(
 
 
 def supplier_name(view: PeopleView, supplier: AuthorId) -> str | None:
-    """Return the name of the person who supplied an item, or None for a stranger.
+    """Return the name of the person from whom this machine got another author's item.
 
-    A stranger's name would make the item look more trustworthy than it is.
+    Return None if that person is a stranger. A stranger's name would make the item look more trustworthy than
+    it is.
     """
     return view.peer_label(supplier) if supplier in view.neighbours else None
 

@@ -21,15 +21,16 @@ from pknd.storage.store.records.trees import AFTER_FRONT_PAGES, Folder
 
 
 def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:
-    """Return the person who moved an item to the trash, or None if it is not there."""
+    """Return the person who moved an item to the trash, or None if the item is not in the trash."""
     person = state.trash.author if state.is_trashed else None
     return None if person is None else Contributor(*identify_person(view, person), own=person == view.me)
 
 
 def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
-    """Build the SQL condition on `item_state`, with its values, that selects a circle's trashed items.
+    """Build an SQL condition on the table `item_state` that selects a circle's trashed items.
 
-    If `circle` is None, it selects those of all the user's circles and of the user's own tree.
+    Return the condition and its parameter values. If `circle` is None, the condition selects the trashed
+    items of all the user's circles, and the user's own trashed items.
     """
     if circle is not None:
         return "trashed IS NOT NULL AND circle = ?", [circle]
@@ -38,7 +39,10 @@ def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[obj
 
 
 def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:
-    """Find the folder that was moved to the trash with an item in it. Its front page is in the trash too."""
+    """Return the path and title of the folder that an item was trashed with.
+
+    A folder without a title of its own gets the title of its front page, which is looked up in the trash.
+    """
     trash_record = get_record(db, Cid(state.trash.id))
     ancestors = trail(state.path or TOP)
     depth = (read_placement(trash_record.record).below if trash_record else 0) or 0

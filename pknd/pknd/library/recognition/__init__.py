@@ -1,1 +1,4 @@
-"""Recognising the words of recordings and scans for all their readers, and correcting them."""
+"""Recognition of the words in recordings and scans (transcription and OCR), and correction of those words.
+
+The recognised words are published for all readers of the file.
+"""

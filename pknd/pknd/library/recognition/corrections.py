@@ -1,4 +1,4 @@
-"""Corrections of a file's recognised words by its writers."""
+"""Manual corrections of the words that OCR or transcription found in a file, by the file's writers."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ class Corrections:
         self._publisher = publisher
 
     async def correct(self, ref: str, request: CorrectRequest) -> Corrected:
-        """Replace every whole-word match of the wrong words, since a name is often misheard repeatedly."""
+        """Replace `request.wrong` by `request.right` throughout the recognised text of a file.
+
+        Only whole words match. All matches are replaced, because a name is often misheard more than once.
+        """
         wrong = collapse_whitespace(request.wrong)
         right = collapse_whitespace(request.right)
         if not wrong:

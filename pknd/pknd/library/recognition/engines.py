@@ -24,11 +24,15 @@ from pknd.storage.store.store import Store
 
 T = TypeVar("T")
 _MIN_LANGUAGE_TEXTS, _MIN_LANGUAGE_SHARE, _MAX_LANGUAGES = 3, 0.1, 3
-"""Limits on which languages of the user's texts are used for OCR. Each one makes tesseract slower."""
+"""Thresholds for choosing the OCR languages from the languages of the stored texts.
+
+A language needs a minimum number of texts, and a minimum share of all stored text. The number of languages is
+limited, because each language makes tesseract slower.
+"""
 
 
 class RecognitionEngines:
-    """Runner of tesseract and Whisper in a background thread. Each is set up when a file first needs it."""
+    """Runner of tesseract and Whisper in a background thread. Each engine is set up when first needed."""
 
     def __init__(self, store: Store, config: Callable[[], Config]) -> None:
         self._store = store
@@ -43,9 +47,10 @@ class RecognitionEngines:
     async def recognise(
         self, kind: str | None, payload: Payload, start: int, stop: int | None
     ) -> AsyncGenerator[RecognitionStep, None]:
-        """Recognise the pages or seconds from `start` to `stop` of a file, and yield the words in steps.
+        """Run OCR or transcription on a file's pages or seconds from `start` to `stop`.
 
-        Errors of the engines and of `make_range_reader` are passed on.
+        Yield the words of one page, or of one window of sound, at a time. Errors of the engines and of
+        `make_range_reader` are not caught here.
         """
         if kind == SPEECH and self._whisper is None:
             self._whisper = Whisper(
@@ -79,7 +84,10 @@ class RecognitionEngines:
             yield from self._whisper.recognise(read, size, start, stop, facts.duration_ms if facts else None)
 
     async def find_tesseract(self) -> Tesseract:
-        """Search again for tesseract and its language packs. Raise Missing if it is not usable."""
+        """Search again for tesseract and its language packs.
+
+        Raises MissingDependency if tesseract is not usable.
+        """
         return await self._in_thread(self._find_tesseract)
 
     def _find_tesseract(self) -> Tesseract:
@@ -88,7 +96,7 @@ class RecognitionEngines:
         return self._tesseract
 
     def _choose_languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
-        """List the languages for OCR: the setting `lang`, then those of many texts on this machine."""
+        """List the languages for OCR: first the setting `lang`, then languages common in the stored texts."""
         totals = language_totals(db)
         min_length = _MIN_LANGUAGE_SHARE * sum(length for _, _, length in totals)
         common_languages = [

@@ -1,4 +1,8 @@
-"""Rules for recognising a file again. Erasures forbid it or need the user's consent, and corrections stay."""
+"""Rules for running OCR or transcription on a file again.
+
+A new run could bring back words that an admin has erased. So an erasure in the file forbids a new run, and an
+erasure elsewhere in the team makes it need the user's consent. A new run never replaces manual corrections.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +35,10 @@ NEEDS_CONSENT_MESSAGE = (
 
 
 def _may_erase_words(drop: Drop) -> bool:
-    """Tell whether a drop may have erased recognised words.
+    """Tell whether a drop (a record that deletes other records) may have erased recognised words.
 
-    An erasure of words from comments alone looks like an erasure of whole comments.
+    Recognised words are stored as comments. A drop that erased words only from comments looks the same as a
+    drop that erased whole comments, so both count.
     """
     return drop.ended != ENDED_MOVED and (drop.about is None or bool(drop.cleaned))
 
@@ -53,7 +58,10 @@ def _was_erased_before_move(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def may_have_erased_words(db: sqlite3.Connection, version: Record) -> bool:
-    """Tell whether recognised words of a version's content may have been erased. No record says which."""
+    """Tell whether an erasure may have removed words that were recognised in this version's content.
+
+    The answer is an estimate, because no record says exactly what was erased.
+    """
     if any(part.erasures for part in stored_words(db, version).parts):
         return True
     if has_same_content(db, version.item_id, version) and _was_erased_before_move(db, version.item_id):
@@ -71,9 +79,10 @@ def may_have_erased_words(db: sqlite3.Connection, version: Record) -> bool:
 
 
 def has_erasure(db: sqlite3.Connection, version: Record, words: RecognisedText) -> bool:
-    """Tell whether recognised words of any version of a file may have been erased, also before a move.
+    """Tell whether an erasure may have removed words that were recognised in any version of a file.
 
-    The answer does not depend on timestamps.
+    Erasures from before the file's audience changed count too. Unlike in `may_have_erased_words`, the answer
+    does not depend on timestamps.
     """
     return (
         any(part.erasures for part in words.parts)
@@ -96,7 +105,10 @@ def repeat_refusal_reason(db: sqlite3.Connection, stored: StoredRecord, words: R
 
 
 class TeamErasures:
-    """The erasures of words in all teams. Recognising an older file again may bring those words back."""
+    """The erasures of words in all of the user's teams.
+
+    Running OCR or transcription on a file from before an erasure may bring the erased words back.
+    """
 
     def __init__(self, db: sqlite3.Connection, view: PeopleView) -> None:
         self._db = db
@@ -110,11 +122,11 @@ class TeamErasures:
 
     @property
     def digest(self) -> str:
-        """A text that changes with each further erasure."""
+        """A hash of all erasures, in hex, or "none". It changes whenever another erasure arrives."""
         return _digest_drops(self._drops).hex() or "none"
 
     def digest_after(self, version: Record) -> bytes:
-        """Return a digest of the erasures that may be later than a file, or b"" if there are none."""
+        """Return a hash of the erasures that may have happened after a file was added, or b"" if none did."""
         first = get_record(self._db, version.item_id)
         earlier = [
             get_record(self._db, earlier_id) for earlier_id in body_of(first.record if first else version).was
@@ -130,7 +142,7 @@ class TeamErasures:
         return _digest_drops(_drops_after(drops, known) if first else drops)
 
     def is_new_upload(self, version: Record) -> bool:
-        """Tell whether a file got its content in a version that is later than its team's erasures."""
+        """Tell whether a file's content was uploaded as a new version after all erasures in its team."""
         same_content = _versions_with_same_content(self._db, version)
         drops = [drop for drop in self._drops if self._team_of(drop.record) == self._team_of(version)]
         # A dropped predecessor may have had the same content.
@@ -164,9 +176,10 @@ def _digest_drops(drops: Iterable[StoredRecord]) -> bytes:
 
 
 def uncorrected_ranges(words: RecognisedText, kind: str | None) -> Iterator[tuple[int, int | None]]:
-    """Yield the start and end of each range of recognised words without corrections. None means the end.
+    """Yield the (start, end) positions of each stretch of a file whose recognised words nobody corrected.
 
-    Ranges of a scan cover whole pages, since two recognitions number a page's paragraphs differently.
+    An end of None means the end of the file. In a scan each stretch covers whole pages, because two OCR runs
+    number the paragraphs of a page differently.
     """
     unit = POSITIONS_PER_PAGE if kind == SCAN else 1
     start = 0

@@ -1,4 +1,8 @@
-"""Retraction of the user's recognised words if their file version was dropped, or they missed an erasure."""
+"""Retraction of the user's comments with recognised words, once this machine has deleted those comments.
+
+Such a comment is deleted if its version of the file was deleted, or if the comment missed an erasure of
+words.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +20,10 @@ from pknd.storage.store.store import Store
 
 
 async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
-    """Keep retracting the user's comments with recognised words that a drop has deleted here.
+    """Run a loop that retracts the user's comments with recognised words after they were deleted here.
 
-    Some peers show these parts as ordinary comments, and need the retraction.
+    The deletion was caused by a drop, a record that deletes other records. Some peers treat these comments as
+    ordinary comments, and delete them only on a retraction.
     """
     changed = store.changes.wakeup(Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
     while True:

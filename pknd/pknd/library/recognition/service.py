@@ -86,7 +86,11 @@ class RecognitionService:
         await self._session.run()
 
     def _queue_scope(self) -> queue.RecognitionScope:
-        """Describe which files this machine recognises: those it signed, and perhaps its teams' files."""
+        """Describe which files this machine runs OCR and transcription on.
+
+        These are the files that this machine published. If the setting `recognise` says so, the other files
+        of the user's teams are included too.
+        """
         view = self._publisher.people
         teams = [
             team for team in view.circles if not (has_reader_role(view, team) or view.stale_members.get(team))
@@ -141,7 +145,10 @@ class RecognitionService:
         return tuple(filter(None, (*session.obstacles.values(), session.missing_pack))) if session else ()
 
     async def recognise_again(self, request: AgainRequest) -> AgainQueued:
-        """Queue files to be recognised again. The session checks each file once more when it writes."""
+        """Queue files for another run of OCR or transcription.
+
+        Before the new words are stored, `RecognitionSession` checks once more that the run is allowed.
+        """
         if self._config.config.recognise == OFF:
             raise DomainError(
                 ErrorCode.CONFLICT, "this computer recognises no files", "change the setting recognise"

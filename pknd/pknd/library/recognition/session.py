@@ -57,9 +57,15 @@ _GATHER_SECONDS = 1.0
 _RECHECK_SECONDS = 60.0
 """Delay before checking again for a missing program or a file's missing content."""
 _MAX_FILE_BACKOFF_SECONDS, _MAX_MODEL_BACKOFF_SECONDS = 3600.0, 24 * 3600.0
-"""Longest delays between retries. Each retry of a model may download all of it."""
+"""Longest delays before retrying a file, and before retrying the speech model.
+
+The model's delay is longer, because each retry may download the whole model.
+"""
 _MAX_KILLS = 4
-"""Limit on kills of a file's reader process. That many, over 21 minutes, mean that memory is too small."""
+"""Number of times that the process which reads a file may be killed before the file is given up.
+
+The attempts span 21 minutes. That many kills mean that the machine has too little memory for the file.
+"""
 _KILLED_MESSAGE = "its reader was killed again and again, perhaps for lack of memory"
 _WAKEUP_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.CONNECTIONS)
 _UNSUPPORTED_TYPE_MESSAGES = {
@@ -69,7 +75,7 @@ _UNSUPPORTED_TYPE_MESSAGES = {
 
 
 class _NeedsConsent(RecognitionFailed):
-    """Signal that a file is recognised only after the user has agreed."""
+    """Error that OCR or transcription may run on a file only after the user has agreed."""
 
 
 class RecognitionSession:
@@ -90,13 +96,14 @@ class RecognitionSession:
         self._scope = scope
         self.engines = RecognitionEngines(env.store, config)
         self.obstacles = dict[str, Obstacle]()
-        """The reason why files have to wait, for each kind (scan or speech)."""
+        """For each kind of file (scan or speech), the problem that currently blocks its recognition."""
         self.current_file: tuple[str, float | None] | None = None
         """The title of the file in progress, and the fraction of it that is done."""
         self._paused_until = dict[str | int, float]()
-        """End of the backoff, by kind of file (after an obstacle) or by a file's row id.
+        """The time at which each backoff ends. A key is a kind of file, or one file's row id.
 
-        A single file backs off if its content is missing or its reader process was killed.
+        A whole kind (scan or speech) backs off after a general problem, such as a missing program. A single
+        file backs off if its content is missing, or if the process that read it was killed.
         """
         self._kill_counts = Counter[int]()
         self._failure_counts = Counter[str | int]()
@@ -140,7 +147,11 @@ class RecognitionSession:
         return file
 
     async def _check_language_packs(self) -> None:
-        """Check tesseract's language packs. If they or the model changed, offer to recognise again."""
+        """Check which of tesseract's language packs are installed.
+
+        If the packs or the speech model have changed, suggest to the user that the finished files be
+        recognised again.
+        """
         self._next_pack_check = self._env.monotonic() + _RECHECK_SECONDS / 2
         engine_names = {SPEECH: self._model}
         missing_packs = list[str]()
@@ -165,9 +176,9 @@ class RecognitionSession:
                 raise
 
     def _find_refused_offers(self, db: sqlite3.Connection) -> dict[Cid, bool]:
-        """Find the versions on offer for recognising again that a request would refuse.
+        """Find the files that pkn offers to recognise again, although the rules forbid a new run.
 
-        Map the id of each to whether it has a transcript.
+        Return a map from the id of each such file version to whether the file has a transcript.
         """
         files = (get_by_rowid(db, row) for row in queue.queued_rows(db, self._scope(), offered=True))
         return {
@@ -177,7 +188,7 @@ class RecognitionSession:
         }
 
     def _back_off(self, kind_or_row: str | int, max_seconds: float) -> None:
-        """Postpone a kind of file or a single file, four times as long after each failure."""
+        """Postpone one file, or all files of one kind. The delay grows fourfold with each failure."""
         seconds = min(_RECHECK_SECONDS * 4 ** self._failure_counts[kind_or_row], max_seconds)
         self._failure_counts[kind_or_row] += seconds < max_seconds
         self._paused_until[kind_or_row] = self._env.monotonic() + seconds
@@ -241,9 +252,10 @@ class RecognitionSession:
     async def _recognise(
         self, file: StoredRecord, job: queue.RecognitionJob
     ) -> tuple[str | None, str | None]:
-        """Recognise and store the words that a file still needs.
+        """Run OCR or transcription on the parts of a file that still need it, and store the words.
 
-        Return a pair: the reason why some words are missing, or else the reason why the file has no words.
+        Return two messages, of which at most one is not None. The first says why some words could not be
+        recognised. The second says why the file has no words at all.
         """
         version = file.record
         item = body_of(file.record)

@@ -1,4 +1,4 @@
-"""Loop that hides an attachment's recognised words from search while no current item links it."""
+"""Loop that hides an attachment's OCR or transcribed text from search while no current item links to it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from pknd.storage.store.store import Store
 _BATCH_FILES = 50
 """Files per transaction, so that other writes wait for milliseconds only."""
 _MAX_LINKING_VERSIONS = 20
-"""Limit on the versions that are read to find a link to one file. The first nearly always decides."""
+"""Maximum number of linking versions that are checked for one file. The first is nearly always enough."""
 
 
 async def track_unlinked_files(store: Store) -> None:
@@ -37,7 +37,10 @@ async def track_unlinked_files(store: Store) -> None:
 
 
 def _check_files(db: sqlite3.Connection, blocks: BlockFiles) -> None:
-    """Record for a batch of files whether a current item links them, and reindex those that changed."""
+    """Record, for each file in a batch, whether any current item links to it.
+
+    Update the search index for each file whose answer has changed.
+    """
     merged_links = cache(partial(_merged_links, db, blocks))
 
     def is_shown_by(version: StoredRecord, file: Cid) -> bool:
@@ -66,7 +69,10 @@ def _find_linking_versions(db: sqlite3.Connection, file: Cid) -> Iterator[Stored
 
 
 def _merged_links(db: sqlite3.Connection, blocks: BlockFiles, page: Cid) -> dict[Cid, set[Cid]]:
-    """Map concurrent versions to the links that their merge keeps. One may have removed another's picture."""
+    """Map each concurrent version of a page to the items that the merged text still links to.
+
+    A version's own links are not enough, because a concurrent version may have removed one of its pictures.
+    """
     wording = state_of(db, page).text_merge
     if len(wording.merged) < 2 or (merged := read_merged_text(db, blocks, wording)) is None:
         return {}
@@ -77,9 +83,10 @@ def _merged_links(db: sqlite3.Connection, blocks: BlockFiles, page: Cid) -> dict
 
 
 def _recheck_keys(db: sqlite3.Connection, file: Cid) -> set[bytes]:
-    """Collect the keys whose change makes it necessary to check an unlinked file again.
+    """Collect the ids and hashes to watch, in order to notice when an unlinked file is linked again.
 
-    These are the targets by which a new link may name the file, and the items that once had such a link.
+    These are all link targets by which a new link could name the file, and the ids of the items that once
+    linked to the file.
     """
     ids = (file, *earlier_items(db, file))
     targets = [

@@ -1,4 +1,4 @@
-"""Writing of a file's recognised words to records, while the engine produces them."""
+"""Storing of the words that OCR or transcription finds in a file, while the engine is still running."""
 
 from __future__ import annotations
 
@@ -38,10 +38,12 @@ async def write_words(
     on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
-    """Store recognised words, one part as soon as it is full, so that a restart can resume from there.
+    """Store a file's recognised words in parts, each of which fills one comment.
 
-    A passage with a secret is left out, and `on_secret` is called with the secret's kind. Raises
-    WriteConflict if the file changes, or another machine writes the part first.
+    Each part is stored as soon as it is full, so that recognition can resume after a restart. A passage that
+    contains a secret, such as a password, is left out, and `on_secret` is called with the kind of secret.
+
+    Raises WriteConflict if the file changes, or if another machine stores the same part first.
     """
 
     def check_still_next(db: sqlite3.Connection) -> None:
@@ -82,9 +84,12 @@ async def replace_words(
     on_secret: Callable[[str], None],
     *preconditions: Precondition,
 ) -> None:
-    """Recognise a file again and store the words in one commit, so a restart leaves the old ones intact.
+    """Run OCR or transcription on a file again, and replace the file's old recognised words.
 
-    Raises RecognitionFailed after it has written the words before the failure.
+    Stretches that someone has corrected stay as they are. The new words are stored in one commit, so that a
+    restart during the run leaves the old words intact.
+
+    If the run fails midway, the words recognised so far are stored, and then RecognitionFailed is raised.
     """
     parts = list[RecognisedPart]()
     old_part = RecognisedPart(0, old_words.end, tuple(old_words.paragraphs))
@@ -137,7 +142,10 @@ async def replace_words(
 def _append_step(
     part: RecognisedPart, step: RecognitionStep, gaps: list[int], on_secret: Callable[[str], None]
 ) -> RecognisedPart:
-    """Return a part with a step's words appended. Add the step's last position to `gaps` if it failed."""
+    """Return `part` extended by the words of `step`, which covers one page or one window of sound.
+
+    If the step could not be read, add its last position to `gaps`.
+    """
     paragraphs = (
         Paragraph(position, collapse_whitespace(text))
         for position, text in step.paragraphs
@@ -148,18 +156,20 @@ def _append_step(
 
 
 def _split_part(long_part: RecognisedPart, gaps: list[int], version: Record) -> list[RecognisedPart]:
-    """Split a part into parts that each fit into a comment, and mark those that have a gap.
+    """Split recognised text into parts that each fit into one comment.
 
-    The others stay unmarked, since a corrected part keeps its mark whenever the file is recognised again.
+    Only the parts that contain one of the `gaps` (unreadable positions) get the flag `has_gaps`. The flag
+    must be exact, because a part that someone has corrected keeps its flag through every later recognition.
     """
     parts = split_to_fit(long_part, recognition_kind_of(version))
     return [replace(part, has_gaps=any(part.start <= gap < part.end for gap in gaps)) for part in parts]
 
 
 def _is_free_of_secrets(text: str, on_secret: Callable[[str], None]) -> bool:
-    """Tell whether a text has no secret. If it has one, call `on_secret` with its kind.
+    """Tell whether a text is free of secrets, such as passwords. Report a secret's kind to `on_secret`.
 
-    A private file's words are checked too, since they follow the file if it gets other readers.
+    The words of a private file are checked too, because they are shared along with the file if its audience
+    changes.
     """
     data = text.encode()
     if (secret_kind := find_secret_in_content("text.md", data, lambda: data)) is not None:

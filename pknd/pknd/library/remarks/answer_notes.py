@@ -1,4 +1,9 @@
-"""Notes that are sent with answers: their state, their origin, and warnings before they are deleted."""
+"""Notes that are attached to answers: their state, their origin, and warnings before they are deleted.
+
+Such a note, an enclosure, is encrypted for one person. The asker can "keep" it, which publishes a copy for
+all readers of the question. A referral is a copy of a question that a go-between has forwarded to other
+people.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +31,7 @@ from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 
 KEPT_NOTE_AUDIENCES = ("circle", "trusted")
-"""The kinds of audience for which an asker can keep a note."""
+"""The kinds of audience for which an asker may republish ("keep") a note that came with an answer."""
 
 
 def describe_answer_note(
@@ -67,7 +72,10 @@ def describe_answer_note(
 
 
 def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
-    """Return why the user cannot keep an answer's note for the question's readers, or "" if they can."""
+    """Return why the user cannot republish ("keep") an answer's note for all readers of the question.
+
+    Return "" if the user can.
+    """
     audience = side.audience or ""
     if side.owner != view.me or side.referral is not None:
         return "only the person who asked can keep a note"
@@ -91,9 +99,10 @@ def may_write(view: PeopleView, audience: str | None) -> bool:
 
 
 def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
-    """Return the name of the original writer of a referral, a passed-on note or a kept note.
+    """Return the name of the original writer of an item whose author only forwarded that person's words.
 
-    The record's author has only forwarded that person's words.
+    Such an item is a forwarded question, a forwarded note, or an asker's copy of a note that came with an
+    answer. Return None for any other item.
     """
     item = version.body
     if not isinstance(item, Item) or item.derived_from is None:
@@ -108,7 +117,11 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
 
 
 def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> NoteOrigin | None:
-    """Find out who wrote an enclosure or a kept note, and with which answer it came."""
+    """Find out who wrote a note that came with an answer, and which answer that was.
+
+    `version` is the note itself, or the copy that the asker published for the question's readers. Return None
+    for any other item.
+    """
     if not (is_enclosure(version) or is_kept_note(version)):
         return None
     item = body_of(version)
@@ -136,7 +149,7 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
 
 
 def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
-    """Warn the writer of a note that was sent with an answer that an edit does not reach its copies."""
+    """Warn the user, who edits a note that they sent with an answer, that its copies keep the old text."""
     comment = enclosing_comment(db, version.item_id, view.me) if is_enclosure(version) else None
     if comment is None or not isinstance(comment.body, Comment):
         return ()
@@ -150,7 +163,7 @@ def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: R
 
 
 def warn_of_comment_on_note(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
-    """Warn that a comment on a passed-on note does not reach the note's writer."""
+    """Warn that a comment on a forwarded note does not reach the note's original writer."""
     speaker = speaker_of(db, version) if version.kind == "note" else None
     return (f"{speaker} does not get it; reply to the answer that brought this note",) if speaker else ()
 
@@ -158,10 +171,13 @@ def warn_of_comment_on_note(db: sqlite3.Connection, view: PeopleView, version: R
 def warn_of_lost_notes(
     db: sqlite3.Connection, view: PeopleView, item: Cid, dropped: Collection[Record] | None = None
 ) -> Iterator[str]:
-    """Yield a warning for each received or kept note that is deleted with a question or referral.
+    """Yield a warning for each note from an answer that would be deleted together with the question `item`.
 
-    That happens when the item ends or gets other readers. If `dropped` is given, only those versions and
-    comments of the item are deleted.
+    The asker's republished copies of such notes get warnings too. `item` may also be a forwarded copy of a
+    question.
+
+    The notes are deleted when the question is deleted or its audience changes. If only some of the question's
+    versions and comments are being deleted, pass those as `dropped`.
     """
     if state_of(db, item).kind != "question":
         return
@@ -180,7 +196,7 @@ def warn_of_lost_notes(
 
 
 def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Iterator[str]:
-    """Warn that a trashed question stays with the people to whom a friend passed it on."""
+    """Warn that the people to whom a friend forwarded a question still have it after it is trashed."""
     if state_of(db, item).kind != "question" or (side := read_side(db, item)).referral:
         return
     for answer in thread_of(side).values():
@@ -191,9 +207,10 @@ def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: C
 
 
 def _describe_deletion(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
-    """Return a phrase that says whether an answer's note is deleted with the records `dropped`, or "".
+    """Return a phrase such as "is deleted too" if deleting the records `dropped` affects an answer's note.
 
-    A referral ends with the version that it quotes.
+    Return "" if the note stays. The note goes if its answer is deleted. If the answer replies to a forwarded
+    question, the note also goes when the forwarded version of the question is deleted.
     """
     if answer.post.comment_id in map(first_version_id, (record for record in dropped if not record.is_item)):
         return "is deleted too"
@@ -237,7 +254,7 @@ def _find_enclosure(db: sqlite3.Connection, post: Post) -> StoredRecord | None:
 
 
 def _enclosure_reader(side: Side, post: Post) -> AuthorId | None:
-    """Find the person for whom a comment's enclosure is encrypted."""
+    """Find the one person for whom the note attached to a comment is encrypted."""
     if post.comment.speaker:
         return addressee_of(side, post)
     if post.author != side.owner:

@@ -22,19 +22,22 @@ from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.remarks import first_version_id
 
 _MAX_EXTRA_COMMENTS = 2 * PAGE_LENGTH
-"""Limit on the comments added from other pages to complete threads. Parents and replies count separately."""
+"""Maximum number of comments that are added from other pages to complete a page's threads.
+
+The limit applies once to parent comments, and once to replies.
+"""
 
 
 @value_class
 class CommentPage:
-    """One page of an item's `comments`, oldest first. `count` is the number of comments on all pages.
-
-    `accepted` has the suggested edits that were accepted, also from all pages.
-    """
+    """One page of an item's comments."""
 
     comments: tuple[StoredRecord, ...]
+    """The comments on this page, oldest first."""
     count: int
+    """The number of comments on all pages."""
     accepted: tuple[Record, ...]
+    """The accepted edit suggestions from all pages."""
 
 
 def read_comment_page(
@@ -85,7 +88,7 @@ def read_comment_page(
 
 
 def find_page_number(db: sqlite3.Connection, item: Cid, comment: Cid, *, now: int) -> int:
-    """Return the number of the page that has a comment; 1 if there is no such comment."""
+    """Return the number of the comment page on which `comment` is listed, or 1 if it is not found."""
     comment_list = CommentList(db, item, now=now)
     return next(
         (comment_list.position_of(stored) // PAGE_LENGTH + 1 for stored in comment_list.find_by_id(comment)),
@@ -127,7 +130,10 @@ def _find_replies(comment_list: CommentList, comments: list[StoredRecord]) -> li
 def _find_open_threads(
     db: sqlite3.Connection, comment_list: CommentList, view: PeopleView, known_rows: set[int]
 ) -> list[StoredRecord]:
-    """Find unresolved comments that quote a passage, to show beside the text. Skip `known_rows`."""
+    """Find the unresolved comments that quote a passage, which are shown beside the item's text.
+
+    Leave out the comments whose database rows are in `known_rows`.
+    """
     older = (
         comment
         for comment in comment_list.with_quotes(_MAX_EXTRA_COMMENTS + PAGE_LENGTH)

@@ -1,4 +1,4 @@
-"""Conversion of a question's conversation into the reply types of the control API."""
+"""Conversion of a question's answers and status into the reply types of the control API."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from pknd.storage.store.settings import SKIPPED_QUESTION
 
 
 def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
-    """Summarise a question's conversation: its status, its solution, and who passes it on."""
+    """Summarise the state of a question: its status, the answer that solved it, and who has forwarded it."""
     choice = solution_choice_of(side)
     solution = solution_of(side)
     edited_answer = choice.answer if choice and not choice.is_valid else None
@@ -65,9 +65,11 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
 def add_conversation_details(
     db: sqlite3.Connection, view: PeopleView, records: Iterable[model.Record], comments: list[Comment]
 ) -> list[Comment]:
-    """Add to each comment on a question its speaker, its note, and who would get a reply to it.
+    """Add details about forwarding to each comment on a question.
 
-    A comment that a go-between has copied twice is listed once.
+    The details are the comment's original writer, its attached note, and who would get a reply to the
+    comment. If a go-between (the person who forwards the answers) has copied a comment twice, the comment is
+    listed once.
     """
     records = list(records)
     question = current_version(db, records[0].item_id) if records else None
@@ -89,7 +91,10 @@ def add_conversation_details(
 
 
 def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.Record) -> tuple[str, ...]:
-    """Warn an answer's writer, before their edit is stored, that it ends the mark "solved"."""
+    """Warn the user that editing their answer removes the question's "solved" mark from that answer.
+
+    Call this before the edit is stored.
+    """
     side = read_side(db, answer.item_id) if answer.item else None
     if side is None or side.version is None or side.version.kind != "question" or side.owner is None:
         return ()
@@ -151,12 +156,18 @@ def _describe_comment(
 
 
 def _is_connected(view: PeopleView, name: str | None) -> bool:
-    """Tell whether the user is connected with a person of this name. A go-between reveals only names."""
+    """Tell whether the user has a private channel (a "team of two") with a person of this name.
+
+    Names are compared, because a forwarded question or answer carries only its writer's name.
+    """
     return any(" ".join(view.names.get(person, "").split()) == name for person in view.team_of_two_people)
 
 
 def _not_forwarded_label(view: PeopleView, side: Side, post: Post) -> str:
-    """Return a label for a comment that the go-between does not pass on, or "" for other comments."""
+    """Return a label such as "Not passed on to Anna" for a comment that will not be forwarded.
+
+    Return "" for any other comment.
+    """
     if post.comment.speaker or side.owner is None:
         return ""
     if side.referral and not post.comment.onward and post.author != side.owner:
@@ -185,7 +196,11 @@ def _credit_line(view: PeopleView, answer: Post) -> str:
 
 
 def _unique_by_go_between(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:
-    """Keep one entry for each go-between, who passes the question on as long as any referral lasts."""
+    """Keep one entry for each go-between, a person who has forwarded the question.
+
+    A go-between may have forwarded the question several times. An entry that is still active is preferred to
+    one that has ended.
+    """
     by_go_between: dict[str, PassedOn] = {}
     for referral_progress in progress:
         if referral_progress.carrier not in by_go_between or by_go_between[referral_progress.carrier].ended:

@@ -1,4 +1,7 @@
-"""Filtering of quotes that may repeat erased words, since they predate an erasure (SPEC, Pages, Levels)."""
+"""Filtering of the quotes in comments, so that they do not repeat words that were erased later.
+
+See SPEC, Pages, Levels.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,8 @@ from pknd.storage.store.records.states import state_of
 class QuoteFilter:
     """Filter that keeps an item's erased words out of the quotes in its comments.
 
-    Without `files` the current text cannot be read, so all doubtful quotes are hidden.
+    The filter compares a quote with the item's current text. If `files` is None, that text cannot be read, so
+    every quote that might contain erased words is hidden.
     """
 
     def __init__(self, db: sqlite3.Connection, files: BlockFiles | None, item: Cid) -> None:
@@ -28,7 +32,10 @@ class QuoteFilter:
         self._item = item
 
     def visible_quote(self, comment: Comment) -> Quote | None:
-        """Return a comment's quote without any words that may have been erased, or None."""
+        """Return a comment's quote without any words that may have been erased.
+
+        Return None if the comment has no quote, or if no part of the quote can be shown.
+        """
         if (quote := comment.quote) is None or not self._has_erasure:
             return quote
         if (version := get_record(self._db, comment.about)) is not None and version.shown:

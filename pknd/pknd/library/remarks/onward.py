@@ -1,4 +1,8 @@
-"""The person behind a go-between, who gets a copy of the comments that the user sends onward."""
+"""The other party in a forwarded question, and whether the user's comments reach that person.
+
+A go-between forwards a question, and then copies comments between the asker and the people who answer. The
+other party is the asker or answerer whom the user reaches only through the go-between.
+"""
 
 from __future__ import annotations
 
@@ -33,27 +37,35 @@ _OBSTACLE_MESSAGES = {
 
 @value_class
 class OtherSide:
-    """The person behind a go-between, with texts that tell the user whether a comment reaches them."""
+    """The other party in a forwarded question: an asker or answerer whom the user cannot reach directly.
+
+    A go-between, the person who forwarded the question, copies comments between the user and the other party.
+    """
 
     crossing: ForwardingRoute
+    """The route that the user's comment takes through the go-between."""
     name: str
     readers: str
     """Description of all the people who can read a forwarded comment."""
     problem: str
-    """The reason why a comment is not forwarded to them, or "" if it is."""
+    """The reason why the user's comment is not forwarded to the other party, or "" if it is forwarded."""
 
     @property
     def go_between(self) -> AuthorId:
+        """The person who forwards comments between the user and the other party."""
         return self.crossing.carrier
 
 
 def describe_other_side(
     side: Side, view: PeopleView, about: Cid, comment_id: Cid | None = None
 ) -> OtherSide | None:
-    """Describe the person behind a go-between who would get the user's comment on a question.
+    """Describe the person to whom a go-between would forward the user's comment on a question.
 
-    `about` is the version or comment that it responds to. `comment_id` is its own id, if it exists already.
-    Return None if there is no such person.
+    The go-between is the person who forwarded the question. Return None if the comment would be forwarded to
+    nobody.
+
+    `about` is the version or comment that the user's comment responds to. `comment_id` is the id of the
+    user's comment, if that comment exists already.
     """
     if side.version is None or side.version.kind != "question":
         return None
@@ -75,7 +87,7 @@ def describe_other_side(
 def read_other_side(
     db: sqlite3.Connection, view: PeopleView, question: Record, about: Cid, comment_id: Cid | None = None
 ) -> OtherSide | None:
-    """Load a question's conversation from the store, and pass it to `describe_other_side`."""
+    """Load a question and its comments from the store, and return the result of `describe_other_side`."""
     if question.kind != "question":
         return None
     parent = get_record(db, about)
@@ -84,7 +96,7 @@ def read_other_side(
 
 
 def is_enclosure_recipient(db: sqlite3.Connection, person: AuthorId, copy: Record) -> bool:
-    """Tell whether a person is the recipient of the enclosure of a passed-on comment."""
+    """Tell whether the note attached to the forwarded comment `copy` is addressed to `person`."""
     if (
         isinstance(comment := copy.body, Comment)
         and comment.encloses
@@ -99,7 +111,7 @@ def is_enclosure_recipient(db: sqlite3.Connection, person: AuthorId, copy: Recor
 def onward_notices(
     db: sqlite3.Connection, view: PeopleView, question: Record, new_comment: Record
 ) -> tuple[str, ...]:
-    """Return notices that say whether the person behind a go-between gets the user's new comment."""
+    """Return notices that say whether the user's new comment on a forwarded question is forwarded too."""
     if not isinstance(comment := new_comment.body, Comment):
         return ()
     other_party = read_other_side(db, view, question, comment.about, first_version_id(new_comment))

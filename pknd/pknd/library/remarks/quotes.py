@@ -1,4 +1,4 @@
-"""The passages that comments quote: taking a quote from an item's text, and finding it again."""
+"""Quotes in comments: building a quote from a passage of an item, and finding the passage again later."""
 
 from __future__ import annotations
 
@@ -20,22 +20,29 @@ from pknd.formats.html.passages import text_of_html
 from pknd.formats.html.renderer import Renderer
 
 _MEMO_CHARS = 4_000_000
+"""Size of the cache of rendered texts and located quotes, in characters."""
 _MAX_SELECTION_CHARS = 20_000
-"""Length limit on the selected text and on its context in a request. The stored quote is much shorter."""
+"""Maximum length of the selected text in a comment request, and of the context on each side of it.
+
+The stored quote is much shorter.
+"""
 _MAX_MESSAGE_QUOTE_CHARS = 60
 _RENDERER_IDLE_SECONDS = 60.0
-"""Idle time before the renderer process stops. It renders each version once, and the browser has its own."""
+"""Idle time after which this service's renderer process stops.
+
+The process is rarely needed: each version is rendered only once, and the web interface has its own renderer.
+"""
 
 
 class QuoteMissingError(DomainError):
-    """Error that an item's text does not contain the quoted words. The message repeats them."""
+    """Error that an item's text does not contain the quoted words. The error message includes those words."""
 
 
 class QuoteService:
-    """Service that finds the passages quoted by comments in an item's rendered text.
+    """Service that finds, in an item's rendered text, the passages that comments quote.
 
-    `load_detail` is a callback that loads an item's text by version ids, without the user's `<!-- -->`
-    comments.
+    `load_detail` is a callback that takes version ids and loads the item's text. That text does not include
+    the user's private `<!-- -->` comments.
     """
 
     def __init__(self, load_detail: Callable[[Sequence[str]], Awaitable[ItemDetail]]) -> None:
@@ -44,10 +51,11 @@ class QuoteService:
         self.memo = Memo(_MEMO_CHARS)
 
     async def build_quote(self, versions: Sequence[str], request: CommentRequest) -> model.Quote:
-        """Locate the passage that a comment request quotes in the text of `versions`, and build its quote.
+        """Build the quote for a new comment, by finding the requested passage in the text of `versions`.
 
         Raises:
-            DomainError: the passage is not in the text, or occurs several times and none is chosen.
+            DomainError: the passage is not in the text, or it occurs several times and the request chooses no
+                occurrence.
         """
         selection = (request.quote or "")[:_MAX_SELECTION_CHARS]
         if not selection.strip():
@@ -79,7 +87,7 @@ class QuoteService:
         return await asyncio.to_thread(find_quote)
 
     async def locate_quotes(self, item: ItemDetail) -> ItemDetail:
-        """Return the item with each comment's quote marked as present, changed or gone in its text."""
+        """Return the item with each comment's quote marked as present, changed or gone in the item's text."""
         if (
             not any(comment.quote for comment in item.comments)
             or (passages := await self._load_passages(item)) is None
@@ -103,7 +111,10 @@ class QuoteService:
         return await asyncio.to_thread(locate_all)
 
     async def _load_passages(self, item: ItemDetail) -> QuotableText | None:
-        """Return an item's text as readers see it, prepared for finding quotes. None if it has none."""
+        """Return an item's text as readers see it, prepared for finding quotes.
+
+        Return None if the item has no text.
+        """
         if item.spoken and item.media_type != "text/markdown":
             utterances = (*item.spoken, *item.heard)
             lines = (

@@ -1,6 +1,7 @@
-"""Forwarding of comments and ratings on the user's non-public items to all their readers.
+"""Forwarding of readers' comments and ratings on the user's non-public items to the other readers.
 
-The readers do not know each other, so they send their comments to the author.
+The readers of such an item do not know each other. So each reader sends comments to the author, who forwards
+them.
 """
 
 from __future__ import annotations
@@ -27,9 +28,12 @@ from pknd.storage.store.records.relayed import (
 )
 
 _BATCH_SIZE = 16
-"""Remarks relayed in one transaction, which takes some 10 ms."""
+"""Number of comments and ratings forwarded in one transaction. Such a transaction takes about 10 ms."""
 _GATHER_SECONDS = 0.05
-"""Delay before relaying. Records come in bursts, and sending the user's own goes first."""
+"""Delay before forwarding.
+
+The delay lets a burst of records be handled together, and lets the user's own records be sent first.
+"""
 
 
 class RemarkRelay:

@@ -41,7 +41,10 @@ def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> lis
 
 
 def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
-    """Find the first comment of a comment's thread. Raises DomainError for a suggestion or a non-comment."""
+    """Find the comment that starts the thread to which `comment` belongs.
+
+    Raises DomainError if `comment` is not a comment, or if the thread is about a suggested edit.
+    """
     first = None
     for _ in range(_MAX_THREAD_DEPTH):
         stored = get_record(db, comment) or find_edited_comment(db, comment, comment)
@@ -59,8 +62,9 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
 
 
 def latest_mark_ids(marks: list[Record]) -> tuple[Cid, ...]:
-    """Return the ids of the latest "resolved" or "reopened" replies among a comment thread's `marks`.
+    """Return the ids of the latest replies among `marks`, a thread's "resolved" and "reopened" replies.
 
-    The next such reply lists these ids as its predecessors, so it overrides them even if clocks are wrong.
+    The next "resolved" or "reopened" reply lists these ids as its predecessors. That reply then overrides the
+    listed replies even if the computers' clocks are wrong.
     """
     return tuple(sorted(mark.id for mark in current_marks(marks)[: limits.REPLACES]))

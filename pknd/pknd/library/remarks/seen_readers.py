@@ -24,7 +24,7 @@ _MAX_WRITING_MS = 12 * 3600 * 1000
 
 
 class ReadersChangedError(DomainError):
-    """Error that a remark was not sent, because the item's audience changed after the user opened it."""
+    """Error that a remark was not sent, because the audience changed after the user opened the item."""
 
     def __init__(self, code: ErrorCode, item: Cid, readers: str) -> None:
         self.item = cid_text(item)
@@ -47,10 +47,10 @@ def check_readers_unchanged(
     typed_ref: str = "",
     now: int = 0,
 ) -> None:
-    """Raise ReadersChangedError if an item's audience has changed since the user read it.
+    """Raise ReadersChangedError if an item's audience has changed since the user read the item.
 
-    `shown_ids` are the versions that the user saw. Older clients leave them out. The check then goes by
-    `typed_ref`, the id or title that the user entered.
+    `shown_ids` are the versions that the user saw. Older clients do not send `shown_ids`. For those clients
+    the check uses `typed_ref`, the id or title that the user entered.
     """
     state = state_of(db, current_item_id(db, item))
     seen_versions = [cid for version_id in shown_ids if (cid := item_id_in_link(f"pkn:{version_id}"))]
@@ -87,7 +87,10 @@ def _is_id_of_item(db: sqlite3.Connection, typed_ref: str, item: Cid) -> bool:
 
 
 def _was_recently_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, now: int) -> bool:
-    """Tell whether another person widened an item's audience recently, maybe as the user wrote a remark."""
+    """Tell whether another person has recently widened an item's audience.
+
+    Recently means that the user may already have been writing a remark for the old audience.
+    """
     audience = state_of(db, item).audience or PUBLIC
     old_states = [state_of(db, old_item) for old_item in earlier_items(db, item)]
     # A retracted item has no audience left. An item that was never stored here had no reader on this machine.

@@ -76,16 +76,19 @@ from pknd.storage.store.records.supplied import copy_of
 VALID_RATINGS = range(1, 6)
 _MAX_TITLE_CHARS = 60
 _DOUBLE_CLICK_MS = 60_000
-"""An identical verdict within this time is taken for a double click."""
+"""Time within which a repeated verdict, such as "Still true", counts as a double click and is ignored."""
 
 
 @value_class
 class SignedEnclosure:
-    """Signed records that are stored with a comment: a note for one person, followed by its pictures."""
+    """A note that is attached to a comment and encrypted for one person. It is signed but not yet stored."""
 
     versions: Sequence[SignedDraft]
+    """The signed records: first the note, then its pictures."""
     introduces: bool = False
+    """Whether the note has an invitation link to a private channel between two people (a "team of two")."""
     for_readers: bool = False
+    """Whether the asker may republish the note for all readers of the question."""
 
     @property
     def note(self) -> Cid:
@@ -117,9 +120,10 @@ class RemarkService:
         *,
         extra_versions: Sequence[SignedDraft] = (),
     ) -> Remark:
-        """Post a comment or reply on the item `ref`. It can give a verdict, or resolve or reopen a thread.
+        """Post a comment or reply on the item `ref`.
 
-        With a verdict, `extra_versions` are stored in the same commit.
+        The comment can also resolve or reopen a thread, or give a verdict such as "out of date". If the
+        comment gives a verdict, `extra_versions` are stored in the same commit.
         """
         text = request.text if request.mark is None else _prefix_with_mark(request.text, request.mark)
         text = validate_text(without_petnames(self._people.view, text), "comment")
@@ -178,10 +182,10 @@ class RemarkService:
     def find_target(
         self, db: sqlite3.Connection, ref: str, request: CommentRequest
     ) -> tuple[ItemState, StoredRecord, Cid]:
-        """Find what a new comment is on.
+        """Find the item that a new comment belongs to, and what the comment responds to.
 
-        Return the item's state, its version, and the id of the version or comment that the new one responds
-        to.
+        Return the item's state, the item's version, and the id of the version or comment that the new comment
+        responds to.
         """
         target = find_record(db, ref)
         reply_to = find_record(db, request.reply_to) if request.reply_to is not None else None
@@ -425,7 +429,7 @@ class RemarkService:
     def _read_own_remarks(
         self, db: sqlite3.Connection, ref: str, kind: str
     ) -> tuple[ItemState, StoredRecord, list[StoredRecord]]:
-        """Return an item's state, its version, and the user's remarks of one `kind` on it."""
+        """Return an item's state, the version `ref`, and the user's remarks of this `kind` on the item."""
         target, state = find_with_state(db, ref)
         if not isinstance(target.record.body, Item):
             raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {target.record.kind}", "name a page or file")
@@ -558,7 +562,7 @@ class RemarkService:
 
 
 def audience_of_remark(db: sqlite3.Connection, target: StoredRecord, view: PeopleView) -> str:
-    """Choose the recipients of a comment or rating, so that it reaches all readers of the item."""
+    """Choose the recipients of a comment or rating, so that the remark reaches all readers of the item."""
     state = state_of(db, target.record.item_id)
     if state.creator is None:
         state = initial_state(target.record)
@@ -571,7 +575,10 @@ def audience_of_remark(db: sqlite3.Connection, target: StoredRecord, view: Peopl
 
 
 def _prefix_with_mark(text: str, mark: str) -> str:
-    """Prefix a comment with its verdict in words ("Out of date"). Older releases show only the text."""
+    """Put the words for a verdict or other `mark`, such as "Out of date", before a comment's text.
+
+    Older releases ignore the `mark` field and show only the text.
+    """
     marks = MARK_TEXTS | THREAD_MARK_TEXTS | {CLOSED: CLOSED_TEXT}
     if (prefix := marks.get(mark)) is None:
         known = ", ".join(marks)
@@ -584,7 +591,8 @@ def _quoted_version_ids(
 ) -> list[str]:
     """Return the ids of the versions that the user was reading when quoting a passage.
 
-    These are the request's `version_ids` if all are stored versions of the item, or else the id of `target`.
+    Return `version_ids` if each of them is a stored version of the item. If any is not, return only the id of
+    `target`.
     """
     versions = load_versions(
         db, [cid for version_id in version_ids if (cid := item_id_in_link(f"pkn:{version_id}"))]
@@ -612,10 +620,10 @@ def _quoted_title(target: StoredRecord) -> str:
 
 
 def validate_text(text: str, kind: str) -> str:
-    """Normalise and validate the text of a remark, and return it.
+    """Normalise and validate the text of a remark, and return the normalised text.
 
     Raises:
-        DomainError: it is empty, too long, or has invalid characters.
+        DomainError: the text is empty, is too long, or has invalid characters.
     """
     text = text.replace("\r\n", "\n").strip()
     if all(category(char)[0] in "CZ" for char in text):

@@ -1,4 +1,4 @@
-"""Writing of the file of signatures on one text (SPEC, Sign-offs)."""
+"""Writing of a signature file, which proves who has read or approved a text (SPEC, Sign-offs)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _MAX_TITLE_CHARS = 60
 
 
 def public_name(view: PeopleView, circle: str | None, author: AuthorId) -> str:
-    """Return a person's name for use in exports and shared texts. A petname is private and never used."""
+    """Return a person's name for exports and shared texts. This is never the user's private nickname."""
     team = view.circles.get(circle or "")
     return (None if team is None else team.names.get(author)) or view.names.get(author, "")
 
@@ -50,9 +50,10 @@ def build_signature_file(
     versions: Sequence[Record],
     sign_offs: Iterable[SignOff],
 ) -> bytes:
-    """Build the verifiable file of the sign-offs on `versions`, signed by this machine.
+    """Build a verifiable file of the sign-offs (read confirmations and approvals) on `versions`.
 
-    Raises DomainError if a content or a signer's device record is missing here.
+    This machine signs the file. Raises DomainError if this machine lacks the content of a version, or the
+    record that certifies a signer's device.
     """
     check_content_size(versions)
     keys = env.keys

@@ -36,7 +36,10 @@ from pknd.storage.store.records.version_list import VersionIds
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 _VERDICT_SQL = f"{MARKED_COMMENT_SQL} AND shown AND +mark NOT IN ('resolved', 'reopened')"
-"""SQL for comments that may be verdicts. It skips resolve and reopen marks, as a page can have hundreds."""
+"""SQL condition that selects the comments which may be verdicts.
+
+The condition excludes replies that resolve or reopen a thread, because a page can have hundreds of those.
+"""
 
 
 def verdicts_on(
@@ -148,10 +151,12 @@ def choose_mark_base(
     version_ids: Sequence[str],
     me: AuthorId,
 ) -> tuple[Cid, ...]:
-    """Return the ids of the records that a new verdict applies to. Raises DomainError if it is not allowed.
+    """Return the ids of the records that a new verdict applies to.
 
     `mark` is the verdict. "Solved" applies to the answer with the id `about`. "Still true" and "out of date"
     apply to the versions that the user read, whose ids are in `version_ids`.
+
+    Raises DomainError if the verdict is not allowed.
     """
     is_question = version.record.kind == "question"
     answer = None if about == version.record.id else get_record(db, about)

@@ -117,9 +117,12 @@ def describe_comments(
 def with_remark_details(
     db: sqlite3.Connection, detail: ItemDetail, shown_versions: Sequence[StoredRecord], view: PeopleView
 ) -> ItemDetail:
-    """Return an item's `detail` with its `@Name` mentions, its verdicts and its conversation added.
+    """Return an item's `detail` with its `@Name` mentions and verdicts (such as "out of date") added.
 
-    If the user may accept suggested edits, also add the undecided ones from before an audience change.
+    For a question, also add its status and forwarding details.
+
+    If the user may accept suggested edits, also add the undecided suggestions that were made before the
+    item's audience changed.
     """
     state = state_of(db, shown_versions[0].record.item_id)
     if state.earlier_items and controls_item(state, view):

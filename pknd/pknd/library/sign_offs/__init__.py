@@ -1,1 +1,4 @@
-"""Requests to read a text, signatures and approvals, and their exports (SPEC, Sign-offs)."""
+"""Sign-offs: requests to read a text, "I have read this" signatures, and admins' approvals.
+
+This package also exports sign-offs. See SPEC, Sign-offs.
+"""

@@ -38,7 +38,10 @@ _COLUMNS = (
 
 
 def export_table(record: SignOffRecord, ledger: SignOffLedger) -> Exported:
-    """Build a CSV table with a row for each person and each approval. A BOM makes Excel read it as UTF-8."""
+    """Build a CSV table of an item's sign-offs, with one row for each person and one for each approval.
+
+    The file starts with a byte order mark, so that Excel reads it as UTF-8.
+    """
     request = record.request
     names = {signer.person.author: signer.name for signer in record.signers}
     people = [
@@ -107,9 +110,10 @@ def _format_utc(time_ms: int) -> str:
 
 
 def choose_signed_versions(ledger: SignOffLedger, version_ids: set[str]) -> list[StoredRecord]:
-    """Choose which signed text of an item to export, and return the versions that it is merged from.
+    """Choose which signed text of an item to export, and return the versions that make up that text.
 
-    These must include all of `version_ids`. If that is empty, choose the latest signed text.
+    A text can be merged from several versions. The chosen text must include every version in `version_ids`.
+    If `version_ids` is empty, choose the latest signed text.
     """
     ledger.check_may_see()
     bases = [
@@ -143,7 +147,10 @@ def choose_signed_versions(ledger: SignOffLedger, version_ids: set[str]) -> list
 
 
 def export_proof(env: Environment, ledger: SignOffLedger, versions: list[StoredRecord]) -> Exported:
-    """Build the verifiable file of sign-offs on `versions`. Their contents must be on this machine."""
+    """Build the verifiable file of the sign-offs on `versions`.
+
+    The content of those versions must be stored on this machine.
+    """
     base = {version.record.id for version in versions}
     all_sign_offs = ledger.list_marks(READ) + ledger.approvals
     signatures = [sign_off for sign_off in all_sign_offs if set(sign_off.base) == base]

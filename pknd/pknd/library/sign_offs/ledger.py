@@ -50,7 +50,10 @@ from pknd.storage.store.records.version_list import version_number
 
 
 class SignOffLedger:
-    """Reader of one item's sign-offs in one transaction. `shown_ids` are the displayed versions."""
+    """View of one item's read requests, signatures and approvals, for use within one database transaction.
+
+    `shown_ids` are the versions of the item that are displayed to the user.
+    """
 
     def __init__(
         self,
@@ -117,11 +120,11 @@ class SignOffLedger:
         )
 
     def can_manage(self, request: SignOffRequest) -> bool:
-        """Tell whether the user may manage a read request, as its asker or as an admin."""
+        """Tell whether the user may manage a read request, because they made the request or are an admin."""
         return self.is_admin or request.first.asker == self.view.me
 
     def is_awaiting_user(self, request: SignOffRequest) -> bool:
-        """Tell whether an open read request asks the user, who has not signed for it yet."""
+        """Tell whether a read request is open, is addressed to the user, and lacks the user's signature."""
         is_open = self.is_signable and request.ended_by is None and request.is_addressed_to(self.view.me)
         return is_open and not any(request.request_id in sign_off.answers for sign_off in self.own_reads)
 
@@ -129,7 +132,10 @@ class SignOffLedger:
         return {member for member in self.members if request.is_addressed_to(member)}
 
     def answers_to(self, request: SignOffRequest) -> dict[AuthorId, SignOff]:
-        """Return the first signature of each person whom a read request asks, including former members."""
+        """Return the signatures that answer a read request: the first one of each person who was asked.
+
+        Signatures of people who have since left the team are included.
+        """
         newest_first = reversed(self.list_marks(READ, request_id=request.request_id))
         return {
             signer: sign_off
@@ -152,7 +158,11 @@ class SignOffLedger:
         return without_request | self.members_without_key(people)
 
     def _readable_epochs(self, people: Iterable[AuthorId]) -> list[tuple[AuthorId, set[bytes]]]:
-        """Pair each of `people` who joined without the history with the epochs that they can decrypt."""
+        """List the members among `people` who cannot read the team's full history, with what they can read.
+
+        Each such member is paired with the set of epochs (periods of one team key) that the member can
+        decrypt.
+        """
         if (circle := self.circle) is None:
             return []
         return [(person, set(circle.readable_by(person))) for person in people if not circle.has_past(person)]
@@ -160,9 +170,10 @@ class SignOffLedger:
     def choose_request(
         self, id_prefix: str | None, requests: Iterable[SignOffRequest]
     ) -> SignOffRequest | None:
-        """Find a read request by `id_prefix`, among the `requests` that the user manages.
+        """Find the read request whose id starts with `id_prefix`, among the `requests` the user manages.
 
-        Without a prefix, return the newest one, preferring open requests and then the user's own.
+        Without a prefix, choose a default. Open requests are preferred, then the user's own requests, then
+        the newest.
         """
         candidates = [request for request in requests if self.can_manage(request)]
         if not id_prefix:
@@ -195,7 +206,11 @@ class SignOffLedger:
         return public_name(self.view, self.state.circle, author)
 
     def describe_text(self, base: Collection[Cid]) -> SignedText:
-        """Describe the text of the versions `base`: their ids, their numbers, and whether it is displayed."""
+        """Describe the text that the versions `base` make up.
+
+        The description has the version ids and version numbers, and says whether this text is the displayed
+        one.
+        """
         if (key := frozenset(base)) not in self._texts:
             versions = [
                 version
@@ -213,7 +228,8 @@ class SignOffLedger:
     def _has_same_text(self, base: Collection[Cid]) -> bool:
         """Tell whether the signed versions (`base`) have the same text as the displayed versions.
 
-        Only merges or moves may lie between them, no edits.
+        The history between the signed and the displayed versions may contain merges and folder moves, but no
+        edits.
         """
         if find_text_origins(self.db, base) != find_text_origins(self.db, self._shown_ids):
             return False
@@ -222,7 +238,10 @@ class SignOffLedger:
         return content is not None and content == self._comparable_content(self._shown_ids)
 
     def _comparable_content(self, versions: Collection[Cid]) -> object:
-        """Return a value that is equal for versions with the same content, or None if that is unknown."""
+        """Return a value by which the content of `versions` can be compared with that of other versions.
+
+        Return None if the content is unknown.
+        """
         stored_versions = load_versions(self.db, versions)
         bodies = [version.record.body for version in stored_versions if isinstance(version.record.body, Item)]
         if not bodies or len(bodies) < len(versions):
@@ -365,7 +384,10 @@ class SignOffLedger:
 def read_sign_off_status(
     db: sqlite3.Connection, files: BlockFiles, view: PeopleView, item: Cid, shown_ids: Collection[Cid]
 ) -> Standing | None:
-    """Return the sign-off status to display with the versions `shown_ids`, or None if it is empty."""
+    """Return the sign-off status to display with the versions `shown_ids`.
+
+    Return None if there is nothing to show.
+    """
     status = SignOffLedger(db, files, view, item, shown_ids).status()
     return None if status == Standing() else status
 
@@ -373,7 +395,8 @@ def read_sign_off_status(
 def list_inbox_requests(db: sqlite3.Connection, files: BlockFiles, view: PeopleView) -> ToRead:
     """List the read requests for the user's inbox.
 
-    These are the requests that the user has yet to sign, and the user's own that a member cannot decrypt.
+    Two kinds are listed: requests that wait for the user's signature, and requests by the user that an asked
+    member cannot decrypt.
     """
     descriptions = []
     for item in items_with_read_requests(db):

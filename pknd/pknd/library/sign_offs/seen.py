@@ -16,9 +16,10 @@ _MAX_OWN_VERSIONS = 200
 
 
 def known_texts(ledger: SignOffLedger) -> list[tuple[Cid, ...]]:
-    """List the texts of an item that the user last read on this machine, then the texts that the user signed.
+    """List the texts of an item that the user knows. Each text is a tuple of version ids.
 
-    Each text is a tuple of version ids.
+    The texts that the user last read on this machine come first. The texts that the user signed or approved
+    follow.
     """
     read_ids = [
         tuple(map(parse_cid, version_ids))

@@ -80,7 +80,9 @@ class _SignOffDraft:
 
     state: ItemState
     mark: str
+    """The type of sign-off, such as READ or APPROVED."""
     base: tuple[Cid, ...]
+    """The ids of the versions that the sign-off is about."""
     text: str
     fields: dict[str, Value]
     people: tuple[AuthorId, ...] = ()
@@ -127,7 +129,10 @@ class SignOffService:
         )
 
     async def export_proof(self, ref: str, request: ProofRequest) -> Exported:
-        """Export the signatures on one text, chosen by `request.version` or by a `ref` like `ITEM@3`."""
+        """Export the signatures on one text of an item as a verifiable file.
+
+        `request.version` chooses the text. So does a `ref` that names a version, such as `ITEM@3`.
+        """
         version_ids = set((request.version or "").split())
         if not version_ids:
             version_ids = set(
@@ -140,9 +145,10 @@ class SignOffService:
         return await self._query_ledger(ref, lambda ledger: export_proof(self._env, ledger, versions))
 
     async def changes_since_signed(self, ref: str, request: SinceRequest) -> ChangesSince:
-        """Return the diff from the text that the user signed or marked "Still true" to the current text.
+        """Return a diff that shows how an item's text has changed since the user last confirmed it.
 
-        With `request.approved`, start from the text that an admin approved instead.
+        The user confirms a text by signing it or by marking it "Still true". With `request.approved`, the
+        diff starts from the text that an admin approved instead.
         """
         store = self._env.store
         status, state = await self._query_ledger(ref, lambda ledger: (ledger.status(), ledger.state))
@@ -194,7 +200,10 @@ class SignOffService:
         return await self._query_ledger(ref, describe)
 
     async def mark_read(self, ref: str, text: ShownText) -> TextToSign:
-        """Mark an item's current text as read. Seeing a diff counts only if the user read the older text."""
+        """Record that the user has read an item's current text.
+
+        If the user saw only a diff, that counts only if the user had read the text that the diff starts from.
+        """
 
         def is_read(ledger: SignOffLedger) -> bool:
             known = [set(map(cid_text, text_ids)) for text_ids in known_texts(ledger)]
@@ -209,7 +218,10 @@ class SignOffService:
         return await self.find_text_to_sign(ref)
 
     async def sign(self, ref: str, request: SignRequest) -> SignOffWritten:
-        """Sign that the user has read a text. This answers requests to read it or an earlier version."""
+        """Sign a confirmation that the user has read a text.
+
+        The signature fulfils the open requests to read this text, or to read an earlier version of it.
+        """
 
         def plan(ledger: SignOffLedger) -> _SignOffDraft | Cid:
             base = _versions_to_sign(ledger, ref, request.shown)
@@ -322,7 +334,10 @@ class SignOffService:
         return await self._add_pending_signers(reply, request_id or parse_cid(reply.id), ())
 
     async def remind(self, ref: str, reminder: RemindRequest) -> SignOffWritten:
-        """Send a read request again. It then also reaches members who joined without access to history."""
+        """Send a read request again, as a reminder.
+
+        The repeated request also reaches members who joined later and cannot read the team's history.
+        """
 
         def plan(ledger: SignOffLedger) -> tuple[_SignOffDraft, SignOffRequest, set[AuthorId], bool]:
             request = _find_open_request(ledger, reminder.request)
@@ -371,7 +386,10 @@ class SignOffService:
         return await self._env.store.read(read)
 
     async def _write(self, ref: str, kind: str, mark: _SignOffDraft | Cid) -> SignOffWritten:
-        """Sign and store the sign-off `mark`. Given an existing sign-off's id, report it as unchanged."""
+        """Sign and store the drafted sign-off `mark`, and return the API reply.
+
+        If `mark` is the id of an existing sign-off instead, store nothing and reply that nothing has changed.
+        """
 
         def build_reply(ledger: SignOffLedger) -> SignOffWritten:
             item = cid_text(ledger.state.item)
@@ -405,9 +423,9 @@ class SignOffService:
     async def _add_pending_signers(
         self, reply: SignOffWritten, request_id: Cid, people: Collection[AuthorId]
     ) -> SignOffWritten:
-        """Add to the reply how many people must still sign a read request, and who cannot decrypt it.
+        """Add to `reply` how many people must still sign a read request, and who cannot decrypt the request.
 
-        `request_id` is the request's id. If `people` is not empty, only they are counted.
+        If `people` is not empty, only those people are counted.
         """
 
         def add_counts(ledger: SignOffLedger) -> SignOffWritten:
@@ -437,9 +455,10 @@ class SignOffService:
         return base if merged_id is None else (merged_id,)
 
     async def _republish(self, ref: str, expected_ids: Collection[Cid] = ()) -> Cid | None:
-        """Publish the current text as a new version, and return its id. Return None if the user cannot.
+        """Publish an item's current text as a new version, and return the new version's id.
 
-        If `expected_ids` is given, publish only if the current text consists of exactly those versions.
+        Return None if the user cannot publish the text. If `expected_ids` is given, publish only if the
+        current text consists of exactly those versions.
         """
         files = self._env.store.files
         me = self._env.keys.author
@@ -458,7 +477,10 @@ class SignOffService:
         return signed_draft.record.id
 
     def _require_no_conflicts(self, ledger: SignOffLedger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
-        """Return `base`, but raise DomainError if it is the current text and has merge conflicts."""
+        """Check that the versions `base` are not a current text with merge conflicts, and return `base`.
+
+        Raises DomainError if the check fails.
+        """
         is_merged = len(base) > 1 and set(base) == set(ledger.current_ids)
         text = current_text(ledger.db, self._env.store.files, ledger.state.item) if is_merged else None
         if text is not None and text.conflicts:
@@ -494,9 +516,12 @@ def _named_version(ledger: SignOffLedger, ref: str) -> list[Cid]:
 
 
 def _versions_to_sign(ledger: SignOffLedger, ref: str, shown_ids: Sequence[str]) -> tuple[Cid, ...]:
-    """Find the versions to sign: `shown_ids`, else the version that `ref` names, else the current text.
+    """Find the versions that the user is about to sign.
 
-    Raises DomainError if they cannot be signed.
+    Use `shown_ids` if given. Failing that, use the version that `ref` names. If `ref` names the whole item,
+    use the versions of the current text.
+
+    Raises DomainError if the versions cannot be signed.
     """
     db = ledger.db
     version = find_item(ledger.db, ref)
@@ -520,7 +545,10 @@ def _versions_to_sign(ledger: SignOffLedger, ref: str, shown_ids: Sequence[str])
 
 
 def _fulfils_request(ledger: SignOffLedger, base: Collection[Cid], request: SignOffRequest) -> bool:
-    """Tell whether signing `base` fulfils a read request: it must be the requested text or a later one."""
+    """Tell whether a signature on the versions `base` fulfils a read request.
+
+    The signed text must be the requested text or a later one.
+    """
     db = ledger.db
     requested_ids = request.first.base
     if find_text_origins(db, base) == find_text_origins(db, requested_ids):
@@ -577,7 +605,10 @@ def _draft_read_request(
     *,
     original: SignOffRequest | None = None,
 ) -> _SignOffDraft:
-    """Draft a request to read the versions `base`. With `original`, it repeats or amends that request."""
+    """Draft a request to read the versions `base`.
+
+    If an `original` request is given, the new record repeats or amends that request.
+    """
     names = "".join(f" @{' '.join(ledger.public_name(person).split())[:32]}" for person in people)
     text = f"{MARK_TEXTS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()
     fields: dict[str, Value] = {"due": due} if due else {}

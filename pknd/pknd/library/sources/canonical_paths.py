@@ -8,16 +8,25 @@ from pathlib import Path
 from pkn_system import system
 
 EXPORTS_ROOT = Path("/dev/null/pkn")
-"""Fake folder for the source paths of items imported from other programs' exports. No file can be there."""
+"""A fake folder, in which no real file can exist.
+
+An item that is imported from another program's export has no file of its own. Such an item gets a made-up
+source path in this folder.
+"""
 ZIPPED_FOLDERS = (EXPORTS_ROOT / "obsidian", EXPORTS_ROOT / "notes")
+"""The fake folders for the source paths of files that were imported from a zip archive."""
 _WIKI_FOLDERS = (EXPORTS_ROOT / "confluence", EXPORTS_ROOT / "mediawiki", EXPORTS_ROOT / "team")
 
 
 def are_distinct_entries(left: Path, right: Path) -> bool:
-    """Tell whether two imported entries must be different pages or files, even if their content is equal.
+    """Tell whether two paths prove that two imported pages or files are not the same one.
 
-    Only fake paths under `EXPORTS_ROOT` can prove this. A wiki page's path has its id. A zipped file's path
-    ends in three hashes (kind or name of archive, its location, entry), or in the entry's hash alone.
+    The answer holds even if both have equal content. Only made-up paths under `EXPORTS_ROOT` give such a
+    proof.
+
+    The path of a wiki page contains the page's id. The path of a file from a zip archive ends in three
+    hashes: of the archive's kind or name, of the archive's location, and of the entry in the archive. Some of
+    these paths have only the entry's hash.
     """
     if not left.parent.parent == right.parent.parent == EXPORTS_ROOT or left.with_suffix(
         ""

@@ -33,7 +33,7 @@ _TITLED_MEDIA_TYPES = ("text/markdown", "text/html")
 _ANY_HEADING = re.compile(r"^#{1,6}[ \t]+(.+?)[ \t]*#*[ \t]*$", re.MULTILINE)
 """The pattern by which earlier releases found a title. It also matches a heading inside a code block."""
 _MAX_HASHED_BYTES = 4 * 1024 * 1024
-"""Limit on the bytes hashed while guessing which metadata the old file stated."""
+"""Most bytes that `_reconstruct_old_file` hashes, summed over its guesses at a file's old metadata."""
 
 
 def carry_over_metadata(

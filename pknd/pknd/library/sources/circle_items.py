@@ -34,10 +34,14 @@ _PRIVATE_ITEMS_SQL = (
 
 
 def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> dict[int, Cid]:
-    """Match files to a circle's existing items. Take {key: (folder, file name)}, and return {key: item id}.
+    """Match files to the items that already exist in a circle.
 
-    First look for an item that was imported from the same path, then for one with that folder and name. A
-    match must be unambiguous. Items outside the trash are preferred, and no item matches twice.
+    `files` maps a key to a (folder, file name) pair. The result maps the key of each matched file to an item
+    id.
+
+    An item that was imported from the same path matches first. Failing that, an item with the same folder and
+    name matches. Items outside the trash are preferred. A file that fits several items equally well gets no
+    match. No item is matched to two files.
     """
     rows = db.execute(_PRIVATE_ITEMS_SQL if circle == PRIVATE else _CIRCLE_ITEMS_SQL, (circle,)).fetchall()
     if not rows:
@@ -66,7 +70,10 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
 
 
 def find_ended_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> set[int]:
-    """Select the files whose items an admin has erased, or that have moved out of the circle."""
+    """Return the keys of the files whose items were erased by an admin or moved out of the circle.
+
+    `files` maps a key to a (folder, file name) pair.
+    """
     query = "SELECT item FROM item_state WHERE circle = ? AND ended NOT NULL"
     states = [state_of(db, item) for (item,) in db.execute(query, (circle,)).fetchall()]
     query = "SELECT block FROM retracted CROSS JOIN record ON id = retraction WHERE +audience = ?"
@@ -85,7 +92,11 @@ def find_ended_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tu
 
 
 def erased_names(db: sqlite3.Connection, circle: str) -> dict[str, set[bytes]]:
-    """Map each folder to the hashed titles and names of its items that ended or had words erased."""
+    """Map each folder of a circle to the hashed titles and file names of its erased items.
+
+    An item counts if it was erased whole, if it was moved out of the circle, or if some of its words were
+    erased.
+    """
     query = (
         "SELECT item FROM item_state WHERE circle = ? AND state NOT NULL"
         " AND EXISTS (SELECT 1 FROM record WHERE record.item = item_state.item AND kind = 'drop')"

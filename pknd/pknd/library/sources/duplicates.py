@@ -39,9 +39,10 @@ class _DuplicatePair:
 
 
 class DuplicateItems:
-    """Service that finds and retracts duplicate items.
+    """Service that finds duplicate items and retracts (deletes everywhere) the spare copies.
 
-    It acts only on request, since a comment on the retracted copy may still be in transit.
+    The service never acts by itself, only when the user asks. The reason is that somebody's comment on the
+    spare copy may not have arrived yet.
     """
 
     def __init__(self, env: Environment, publisher: Publisher) -> None:

@@ -20,9 +20,11 @@ from pknd.storage.store.sources.source_files import Source
 
 ERASED_NOTICE = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
 ENDED_NOTICE = Notice("its page was erased, or moved to other readers", code=NoticeCode.ERASED_WORDS)
+"""Notice for a file whose item an admin has erased or moved to another audience."""
 ENDED_TITLE_NOTICE = Notice(
     "a page with its title was moved, or had text erased", code=NoticeCode.ERASED_WORDS
 )
+"""Notice for a file that has the title of a page that was moved away or had text erased."""
 CHECK_FILE_HINT = "check the file, then use import with --again on this file alone"
 
 
@@ -52,10 +54,15 @@ def may_have_erased_words(
 
 
 def erasure_level_for_file(db: sqlite3.Connection, state: ItemState) -> int | None:
-    """Return the erasure level for a file's next version: the item's level, if that is proven.
+    """Return the erasure level to write into the next version that is imported from a file.
 
-    Call it only for a file that passed `may_have_erased_words`, or that the user has checked. A file's
-    version follows the file's previous one, however old, so without the level it would be a late edit each
-    time.
+    The level is a number that tells which erasure of words a version follows. The result is the item's own
+    level. It is None unless a record by an admin confirms that level.
+
+    Call this only if `may_have_erased_words` returned False for the file, or if the user has checked the
+    file.
+
+    An imported version builds on the previous import of the file, which may be older than the erasure.
+    Without the level, each import would therefore count as a late edit (an edit that missed the erasure).
     """
     return state.level if is_level_proven(db, state) else None

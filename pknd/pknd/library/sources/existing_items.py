@@ -31,7 +31,10 @@ class ExistingItemMatcher:
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
         self.matched_sources: list[Source] = []
         self._rows_by_size: dict[int, list[int]] = {}
-        """Row ids of the candidates by content size. They are loaded once a file has that size."""
+        """Row ids of the candidate versions, by content size.
+
+        The versions of one size are loaded only when a file of that size is matched.
+        """
         self._by_size_and_name: dict[tuple[int, str | None], list[Record]] = {}
         self._me = me
         self._matched_items: set[Cid] = set()
@@ -76,10 +79,13 @@ class ExistingItemMatcher:
     def advance_source(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, parsed: ParsedContent
     ) -> Source:
-        """Link a changed file to a later version of its item that already has the file's new content.
+        """Link a changed file to a later version of its item, if that version already has the new content.
 
-        Return the old link (`source`) if there is none. Such a version came from another machine or a
-        colleague's copy of the file, or was published before a backup was restored.
+        `source` is the file's current link to a version. It is returned unchanged if no such later version
+        exists.
+
+        The later version may come from another of the user's machines, or from a colleague's copy of the
+        file. It may also have been published here before a backup was restored.
         """
         if source.digest == file.digest or source.path != file.path:
             return source
@@ -146,7 +152,10 @@ def _size_and_name(record: Record) -> tuple[int, str | None]:
 
 
 def _has_same_metadata(record: Record, parsed: ParsedContent) -> bool:
-    """Tell whether a version has a file's title, tags, kind and date. Only texts are compared."""
+    """Tell whether a version has the same title, tags, kind and date as a file.
+
+    The answer is always True for a version that is not a text.
+    """
     item = record.body
     if isinstance(item, Item) and item.payload is not None and not is_text(item.payload):
         # Its title and text come from the content, which is the same.

@@ -30,7 +30,11 @@ def own_heads(db: sqlite3.Connection, state: ItemState, me: AuthorId) -> list[Re
 def versions_replaced_by_file(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, source: Source, me: AuthorId
 ) -> tuple[Cid, ...]:
-    """List the versions that a changed file replaces. Text edits made in pkn are left out, to be merged."""
+    """List the versions that the new version of a changed file replaces.
+
+    Versions whose text was edited in pkn are not listed. They stay current, and are merged with the file's
+    new version.
+    """
     if source.record in state.late_versions:
         last_imported = last_imported_version(db, source.item)
         return find_replaced_ids(db, state.text_merge.merged if last_imported is None else [last_imported.id])
@@ -67,7 +71,10 @@ def last_imported_version(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 
 def source_hash_of(db: sqlite3.Connection, state: ItemState) -> bytes | None:
-    """Return the hash of the file path by which an import would find a circle's item."""
+    """Return the hash of the file path that an import would match to this item.
+
+    Return None if the item is not in a circle.
+    """
     if state.circle is None:
         return None
     if (version := last_imported_version(db, state.item)) is not None:
@@ -77,9 +84,10 @@ def source_hash_of(db: sqlite3.Connection, state: ItemState) -> bytes | None:
 
 
 def with_source_hash(draft: UnsignedVersion) -> UnsignedVersion:
-    """Add the hash of its file's path to a draft for a circle, so that other machines can match the file.
+    """Add the hash of the source file's path to a draft that goes to a circle.
 
-    The draft's folder is part of that path, so set the folder first.
+    Other machines use the hash to match their copy of the file to the item. The hashed path includes the
+    draft's folder, so set the folder before calling this.
     """
     name = draft.parsed.name
     if draft.source is None or not name or name_in(draft.audience) is None:
@@ -92,10 +100,12 @@ def with_source_hash(draft: UnsignedVersion) -> UnsignedVersion:
 def stable_source_hash(
     db: sqlite3.Connection, state: ItemState, file_version: Record, name: str | None
 ) -> bytes | None:
-    """Return the hash of a file's import path, to store in its next version. None outside a circle.
+    """Return the hash of a file's import path, to be stored in the file's next version.
 
-    This assumes that the file stays in its folder. The hash stays the same when the item is moved in pkn.
-    `file_version` is the version last published from the file.
+    Return None if the item is not in a circle. `file_version` is the version last published from the file.
+
+    The file is assumed to stay in its folder on disk. Moving the item to another folder in pkn therefore does
+    not change the hash.
     """
     if state.circle is None or not name:
         return None
@@ -110,7 +120,11 @@ def stable_source_hash(
 
 
 def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
-    """Find the merge base for a changed file, if a change of audience has replaced its item by a new one."""
+    """Find the version on which to base the merge of a changed file, after a change of audience.
+
+    A change of audience replaces an item by a new item. The base is therefore looked for among the versions
+    of the old items.
+    """
     notices = earlier_notices(db, source.item)
     for version in (
         old_version for notice in notices for old_version in stored_versions(db, notice.record.item_id)

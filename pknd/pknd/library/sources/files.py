@@ -38,9 +38,12 @@ from pknd.storage.store.sources.source_files import (
 )
 
 LOCATION_LEAK_DIGEST = b"place"
-"""Fake digest that forces republishing a picture that an earlier release shared with its location."""
+"""A fake digest that makes a picture count as changed, so that it is published again.
+
+It is stored for pictures that an earlier release of pkn shared together with the place where they were taken.
+"""
 MERGED_BOOKMARK_DIGEST = b"bookmark"
-"""Marker stored as the digest of an existing bookmark to which an import adds tags or a note."""
+"""A fake digest that marks an existing bookmark, when an import adds tags or a note to that bookmark."""
 _DIGEST_BYTES = 16
 _SHORT_DIGEST_BYTES = 8
 _MIN_DISTINCTIVE_BYTES = 64
@@ -97,7 +100,10 @@ def _find_republished_source(db: sqlite3.Connection, file: SourceFile) -> Source
 
 
 def _may_have_moved(source: Source, path: Path, matched_paths: Collection[Path]) -> bool:
-    """Tell whether a published file may have moved to `path`, unless its old path is in `matched_paths`."""
+    """Tell whether the file that was published as `source` may have moved to `path`.
+
+    The answer is False if the file's old path is in `matched_paths`, the paths that other files have claimed.
+    """
     if source.path in matched_paths or source.path.is_relative_to(EXPORTS_ROOT) != path.is_relative_to(
         EXPORTS_ROOT
     ):
@@ -132,7 +138,10 @@ def warn_of_source_file(
 
 
 def merges_edits(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether a change of an item's file is merged with edits, instead of replacing them."""
+    """Tell whether importing an item's changed file keeps the edits that were made in pkn.
+
+    If True, the file's changes are merged with the edits. If False, the file's text replaces the edits.
+    """
     query = "SELECT count(DISTINCT author) > 1 FROM record WHERE item = ? AND kind = 'note' AND +shown"
     return keeps_edits(db, item) or bool(db.execute(query, (item,)).fetchone()[0])
 
@@ -177,7 +186,10 @@ def digest_of_content(data: bytes) -> bytes:
 
 
 def is_distinctive(digest: bytes) -> bool:
-    """Tell whether a digest is of a content so long that two files will not share it by chance."""
+    """Tell whether a content digest is enough to identify a file.
+
+    This is so if the hashed content was too long for two files to have it by chance.
+    """
     return len(digest) == _DIGEST_BYTES
 
 

@@ -50,6 +50,10 @@ from pknd.storage.store.sources.source_files import Source, SourceFile, is_publi
 SAME_READERS_NOTICE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)
 """Reason shown to the user when a file keeps the audience of its earlier version."""
 SAVED_FILE_NOTICE = Notice("pkn wrote it from pages with fewer readers", code=NoticeCode.READERS_OF_SOURCES)
+"""Reason shown to the user when a file gets fewer readers than were asked for.
+
+It applies to a file that pkn itself saved from pages with a narrower audience.
+"""
 _STAYS_TRASHED_WARNING = "it is in the trash and stays there, since the file has not changed"
 _RESTORE_FIRST_WARNING = "it is in the trash and stays there; to update it, restore it and import again"
 LEAVES_TRASH_WARNING = "it was in the trash, and the change brings it back"
@@ -72,10 +76,10 @@ class AudienceRules:
     people: PeopleView | None = field(default=None, compare=False)
 
     def decide(self, previous: str | None) -> tuple[str, str]:
-        """Decide who may read a file. Return (audience, reason to show the user).
+        """Decide who may read a file. Return the audience, and a reason to show the user.
 
-        `previous` is the file's previous audience, if any. Readers are added to it only if `may_widen` is
-        set.
+        `previous` is the audience with which the file was last published, if any. The new audience gains
+        readers over the previous one only if `may_widen` is set.
         """
         audience, reason = self.desired_audience(previous)
         if previous is None or self.may_widen or not widens_audience(previous, audience, self.people):
@@ -119,7 +123,8 @@ class AudienceRules:
 class FilePlan:
     """Decision on how to publish one file: as a new item, as a new version, or not at all.
 
-    `is_same` means that the file is unchanged. `left` is the audience that the file leaves, if any.
+    `is_same` is True if the file is unchanged. `left` is the file's old audience, and is set only if the
+    audience changes.
     """
 
     file: SourceFile
@@ -139,7 +144,10 @@ class FilePlan:
 
     @property
     def moved_from(self) -> Path | None:
-        """Return the file's previous path, or None if its source needs no move."""
+        """Return the path that the file had before it was moved or renamed.
+
+        Return None if the stored path needs no update.
+        """
         if self.source is None or self.is_relocated or self.source.path == self.file.path:
             return None
         return self.source.path
@@ -164,7 +172,8 @@ def plan_file(
 ) -> FilePlan:
     """Decide how to publish a file: as a new item, as a new version, or not at all.
 
-    `stored_source` is what the store had for the file's path when `source` was found.
+    `source` links the file to the item that it was matched to, if any. `stored_source` is the link that the
+    store held for the file's path at the time of that match.
 
     Raises:
         DomainError: the requested audience does not exist.
@@ -234,7 +243,11 @@ def plan_file(
 def _may_be_unchanged(
     db: sqlite3.Connection, file: SourceFile, source: Source, file_version: StoredRecord
 ) -> bool:
-    """Tell whether a file's digest may differ only because pkn now titles, tags or converts it otherwise."""
+    """Tell whether a file may be unchanged, although its digest differs from the stored one.
+
+    The digest also changes when a newer pkn gives the same file another title or other tags, or converts the
+    file in another way.
+    """
     if file.content and file.content == source.file.content:
         return True
     is_generated = file.path.is_relative_to(EXPORTS_ROOT) or is_converted(db, source.path)
@@ -253,7 +266,8 @@ def _needs_version(
 ) -> bool:
     """Tell whether an unchanged file needs a new version anyway.
 
-    It does if it was renamed, if pkn lost its content, or if camera metadata must be added (`keep_metadata`).
+    A renamed file needs one. So does a file whose published content is no longer stored. With
+    `keep_metadata`, so does a file that was published without its camera metadata.
     """
     if source.path.name != file.path.name:
         return True
@@ -269,7 +283,8 @@ def _needs_version(
 def _has_hidden_change(path: Path, version: Record) -> bool:
     """Tell whether a large file's content has changed, although its size and mtime have not.
 
-    The digest of such a file covers only those two.
+    The digest of a large file cannot show this, because it is computed from the size and the mtime instead of
+    the content.
     """
     payload = body_of(version).payload
     try:
@@ -409,7 +424,7 @@ def _merge_bookmark(
 
 
 def lacks_links(db: sqlite3.Connection, plan: FilePlan, links: Targets, me: AuthorId) -> bool:
-    """Tell whether an unchanged file links to items that its published version does not link to yet."""
+    """Tell whether an unchanged file has links to items that are missing from its published version."""
     if not plan.is_same or plan.is_fixed or plan.source is None:
         return False
     file_version = get_record(db, plan.source.record)

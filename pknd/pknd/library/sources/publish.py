@@ -89,7 +89,11 @@ class UnchangedItem:
 
 
 def capture_input(request: PublishRequest) -> PublishInput:
-    """Read the one file, text or URL in a request. Blocking. Raises DomainError if that fails."""
+    """Read and parse the file, text or URL that a publish request gives. This call blocks.
+
+    Raise DomainError unless the request gives exactly one of the three, or if a file cannot be read. A URL
+    may come with a text, which becomes the bookmark's note.
+    """
     parts = [part for part in (request.path, request.text, request.url) if part is not None]
     if request.path is not None and len(parts) == 1:
         path = canonical_path(Path(request.path))
@@ -115,6 +119,7 @@ def capture_input(request: PublishRequest) -> PublishInput:
 def _with_circles(
     publish_input: PublishInput, view: PeopleView, requested_audience: str | None
 ) -> PublishInput:
+    """Resolve the audience that the input's own text states, against the user's circles."""
     file_content = (
         None
         if publish_input.file_content is None

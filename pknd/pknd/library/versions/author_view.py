@@ -31,10 +31,12 @@ def with_hidden_comments(
     in_text: bool,
     cache_slot: Callable[[Hashable], Slot[tuple[str, tuple[str, ...]]]],
 ) -> ItemDetail:
-    """Add the user's hidden comments to an item's details, and to its text if `in_text` is set.
+    """Add the user's hidden comments to an item's details.
 
-    Hidden comments are written as `%% %%` or `<!-- -->`.
-    `cache_slot` returns a cache entry, so that the text is not scanned for comments each time.
+    A hidden comment is text inside `%% %%` or `<!-- -->`, which other readers do not get. With `in_text`, the
+    comments also appear at their places in the item's text.
+
+    `cache_slot` returns the cache entry for a key. The cache saves scanning the same text for comments again.
     """
     if detail.text is None:
         return detail

@@ -12,12 +12,14 @@ from pknd.storage.store.records.states import current_version, owner_of
 from pknd.storage.store.records.version_list import writers_of
 
 _MAX_CUTTING_DEPTH = 8
+"""Longest chain of cuttings (items made from a part of another item) that is followed to its origin."""
 
 
 def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
-    """Tell whether an item is the user's own work, as is each item that it was cut from.
+    """Tell whether an item is entirely the user's own work.
 
-    An item of a team, a feed or another person does not count.
+    An item of a team, of a feed or of another person is not. If the item is a cutting (made from a part of
+    another item), the original item must be the user's own work too.
     """
     version = current_version(db, item)
     for _ in range(_MAX_CUTTING_DEPTH):

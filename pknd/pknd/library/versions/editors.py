@@ -19,15 +19,19 @@ from pknd.storage.store.records.removed_devices import removed_devices
 
 
 def is_own(state: ItemState, me: AuthorId) -> bool:
-    """Tell whether the user created an item. For a wiki page whose owner is unknown, return False.
+    """Tell whether the user created an item.
 
-    Anybody may have written the oldest stored version of such a page, so it proves nothing.
+    Return False for a wiki page whose first version, and so its owner, is unknown. Anybody may have written
+    the oldest version that is stored here, so that version does not show who created the page.
     """
     return state.creator == me and (state.owner is not None or state.kind != PAGE)
 
 
 def is_own_version(state: ItemState, version: Record, me: AuthorId) -> bool:
-    """Tell whether the user both wrote a version and created its item. Editing it is not enough."""
+    """Tell whether the user wrote a version, and also created the item that the version belongs to.
+
+    The user's edit of somebody else's item does not count.
+    """
     return version.author == me and is_own(state, me)
 
 
@@ -92,9 +96,12 @@ def check_not_ended(state: ItemState) -> None:
 
 
 def check_not_late(state: ItemState, version: Record) -> None:
-    """Raise DomainError if a version is a text that missed an erasure, and may have the erased words.
+    """Raise DomainError if a version is a late edit of a text.
 
-    Other files pass, since they have no draft and can only be restored whole.
+    A late edit was written without knowledge of an admin's erasure, so it may still contain the erased words.
+
+    A late version that is not a mergeable text is allowed. pkn makes no draft from such a version, so
+    restoring the whole version is the only way to use it.
     """
     if version.id in state.late_versions and mergeable_type(version):
         raise DomainError(
@@ -105,7 +112,7 @@ def check_not_late(state: ItemState, version: Record) -> None:
 
 
 def may_correct(state: ItemState, view: PeopleView) -> bool:
-    """Tell whether the user's corrections of a file's recognised words count."""
+    """Tell whether the user may correct the text that OCR or speech recognition found in a file."""
     if state.circle is None:
         return is_own(state, view.me)
     return state.circle in view.circles and not has_reader_role(view, state.circle)

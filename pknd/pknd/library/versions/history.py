@@ -23,7 +23,10 @@ from pknd.storage.store.records.version_list import VersionIds, count_versions, 
 def read_history(
     db: sqlite3.Connection, any_version: StoredRecord, view: PeopleView, page: int = 0
 ) -> History:
-    """List the stored versions of an item, newest first. `page` paginates from 1, and 0 lists them all."""
+    """List the stored versions of an item, newest first.
+
+    `page` selects one page of the list, counted from 1. With `page` 0, the whole list is returned.
+    """
     item = any_version.record.item_id
     total = count_versions(db, item)
     # The original has the number 1, even if it is missing.

@@ -1,6 +1,6 @@
-"""Warnings in exports, feeds and embedded pages that the text shown may be incomplete.
+"""Warnings that the text shown in an export, a feed or an embedded page may be incomplete.
 
-For example: "A newer change has not arrived yet." A version that could not be merged also causes one.
+A text is incomplete if a newer change has not arrived yet, or if one of its versions could not be merged.
 """
 
 from __future__ import annotations

@@ -79,7 +79,8 @@ def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemTe
 def merged_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> ItemText | None:
     """Return an item's merged text, to show in place of `version`.
 
-    Return None if `version` is old, if it alone makes up the item's text, or if that text cannot be read.
+    Return None if `version` is not a current version. Also return None if `version` is the only version in
+    the item's text, or if the merged text cannot be read.
     """
     state = state_of(db, version.record.item_id)
     differs_from_version = state.is_current(version.record.id) and state.text_merge.merged != (
@@ -98,7 +99,10 @@ def merge_version_texts(
 
 
 def plan_version_merge(db: sqlite3.Connection, versions: Sequence[StoredRecord]) -> TextMerge:
-    """Plan how to merge some versions of an item. For its current versions, reuse the stored plan."""
+    """Plan how to merge some versions of an item.
+
+    If these are the item's current versions, the plan that is already stored is reused.
+    """
     if len(ids := {version.record.id for version in versions}) < 2:
         return wording_of(versions[0].record) if versions else TextMerge()
     item = versions[0].record.item_id
@@ -110,7 +114,10 @@ def plan_version_merge(db: sqlite3.Connection, versions: Sequence[StoredRecord])
 
 
 def _load_merge_history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> VersionHistory:
-    """Load the item's history as needed to merge `versions`. Load it whole only if records were erased."""
+    """Load as much of an item's history as is needed to merge `versions`.
+
+    The whole history is loaded only if some of the item's records were erased.
+    """
     if not has_drops(db, item):
         recent = recent_history(db, item)
         for cid in versions:

@@ -144,7 +144,8 @@ async def stream_merged_text(
 ) -> PayloadContent:
     """Return the bytes `first:last` of a merged text as a stream.
 
-    `hidden` includes the user's hidden comments. Either flag records the text as saved to a file.
+    With `hidden`, the stream includes the user's hidden comments. With `hidden` or `saves`, the store records
+    that the text was saved to a file.
     """
     store = env.store
     me = env.keys.author

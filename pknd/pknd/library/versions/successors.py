@@ -26,7 +26,8 @@ def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -
     """Find the versions of an item that have these ids, newest first.
 
     Raises:
-        DomainError: a version is not stored, or the item's audience has changed since it was written.
+        DomainError: a version is not stored, or the item's audience has changed since that version was
+            written.
     """
     versions = []
     for version_id in set(ids):
@@ -114,7 +115,10 @@ def warn_of_concurrent_versions(
 
 
 def warn_of_kind_change(db: sqlite3.Connection, new_version: Record) -> tuple[str, ...]:
-    """Return a warning if a note or other item has become a wiki page: older pkn hides co-authors' edits."""
+    """Return a warning if an item that began as a note or another kind has become a wiki page.
+
+    For such a page, older releases of pkn show only the edits of the first author.
+    """
     first = get_record(db, new_version.item_id)
     if (
         new_version.audience != PRIVATE

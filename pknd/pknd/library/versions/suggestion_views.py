@@ -68,7 +68,10 @@ def with_edit_rights(
 def _preview_pending_edits(
     db: sqlite3.Connection, version: StoredRecord, detail: ItemDetail, view: PeopleView
 ) -> WaitingEdits | None:
-    """Return a page's text with the user's edits that its owner has yet to accept, or None if none apply."""
+    """Return a page as it will look once its owner has accepted the user's pending edits.
+
+    Return None if there is no pending edit that fits the page's text.
+    """
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         return None
     page = ItemText((version,), detail.text, detail.title, detail.tags, detail.media_type or "")

@@ -22,9 +22,15 @@ from pknd.storage.store.records.states import state_of
 
 OPEN = "open"
 MARKED_COMMENT_SQL = f"kind = 'comment' AND {IS_REMARK} AND mark NOT NULL"
-"""SQL for comments that may carry a decision or a verdict."""
+"""SQL condition that selects the comments whose `mark` column is set.
+
+A mark can accept or decline a suggestion, or give a review verdict such as "Still true".
+"""
 _MAX_DIFF_CHARS = 512 * 1024
-"""Limit on the total diff size read per author of suggestions. A patch can unpack to 500 times its size."""
+"""Most characters of diffs that are read from one author's suggestions on an item.
+
+The limit is needed because a compressed patch can unpack to 500 times its size.
+"""
 
 
 @value_class
@@ -62,10 +68,12 @@ def suggestions_among(db: sqlite3.Connection, comments: Sequence[StoredRecord]) 
 
 
 def edits_sent_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, StoredSuggestion]:
-    """Find the edits that `author` sent to a page's owner to apply, by comment id, oldest first.
+    """Find the edits that `author` has sent to the owner of a page, oldest first.
 
-    An edit is a suggested change that the owner's machine may accept automatically. It does so only for
-    people whom the owner trusts.
+    The result is keyed by the id of the comment that carries the edit.
+
+    An edit is a suggested change that the owner's machine may accept automatically. The machine does so only
+    if the owner trusts the edit's author.
     """
     sent = [comment for comment in reversed(remarks_by_author(db, item, "comment", author)) if comment.shown]
     return {
@@ -124,7 +132,7 @@ def find_open_suggestions(db: sqlite3.Connection, items: Iterable[Cid], now: int
 
 
 def suggestions_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
-    """Map the id of each version that resulted from an accepted suggestion to that suggestion."""
+    """Map the id of a version to the accepted suggestion from which that version was made."""
     return {
         version: comment.record
         for cid, reply in decisions_on(db, item).items()
@@ -134,6 +142,7 @@ def suggestions_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Recor
 
 
 def mark_of(reply: Record | None) -> str | None:
+    """Return the mark that a comment carries, such as `ACCEPTED` or `DECLINED`, or None."""
     return reply.body.mark if reply is not None and isinstance(reply.body, Comment) else None
 
 

@@ -33,10 +33,10 @@ class VersionTextLoader:
         self.loaded: dict[Cid, str | None] = {}  # None marks a text that is unavailable.
 
     async def load(self, version: StoredRecord) -> str:
-        """Return the text of a version, fetching it if needed.
+        """Return the text of a version, fetching it from peers if needed.
 
         Raises:
-            DomainError: it is not a text, is too long, or is unavailable.
+            DomainError: the version is not a text, is too long, or is unavailable.
         """
         item = version.record.body
         if not isinstance(item, Item) or (item.payload is not None and not is_text(item.payload)):
@@ -120,7 +120,11 @@ async def compare_in_thread(work: Callable[[], T]) -> T:
 
 
 def check_no_conflict_marks(text: str, sources: Sequence[str]) -> None:
-    """Raise DomainError if a text still has conflict marks that are in none of its `sources`."""
+    """Raise DomainError if a text still contains markers of merge conflicts.
+
+    `sources` are the texts that `text` was made from. A marker that one of those texts already contained is
+    allowed.
+    """
     if mark_count := marks_left(text, sources):
         raise DomainError(
             ErrorCode.CONFLICT,

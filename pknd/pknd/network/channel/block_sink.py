@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid, cid_digest
 class BlockSink(Protocol):
     """Destination that collects the bytes of a block as they arrive, and verifies their digest.
 
-    One thread at a time uses it. Other threads may only read its two byte counts.
+    Only one thread at a time may use a sink. Other threads may only read `length` and `resumed_bytes`.
     """
 
     @property

@@ -46,7 +46,8 @@ def parse_token(header: str) -> bytes | None:
 class BlockServer:
     """Handler of peers' HTTP requests for blocks.
 
-    `read_block` returns a block, or None both if it is missing and if the peer may not see it.
+    The callback `read_block` returns the requested block. It returns None if the block is missing, and also
+    if the peer may not see the block.
     """
 
     def __init__(

@@ -29,7 +29,7 @@ class BoundedQueue(Generic[T]):
         """Wait until there is room, then append an item.
 
         Raises:
-            Exception: what `close` was given.
+            Exception: the error that was passed to `close`, if the queue is closed.
         """
         while self._close_error is None and not self._fits(size):
             self._not_full.clear()
@@ -52,7 +52,7 @@ class BoundedQueue(Generic[T]):
         """Wait for the next item, then remove and return it.
 
         Raises:
-            Exception: what `close` was given, once all items are taken.
+            Exception: the error that was passed to `close`, once the closed queue is empty.
         """
         while not self._items:
             if self._close_error is not None:

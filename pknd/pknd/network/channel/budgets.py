@@ -14,7 +14,7 @@ from pknd.network.channel.limits import Limits
 _MAX_TRACKED_NETWORKS = 4096
 """Number of networks to remember. The one that has been silent longest is forgotten first."""
 _BURST_SHARE = 0.5
-"""Half of a minute's connections may come at once."""
+"""The share of `connections_per_minute` that one network may open in a single burst."""
 
 
 def network_of(address: str) -> str:
@@ -66,7 +66,8 @@ class _NetworkUsage:
 class HandshakeBudgets:
     """Limits on incoming connections that have not authenticated yet.
 
-    It bounds how many exist at once, in total and from each network, and how many a network opens a minute.
+    There are three limits: on such connections in total, on such connections from one IP network, and on the
+    new connections that one IP network opens per minute.
     """
 
     def __init__(self, limits: Limits) -> None:
@@ -113,10 +114,11 @@ class HandshakeBudgets:
 
 
 class BulkBudget:
-    """Limits on the blocks that are being sent to peers.
+    """Limits on the blocks that are being sent to peers at the same time.
 
-    It bounds their number in total, to all strangers, and to the strangers of each network. It also bounds
-    the data rate to strangers.
+    The number of such uploads is limited in total, for all strangers together, and for the strangers in one
+    IP network. The data rate to strangers is limited too. A stranger is a person outside the user's web of
+    trust.
     """
 
     def __init__(self, limits: Limits, now: float) -> None:
@@ -159,9 +161,10 @@ class BulkBudget:
 
 
 class TrafficMeter:
-    """Rate limiter for the frames that a peer sends unrequested.
+    """Rate limiter for the frames that a peer sends without being asked.
 
-    It charges the peer's own budget, and the `shared` one if there is any.
+    Each frame is charged to the peer's own token bucket. It is also charged to `shared`, an optional bucket
+    that several peers have in common.
     """
 
     def __init__(self, limits: Limits, now: float, shared: TokenBucket | None = None) -> None:

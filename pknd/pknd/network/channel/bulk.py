@@ -28,7 +28,10 @@ from pknd.network.channel.transfer_pool import TransferPool
 
 _CONTENT_RANGE = re.compile(r"bytes ([0-9]{1,12})-([0-9]{1,12})/([0-9]{1,12})")
 _TRANSFER_THREADS = 16
-"""Concurrent transfers, each with a buffer of 256 KiB. Most of them wait for the network."""
+"""Number of transfers that may run at once, each in a thread with a buffer of 256 KiB.
+
+Most of these threads are only waiting for the network.
+"""
 
 
 class _TransferInterrupted(Exception):
@@ -62,12 +65,13 @@ class BulkClient:
         is_alive: Callable[[], bool],
         is_low_latency: bool = False,
     ) -> bytes | None:
-        """Fetch and verify a block in memory. Return None if the peer does not provide it.
+        """Fetch a block into memory and verify it. Return None if the peer does not provide it.
 
         An interrupted transfer is resumed, as long as `is_alive` says that the peer is connected.
 
         Raises:
-            ConnectionClosed: it cannot be had there now. BadBlock: longer than announced, or not the block.
+            ConnectionClosed: the block cannot be fetched from this peer now.
+            BadBlock: the data is longer than `max_bytes`, or is not the requested block.
         """
         sink = MemorySink()
         tries_left = self._limits.bulk_tries
@@ -90,18 +94,21 @@ class BulkClient:
         is_alive: Callable[[], bool],
         is_low_latency: bool = False,
     ) -> bool:
-        """Fetch the rest of a block into `into`. Return False if the peer does not provide it.
+        """Fetch the rest of a block into `sink`. Return False if the peer does not provide the block.
 
-        The bytes already in `into` may be from another peer. After a failure, the received bytes stay in
-        `into`.
+        The bytes already in `sink` may be from another peer. If the transfer fails, the bytes received so far
+        stay in `sink`.
 
-        When the transfer's turn comes, a thread calls `is_alive`, and requests the block only if the peer is
-        still connected. `is_low_latency` says that round trips are so short that few requests keep the link
-        busy.
+        The transfer may have to wait for a free thread. That thread first calls `is_alive`, and requests the
+        block only if the peer is still connected.
+
+        Set `is_low_latency` if round trips to the peer are short. Fewer parallel requests are then enough to
+        keep the link busy.
 
         Raises:
-            ConnectionClosed: broken off, or not available there now.
-            BadBlock: not the block. OSError: of `sink`.
+            ConnectionClosed: the transfer broke off, or this peer cannot supply the block now.
+            BadBlock: the data is not the requested block.
+            OSError: writing to `sink` failed.
         """
         try:
             return await self._run_transfer(source, cid, sink, BLOCK_BYTES, is_alive, is_low_latency)

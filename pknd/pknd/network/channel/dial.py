@@ -37,13 +37,18 @@ DENIED_NOTICE = Notice("this system denies pkn the connection", code=NoticeCode.
 NONCE_BYTES = 32
 _PROXY_HEAD_START_SECONDS = 1.0
 _PROXY_RACE_SECONDS = 6.5
-"""Time for the proxied and the direct attempt.
+"""Time limit for connecting when a proxy is set. It covers both the proxied and the direct attempt.
 
-It is less than the timeout of `pkn join` and `pkn connect`, so that their error can name the proxy.
+The limit is shorter than the timeout of `pkn join` and `pkn connect`, so that these commands can report the
+proxy's failure instead of a bare timeout.
 """
 FindTunnel = Callable[[str, int], Awaitable[Tunnel | None]]
 AwaitTurn = Callable[[], Awaitable[None]]
-"""Callback that is awaited once the listener has answered, before the handshake."""
+"""Callback that waits until a dial attempt may begin its handshake.
+
+It is awaited after the listener has answered. Parallel attempts to reach one peer use it to run their
+handshakes one at a time.
+"""
 
 
 @value_class
@@ -60,7 +65,10 @@ class DialResult:
 
 
 class _WebSocket(aiohttp.ClientWebSocketResponse):
-    """WebSocket that keeps the HTTP response, which owns the connection, and the time in its header."""
+    """WebSocket that remembers the HTTP response with which it was opened.
+
+    `response` owns the underlying connection. `time_ms` is the time in the response's `Date` header.
+    """
 
     def __init__(
         self,
@@ -77,7 +85,10 @@ class _WebSocket(aiohttp.ClientWebSocketResponse):
 
 
 class _Connector(aiohttp.TCPConnector):
-    """Connector that also takes sockets which are connected already, each under a made-up host name."""
+    """Connector for aiohttp that can also use a socket which is already connected.
+
+    Such a socket is registered under a made-up host name. A request to that name then uses the socket.
+    """
 
     def __init__(self, context: ssl.SSLContext) -> None:
         super().__init__(limit=0, use_dns_cache=False)
@@ -157,13 +168,17 @@ class DialClient:
     ) -> DialResult:
         """Connect to a listener and authenticate it.
 
-        `find_device_record` returns a device's stored `device` record. The handshake does not wait for it: if
-        it has no result when the proof is made, the listener sends the record. `check_peer` may refuse the
-        peer by raising ChannelError. `connected_socket` is used in place of a new connection.
+        `find_device_record` looks up the stored `device` record of the listener's device. The handshake does
+        not wait for this lookup. If the lookup has found nothing by the time this side sends its proof of
+        identity, the listener sends the record.
+
+        `check_peer` may refuse the peer by raising ChannelError. `connected_socket`, if given, is used in
+        place of a new connection.
 
         Raises:
-            ChannelError: refused by either side, with the reason. ConnectionError, TimeoutError: nobody
-                answers, or nobody who speaks this protocol.
+            ChannelError: one of the two sides refused the connection. The error has the reason.
+            ConnectionError: nobody answers, or the program that answers does not speak this protocol.
+            TimeoutError: the answer or the handshake took too long.
         """
         if connected_socket is None:
             websocket, tunnel = await self._open_direct_or_proxied(host, port)

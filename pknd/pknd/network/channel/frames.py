@@ -1,4 +1,7 @@
-"""Binary frames over a client's or server's WebSocket. Other data ends the connection with a reason."""
+"""Binary frames over a WebSocket, on the client or the server side.
+
+If the peer sends anything else, such as a text frame, the connection is closed with a reason.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +22,15 @@ WebSocket: TypeAlias = web.WebSocketResponse | aiohttp.ClientWebSocketResponse
 MAX_FRAME_BYTES = LARGEST_MESSAGE + 1
 """One more than the largest message, because aiohttp refuses a frame that equals its limit."""
 _MAX_CONTROL_FRAMES = 64
-"""WebSocket pings and pongs allowed without a message between them. pkn's own pings are messages."""
+"""Most WebSocket pings and pongs that a peer may send in a row, with no message between them.
+
+pkn's own keep-alive pings are ordinary messages, so they do not count.
+"""
 _MAX_REASON_BYTES = 123
-"""A close frame has at most 125 bytes with its code (RFC 6455, section 5.5)."""
+"""Longest reason text in a close frame.
+
+The frame holds at most 125 bytes, of which the close code takes two (RFC 6455, section 5.5).
+"""
 
 
 class SocketEnded(Exception):
@@ -75,11 +84,11 @@ class FrameSocket:
                     )
 
     async def close(self, code: CloseCode, reason: str, *, notify_peer: bool = True) -> None:
-        """Close the connection within `close_seconds`, and abort it in any case.
+        """Try for up to `close_seconds` to close the connection cleanly, and then drop it.
 
-        With `notify_peer`, a `close` message is sent first, and the frames that the peer sent before reading
-        it are discarded. Dropping a connection with unread data could lose that message too (RFC 1122,
-        4.2.2.13).
+        With `notify_peer`, a `close` message is sent first. Frames that still arrive from the peer are then
+        read and discarded. Dropping a connection with unread data would reset it, and the peer might never
+        get the `close` message (RFC 1122, 4.2.2.13).
         """
         try:
             with contextlib.suppress(

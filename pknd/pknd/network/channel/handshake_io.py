@@ -16,7 +16,8 @@ async def run_client_handshake(socket: FrameSocket, handshake: ClientHandshake) 
     """Run the dialling side of the handshake, and return the authenticated listener.
 
     Raises:
-        ChannelError: it is not spoken with, or does not want to; SocketEnded: it went away.
+        ChannelError: this side refuses the listener, or the listener refuses this side.
+        SocketEnded: the connection ended during the handshake.
     """
     await _send(socket, handshake.start())
     while True:
@@ -34,11 +35,13 @@ async def run_server_handshake(
 ) -> PeerAuthenticated:
     """Run the listening side of the handshake, and return the authenticated client.
 
-    `check_peer` may refuse the client by raising ChannelError before it is welcomed. `check_claim` may do so
-    earlier, before this side has revealed its author.
+    Two callbacks may refuse the client by raising ChannelError. `check_claim` gets the identity that the
+    client claims, before this side has revealed its own identity. `check_peer` gets the authenticated client,
+    before this side sends its welcome.
 
     Raises:
-        ChannelError: it is not spoken with, or does not want to; SocketEnded: it went away.
+        ChannelError: this side refuses the client, or the client refuses this side.
+        SocketEnded: the connection ended during the handshake.
     """
     while True:
         answer, peer = handshake.receive(message := await _receive(socket))

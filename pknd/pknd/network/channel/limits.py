@@ -8,9 +8,9 @@ KIB = 1024
 MIB = 1024 * KIB
 
 PIECE_BYTES = 256 * KIB
-"""Size of the pieces in which blocks are written.
+"""Size of the pieces in which a block is written to a connection.
 
-Over TLS this is several times faster than aiohttp's file response.
+Over TLS, writing such pieces is several times faster than using aiohttp's file response.
 """
 
 
@@ -29,20 +29,32 @@ class Limits:
     dial_seconds: float = 10.0
     """Time for connecting and TLS, before the handshake. It allows three retransmissions of a lost SYN."""
     ticket_seconds: float = 10.0
-    """Time for the holder of a ticket to connect with it."""
+    """Lifetime of a ticket, the one-time secret that admits an expected incoming connection."""
     max_handshakes: int = 32
     """Connections whose handshake is not finished, in total."""
     max_handshakes_per_network: int = 16
-    """Unfinished handshakes from one /24 or /64. It is half, so that one network cannot take all slots."""
+    """Most unfinished handshakes from one /24 or /64 network.
+
+    This is half of `max_handshakes`, so that one network cannot take all slots.
+    """
     connections_per_minute: int = 240
-    """New connections from one /24 or /64. This allows a team to restart at once, but not a flood."""
+    """Most new connections per minute from one /24 or /64 network.
+
+    The limit is high enough for a whole team to restart at once, but stops a flood.
+    """
     max_strangers: int = 32
-    """Incoming connections from people outside the horizon, in total."""
+    """Most incoming connections from strangers (people outside the user's web of trust), in total."""
 
     send_seconds: float = 20.0
-    """A peer that reads nothing for this long is dropped. A phone that changes networks is back sooner."""
+    """Time after which a peer that reads nothing is disconnected.
+
+    This is longer than a phone needs to change networks.
+    """
     close_seconds: float = 1.0
-    """Time for telling the peer why a connection ends. The daemon stops within two seconds."""
+    """Time for telling the peer why a connection ends.
+
+    It is short because the daemon must be able to stop within two seconds.
+    """
     duplicate_seconds: float = 5.0
     """Time for the other side to decide which of two duplicate connections stays."""
     ping_seconds: float = 30.0
@@ -62,51 +74,57 @@ class Limits:
     inbox_bytes: int = 4 * MIB
     """Capacity of the queue of received messages. Reading pauses when it is full."""
     max_queued_replies: int = 16
-    """Replies to one request that wait for their reader; each is at most 256 KiB."""
+    """Most unread replies that are queued for one request. Each reply has at most 256 KiB."""
     reply_stall_seconds: float = 10.0
     """A request whose replies stay unread for this long is cancelled, so that other requests go on."""
     max_open_requests: int = 32
-    """Unanswered requests of one side. Sending more is a protocol violation."""
+    """Most requests that one side may have unanswered at a time. Sending more violates the protocol."""
     max_concurrent_answers: int = 8
     """Requests of one peer that are answered concurrently. The others wait."""
 
     peer_burst: int = 64 * MIB
+    """Bytes that one peer may send unrequested at full speed, before `peer_rate` applies."""
     peer_rate: int = 4 * MIB
-    """Bytes a second that one peer may send unrequested after its burst. Reading slows down above that."""
+    """Bytes per second that one peer may send unrequested, once it has used up `peer_burst`.
+
+    If the peer sends faster, this side reads more slowly.
+    """
     strangers_burst: int = 16 * MIB
     strangers_rate: int = MIB
-    """Bytes a second that all strangers together may send unrequested after their burst."""
+    """Bytes per second that all strangers together may send unrequested, after `strangers_burst`."""
     frame_cost: int = KIB
     """Bytes charged for each frame on top of its length, for decoding and dispatch."""
 
     bulk_per_peer: int = 4
     """Blocks that one peer may fetch at a time."""
     bulk_per_low_latency_peer: int = 2
-    """Blocks that are fetched at a time from a peer with low latency.
+    """Most blocks that are fetched at a time from a peer with low latency.
 
-    The CPU is the bottleneck there, and two more threads would only keep a new record waiting twice as long.
+    With such a peer, the CPU is the bottleneck and not the network. Two more threads would not speed up the
+    download. They would only make a newly arriving record wait twice as long.
     """
     bulk_low_latency_ms: float = 5.0
     """Round-trip time below which a peer counts as having low latency."""
     bulk_total: int = 32
     """Blocks that are sent at a time to all peers together. Each takes up to 1 MiB of memory."""
     bulk_to_strangers: int = 8
-    """Blocks that are sent at a time to all people beyond the horizon together."""
+    """Most blocks that are sent at a time to all strangers together."""
     bulk_per_network: int = 4
-    """Blocks that are sent at a time to strangers of one /24 or /64.
+    """Most blocks that are sent at a time to the strangers in one /24 or /64 network.
 
-    It is half of their total, so that one network cannot take all slots.
+    This is half of `bulk_to_strangers`, so that one network cannot take all slots.
     """
     bulk_strangers_burst: int = 64 * MIB
     bulk_strangers_rate: int = 16 * MIB
-    """Bytes of blocks a second for all strangers together, after their burst.
+    """Bytes of blocks per second that are sent to all strangers together, after `bulk_strangers_burst`.
 
-    A large video takes minutes, and uses a fraction of a local network.
+    At this rate a large video takes minutes, and uses only a fraction of a local network's bandwidth.
     """
     max_bulk_refusals: int = 64
-    """Requests refused in a row because of `bulk_per_peer`, beyond which the peer is at fault.
+    """Most requests in a row that a peer may make in excess of `bulk_per_peer`.
 
-    pkn's own client asks for no more than it may have, and waits if it is refused anyway.
+    Each such request is refused. A peer that makes still more is disconnected. pkn's own client keeps within
+    `bulk_per_peer`, and waits if a request is refused all the same.
     """
     bulk_write_seconds: float = 20.0
     """Time for the peer to read one piece of a block."""

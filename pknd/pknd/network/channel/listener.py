@@ -1,6 +1,7 @@
 """TLS listener, which admits connections, enforces the handshake's deadline and routes HTTP requests.
 
-Connections are accepted before TLS, so that floods, garbage and silence cost little and end with a reason.
+Each connection is accepted as plain TCP, and TLS starts only afterwards. So a flood of connections, a client
+that sends garbage or a client that stays silent costs little, and is dropped with a logged reason.
 """
 
 from __future__ import annotations
@@ -34,7 +35,11 @@ _MIN_TLS_SECONDS = 0.001
 
 
 class IncomingConnection:
-    """Accepted connection. Until `end_handshake` it has a deadline, and counts against the budgets."""
+    """A connection that the listener has accepted.
+
+    Until `end_handshake` is called, the connection has a deadline and counts towards the limits on unfinished
+    handshakes.
+    """
 
     def __init__(
         self,
@@ -115,7 +120,7 @@ class Listener:
             )
 
     async def adopt(self, connection: socket.socket, route: Route) -> None:
-        """Treat a connection that was opened in another way like an accepted one."""
+        """Serve an already connected socket as if this listener had accepted it."""
         if not self._servers:
             connection.close()
             return
@@ -204,7 +209,11 @@ class Listener:
         loop.call_at(incoming.deadline, self._enforce_deadline, incoming)
 
     async def _handle_ticket(self, raw: asyncio.Transport, incoming: IncomingConnection) -> bool:
-        """Hand over or refuse a connection that begins with a ticket, and tell whether it had one."""
+        """Deal with a connection that begins with a ticket (a one-time secret) instead of TLS.
+
+        A valid ticket hands the connection to the task that issued the ticket. An invalid ticket is refused.
+        Return whether the connection began with a ticket, valid or not.
+        """
         with raw.get_extra_info("socket").dup() as connection:
             async with asyncio.timeout_at(incoming.deadline):
                 ticket = await read_ticket(connection)

@@ -51,7 +51,7 @@ from pknd.storage.config.settings import ListenAddress
 
 _TOKEN_BYTES = 32
 _ADMISSION_SECONDS = 20.0
-"""Time for a stranger to present an invitation to a hidden machine."""
+"""Time that a stranger has to present an invitation, while the setting `hidden` is on."""
 HIDDEN_REASON = "pkn there answers only people whom it knows or has invited"
 
 
@@ -72,7 +72,7 @@ class ChannelHandlers(Protocol):
         """Return the reason for refusing a peer, or None if it is welcome."""
 
     def is_near(self, author: AuthorId) -> bool:
-        """Tell whether an author is within the horizon."""
+        """Tell whether a person is within the user's horizon (web of trust), and so is no stranger."""
         ...
 
     async def read_device_record(self, device: DeviceId) -> bytes | None:
@@ -150,11 +150,14 @@ class Network:
         )
         self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
         self.open_socket: Callable[[Connection], asyncio.Task[socket.socket]] | None = None
-        """Callback that opens a socket for blocks to a peer that may be behind a router."""
+        """Callback that opens a socket for fetching blocks from a peer that may be behind NAT."""
         self.is_lan_denied: Callable[[], bool] = lambda: False
         """Callback that tells whether the system denies this program access to the local network."""
         self.pending_address: ListenAddress | None = None
-        """The address to listen on, as long as no adapter of this machine has it."""
+        """The configured listen address, while no network adapter of this machine has that address.
+
+        None once the daemon is listening.
+        """
         self.gate: StrangerGate | None = None
         self._awaiting_admission = 0
         self._listener = Listener(
@@ -185,10 +188,11 @@ class Network:
     ) -> None:
         """Start listening, and pass the events of peers to `handlers`.
 
-        With `may_wait`, an address that no adapter has yet is kept in `pending_address` for a later `listen`.
+        With `may_wait`, it is no error if no network adapter has the listen address yet. The address is then
+        kept in `pending_address`, for a later call of `listen`.
 
         Raises:
-            PortInUse: the port that was asked for is taken, or the address is not this machine's.
+            PortInUse: the requested port is taken, or the address is not this machine's.
         """
         self._handlers = handlers
         try:
@@ -233,10 +237,14 @@ class Network:
         person: AuthorId | None = None,
         await_turn: AwaitTurn | None = None,
     ) -> Connection:
-        """Connect to a device and authenticate it. Return the present connection if there is one.
+        """Connect to a device and authenticate it.
+
+        If the device is already connected, the existing connection may be returned instead of the new one.
 
         Raises:
-            ChannelError: refused, with the reason. OSError, TimeoutError: no answer.
+            ChannelError: one side refused the connection. The error has the reason.
+            OSError: the device could not be reached.
+            TimeoutError: the device did not answer in time.
         """
         try:
             return await self._dial(host, port, expected, DIALLED_ROUTE, None, person, await_turn)
@@ -247,14 +255,20 @@ class Network:
             raise
 
     async def dial_over(self, connection: socket.socket, route: Route) -> Connection:
-        """Do as `dial`, but over a connected socket, of which this takes ownership."""
+        """Authenticate a device as `dial` does, but over a socket that is already connected.
+
+        This method takes ownership of the socket.
+        """
         with connection:
             host, port = connection.getpeername()[:2]
             expected = None if route.contact is None else route.contact.device
             return await self._dial(host, port, expected, route, connection)
 
     async def adopt(self, connection: socket.socket, route: Route) -> None:
-        """Act as the server on a connected socket, of which this takes ownership."""
+        """Act as the server on a socket that is already connected.
+
+        This method takes ownership of the socket.
+        """
         await self._listener.adopt(connection, route)
 
     async def _dial(
@@ -298,7 +312,7 @@ class Network:
         return await registered
 
     async def drop(self, device: DeviceId, reason: str) -> None:
-        """Close the connection to a device, with the code for too many connections."""
+        """Close the connection to a device, and send the close code that means "too many connections"."""
         connection = self.connections.get(device)
         if connection is not None:
             await connection.close(CloseCode.TOO_MANY, reason)
@@ -358,9 +372,9 @@ class Network:
             raise ChannelError(CloseCode.BLOCKED, HIDDEN_REASON)
 
     async def _await_admission(self, connection: Connection, gate: StrangerGate) -> bool:
-        """Wait for a stranger's invitation, and tell whether it was admitted.
+        """Wait for a stranger to present an invitation, and tell whether the stranger was admitted.
 
-        No service knows the connection yet, so the stranger learns nothing.
+        Until then the connection is not passed to any service, so the stranger learns nothing.
         """
         if self._awaiting_admission >= self._limits.max_strangers:
             return False

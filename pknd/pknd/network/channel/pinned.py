@@ -21,11 +21,14 @@ _IDLE_SECONDS = 30.0
 """Time for which an idle connection is kept, which is half of the listener's keep-alive time."""
 _MAX_IDLE_CONNECTIONS = 64
 _MAX_HEAD_BYTES = 16 * 1024
-"""Limit for the status line, the headers and body bytes read with them. pkn sends some 250 bytes."""
-_PIECE_SECONDS = 0.25
-"""Longest time spent filling one piece, which matches how often a download checks its progress.
+"""Most bytes that are read while looking for the end of a reply's headers.
 
-On a fast link a piece is full long before.
+The status line and headers that pkn sends take about 250 bytes.
+"""
+_PIECE_SECONDS = 0.25
+"""Longest time that one call of `read_into` spends filling its buffer.
+
+A download checks its progress at the same interval. On a fast link the buffer is full much sooner.
 """
 
 
@@ -48,9 +51,12 @@ class WrongCertificate(Exception):
 
 
 class PinnedConnection:
-    """TLS connection to a source, which sends the token only to the holder of the pinned certificate.
+    """TLS connection to a peer that serves blocks, which accepts only one expected (pinned) certificate.
 
-    One thread at a time may use it, except for `abort`. Methods raise OSError, including TimeoutError.
+    The access token is sent only after the server has shown that certificate.
+
+    One thread at a time may use the connection, but any thread may call `abort`. Methods raise OSError,
+    including TimeoutError.
     """
 
     def __init__(self, source: BlockSource, context: ssl.SSLContext, limits: Limits) -> None:

@@ -12,11 +12,18 @@ from pknd.base.errors import DomainError
 from pknd.storage.config.settings import DEFAULT_PORT, ListenAddress
 
 PORT_TAKEN_ERRNOS = frozenset({errno.EADDRINUSE, errno.EACCES})
-"""Errors that mean a port is taken. Windows denies access to the ports that Hyper-V has reserved."""
+"""Error numbers that mean that a port is taken.
+
+EACCES is among them because Windows reports it for the ports that Hyper-V has reserved.
+"""
 _MAX_PORT_ATTEMPTS = 32
-"""Ports to try from the default port on, since several people's daemons may share one machine."""
+"""Number of ports to try, counting up from the default port.
+
+The default port may be taken, since several people's daemons can run on one machine.
+"""
 _BACKLOG = 128
 _NO_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EPROTONOSUPPORT})
+"""Error numbers that mean that this machine lacks an address family (IPv4 or IPv6)."""
 
 
 class PortInUse(DomainError):

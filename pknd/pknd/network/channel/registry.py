@@ -1,8 +1,10 @@
-"""Registry of connections, which makes both sides keep the same one of two duplicates.
+"""Registry of connections. If two devices are connected twice, both keep the same connection.
 
-The two sides have seen different events, and could choose differently. So the side with the smaller device
-key decides alone. The other side holds a new connection back until the first frame shows whether it was
-chosen. Nothing is sent on it meanwhile, so nothing can be lost with it.
+Each device has seen different events, so the two could choose different connections. To prevent that, the
+device with the smaller key decides alone.
+
+The other device does not use a new connection until the first frame arrives, which shows whether that
+connection was chosen. It sends nothing before then, so no message is lost if the connection is closed.
 """
 
 from __future__ import annotations
@@ -72,10 +74,11 @@ class ConnectionRegistry:
         return iter(list(self.connections.values()))
 
     async def register(self, connection: Connection, *, now: float) -> Connection:
-        """Register an authenticated connection. Return the connection that stays, which may be an older one.
+        """Register an authenticated connection, and return the connection that is now in use.
 
-        The other is closed. A replaced connection has ended before this returns, so the two never run at the
-        same time.
+        If the device was already connected, one of the two connections is closed, so the result may be the
+        older one. If the older one is closed, it has ended before this method returns. The two therefore
+        never run at the same time.
         """
         device = connection.peer.device
         lock = self._locks.setdefault(device, asyncio.Lock())
@@ -121,7 +124,11 @@ class ConnectionRegistry:
         return None if connection is None or connection.closed else connection
 
     async def _await_peer_decision(self, connection: Connection) -> ConnectionEnd | None:
-        """Wait for the peer's choice. Return None if it chose the new connection, or else how that ended."""
+        """Wait for the peer to choose between the old connection and the new `connection`.
+
+        Return None if the peer chose the new connection. Otherwise return the reason why the new connection
+        ends.
+        """
         try:
             async with asyncio.timeout(self._limits.duplicate_seconds):
                 return await connection.await_first_frame()
@@ -130,5 +137,5 @@ class ConnectionRegistry:
 
 
 def _token_digest(token: bytes) -> bytes:
-    """Hash a token, so that the time a lookup takes reveals nothing about it."""
+    """Hash a token for use as a dictionary key, so that lookup times reveal nothing about the token."""
     return sha256(token).digest()

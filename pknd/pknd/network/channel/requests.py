@@ -1,4 +1,4 @@
-"""Bookkeeping of a connection's requests: this side's, which await replies, and the peer's."""
+"""Bookkeeping of the requests on one connection, both those sent by this side and those by the peer."""
 
 from __future__ import annotations
 
@@ -106,7 +106,11 @@ class OwnRequests:
 
 
 class PeerRequests:
-    """Requests that the peer has sent. A few are answered at a time, others wait, too many are a fault."""
+    """Requests that the peer has sent and that are not fully answered yet.
+
+    A few are answered at a time, while the others wait. More than `max_open_requests` is a protocol
+    violation.
+    """
 
     def __init__(
         self, enqueue: Enqueue, answer: Callable[[m.Message], AsyncIterator[m.Message]], limits: Limits
@@ -130,7 +134,8 @@ class PeerRequests:
     def cancel(self, request_id: int) -> None:
         """Stop answering a request that the peer has cancelled.
 
-        Its slot is free at once, because the peer counts it as free.
+        The request at once stops counting towards `max_open_requests`, because the peer no longer counts it
+        either.
         """
         task = self._tasks.pop(request_id, None)
         if task is not None:

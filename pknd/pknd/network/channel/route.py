@@ -22,19 +22,18 @@ class RouteKind(StrEnum):
 
 @value_class
 class Route:
-    """Description of how a connection reaches its peer.
-
-    `contact` is the device that the connection was arranged with, and `relay` the friend in the middle.
-    """
+    """Description of how a connection reaches its peer."""
 
     kind: RouteKind = RouteKind.DIALLED
     contact: Contact | None = None
+    """The device that must be at the other end, if the connection was arranged in advance."""
     relay: Contact | None = None
+    """The friend's device that forwards the bytes, if the connection is relayed."""
     tunnel: Tunnel | None = None
     """The proxy tunnel, if this side dialled through one. Further connections use it too."""
 
     def check_peer(self, peer: PeerAuthenticated) -> None:
-        """Raise ChannelError if the peer is not the one who was introduced."""
+        """Raise ChannelError if the route expects a certain device (`contact`), and `peer` is another one."""
         if self.contact not in (None, contact_of(peer)):
             raise ChannelError(CloseCode.WRONG_DEVICE, "another device was introduced")
 

@@ -1,4 +1,8 @@
-"""One-time tickets, by which the listener hands a connection to the task that expects it (SPEC, Reach)."""
+"""One-time secrets (tickets) for incoming connections that a task expects (SPEC, Reach).
+
+The task issues a ticket, and a peer sends it as the first bytes of a new connection. The listener then hands
+that connection to the task.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +25,10 @@ class Tickets:
 
     @contextlib.contextmanager
     def issue(self) -> Iterator[tuple[bytes, asyncio.Future[socket.socket]]]:
-        """Yield a new ticket and a future for the socket that presents it.
+        """Yield a new ticket, and a future for the socket of the connection that presents the ticket.
 
-        The future fails with TimeoutError if the ticket expires. Both end with the `with` block.
+        The future fails with TimeoutError if the ticket expires. When the `with` block ends, the ticket
+        becomes invalid and the socket, if one has arrived, is closed.
         """
         loop = asyncio.get_running_loop()
         ticket = self._random_bytes(TICKET_BYTES)

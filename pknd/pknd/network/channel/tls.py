@@ -1,7 +1,7 @@
 """TLS with self-signed certificates that carry the device key (SPEC, Channel).
 
 A certificate is checked by its key, not by a chain of authorities. TLS 1.3 proves that the other end holds
-the key, and the handshake inside it says whose key it is.
+that key. pkn's own handshake, which runs inside TLS, then shows which person the key belongs to.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Certificate:
 
 
 def make_certificate(device_key: Ed25519Key) -> Certificate:
-    """Create the self-signed certificate of a device. Only its key has a meaning."""
+    """Create the self-signed certificate of a device. Peers check only its key, and no other field."""
     key = Ed25519PrivateKey.from_private_bytes(device_key.seed)
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "pkn")])
     certificate = (

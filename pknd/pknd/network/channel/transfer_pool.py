@@ -1,7 +1,8 @@
-"""Thread pool for block transfers, with a limit for each source.
+"""Thread pool for block transfers, with a limit on the parallel transfers from each source.
 
-A thread starts the next transfer without asking the event loop. The loop is sometimes busy for milliseconds,
-and a connection that waited for it between two blocks would stall for as long.
+When a thread finishes a transfer, it starts the next one without involving the event loop. The loop is
+sometimes busy for milliseconds. Waiting for the loop between two blocks would leave the connection idle for
+that time.
 """
 
 from __future__ import annotations
@@ -68,12 +69,15 @@ class TransferPool:
         self._closed = False
 
     async def run(self, source: Hashable, transfer: Transfer, *, concurrency: int) -> bool:
-        """Run a transfer, with at most `concurrency` running for its source, and return its result.
+        """Run a transfer in a thread, and return its result.
 
-        When this returns, raises or is cancelled, no thread works on the transfer any more.
+        At most `concurrency` transfers from the same `source` run at once. When this method returns, raises
+        or is cancelled, no thread works on the transfer any more. Any exception that the transfer raises is
+        passed on.
 
         Raises:
-            ConnectionClosed: it took longer than `seconds` once it had begun. Whatever the transfer raises.
+            ConnectionClosed: the transfer ran for longer than the pool's time limit, not counting its wait
+                for a thread.
         """
         loop = asyncio.get_running_loop()
         job = _Job(transfer, loop.create_future())

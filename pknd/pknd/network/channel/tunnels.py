@@ -21,7 +21,10 @@ from pknd.formats.http_client.proxies import proxy_for
 from pknd.storage.config.settings import Config
 
 _LOOKUP_SECONDS = 1.0
-"""Behind a proxy, the local DNS server may never answer for public names."""
+"""Time limit for resolving a peer's host name.
+
+Behind a proxy, the local DNS server may never answer for public names.
+"""
 _OPEN_SECONDS = 6.0
 _MAX_HEAD_BYTES = 16 * 1024
 
@@ -88,10 +91,12 @@ class Tunnel:
 async def find_tunnel(
     config: Callable[[], Config], host: str, port: int, scheme: str = "https"
 ) -> Tunnel | None:
-    """Return the tunnel to a listener; None without a proxy, and for local addresses.
+    """Return the proxy tunnel through which to reach a peer's listener.
+
+    Return None if no proxy is set, or if the address is a local one.
 
     Raises:
-        ProxyFailed: the environment names something that is no HTTP proxy.
+        ProxyFailed: the proxy that the environment names is not an HTTP proxy.
     """
     settings = config()
     if not is_public(host) and scope_of_host(host, settings.intranet or ()) is not NetworkScope.INTERNET:

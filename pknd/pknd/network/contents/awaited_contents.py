@@ -1,4 +1,7 @@
-"""Contents whose blocks follow their records in a bundle or a mailbox."""
+"""Contents (the bytes of items) whose records have arrived, and whose blocks are still to come.
+
+In a bundle file and in a mailbox, the blocks of a content are read after its record.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,10 @@ class _AwaitedContent:
 
 
 class AwaitedContents:
-    """Incomplete contents whose blocks are expected, each indexed by the block that it needs next."""
+    """Incomplete contents whose blocks are expected.
+
+    Each content is indexed by the id of the block that the content needs next.
+    """
 
     def __init__(self, env: Environment) -> None:
         self._env = env
@@ -50,8 +56,8 @@ class AwaitedContents:
     async def store_blocks(self, sections: Sequence[Section], *, has_room: bool) -> tuple[list[int], int]:
         """Store the expected blocks among `sections`.
 
-        Return the rows whose content is now complete, and the number of other people's contents that had no
-        room.
+        Without `has_room`, only blocks of the user's own contents are stored. Return the row ids of the
+        records whose content is now complete, and the number of contents that were skipped for lack of room.
 
         Raises:
             DiskFull.
@@ -103,7 +109,10 @@ class AwaitedContents:
         return contents
 
     def _write_large_blocks(self, blocks: Sequence[tuple[Cid, bytes, _AwaitedContent]]) -> None:
-        """Write large blocks to disk ahead of the transaction, which would wait for them. This blocks."""
+        """Write the large blocks to their files. Call this in a thread, since it waits for the disk.
+
+        This is done before the database transaction, so that the transaction need not wait for these writes.
+        """
         files = self._env.store.files
         try:
             for cid, block, _ in blocks:

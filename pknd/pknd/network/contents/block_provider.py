@@ -18,7 +18,11 @@ from pknd.storage.store.contents.blocks import get_block, list_in_row_block_uses
 from pknd.storage.store.contents.originals import OriginalChanged, cids_of_lost_originals
 
 _READ_THREADS = 3
-"""Reading and checking a block takes milliseconds of CPU; a block of an own file is sealed as well."""
+"""Number of threads that read blocks for peers.
+
+Reading and verifying a block takes milliseconds of CPU. A block that is read from one of the user's original
+files may also have to be encrypted.
+"""
 _MAX_CACHED_BLOCKS = 8
 """Cached blocks, of up to 1 MiB each.
 
@@ -31,7 +35,8 @@ _MAX_RECENT_SCOPES = 8
 class BlockProvider:
     """Service that answers peers' requests for blocks.
 
-    `may_see` tells whether a peer may have the records of a scope.
+    The callback `may_see` tells whether a peer may have the records of a scope. A scope is the set of records
+    that are encrypted with one key, or the set of public records.
     """
 
     def __init__(self, env: Environment, may_see: Callable[[Connection, bytes], bool]) -> None:
@@ -56,9 +61,10 @@ class BlockProvider:
         return m.Holds(bytes(self._may_see_any(connection, block_scopes) for block_scopes in scopes))
 
     async def give(self, connection: Connection, cid: Cid) -> bytes | None:
-        """Return a block if the peer may see a record that needs it.
+        """Return a block, if it belongs to a record that the peer may see.
 
-        For others it counts as missing. It is not even read, so the time of the answer tells nothing.
+        Otherwise return None, as for a missing block. A block that the peer may not see is not even read, so
+        the response time does not reveal that the block exists.
         """
         files = self._env.store.files
         slot: Slot[bytes] = self._cache.slot(cid)

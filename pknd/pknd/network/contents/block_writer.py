@@ -1,6 +1,7 @@
-"""Writer of received blocks. Several blocks share one sync and one transaction.
+"""Writer of received blocks, which stores them in groups.
 
-The next group gathers while one is being written, so a slow disk is waited for less often.
+The blocks of a group share one sync to disk and one transaction. The next group is collected while the
+current group is being written. With a slow disk the groups are therefore larger, and there are fewer waits.
 """
 
 from __future__ import annotations
@@ -23,14 +24,22 @@ from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.errors import translate_error
 
 _MAX_GROUP_BLOCKS = 16
-"""16 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
-_GATHER_S = 0.08
-"""Time to wait for a full group, which is what a group takes to arrive at 200 MB/s.
+"""Most blocks that are written in one transaction, which makes 16 MiB.
 
-Each group costs syncs, a transaction and a new plan of the next blocks.
+That is enough to spread the cost of the transaction. It is also little enough that a new record does not wait
+long for its own write.
+"""
+_GATHER_S = 0.08
+"""Longest wait for a group of blocks to fill up. At 200 MB/s, a full group arrives in this time.
+
+Waiting pays off, because each group costs syncs to disk, a transaction and a new plan of the blocks to fetch
+next.
 """
 MAX_UNWRITTEN_BLOCKS = 32
-"""Received blocks whose files are still open. At this limit fetching waits for the disk to catch up."""
+"""Most received blocks that may wait to be written, each perhaps with an open file.
+
+At this limit, fetching pauses until the disk has caught up.
+"""
 
 
 @value_class
@@ -46,10 +55,10 @@ class ReceivedBlock:
 
 
 class BlockWriter:
-    """Writer for the blocks of one record.
+    """Writer that stores the received blocks of one record, a group at a time.
 
-    `on_written` is awaited after each group, with the blocks that are on disk and the ids of those that were
-    lost.
+    The callback `on_written` is awaited after each group. It gets the blocks that are now on disk, and the
+    ids of the blocks that could not be stored.
     """
 
     def __init__(
@@ -66,7 +75,10 @@ class BlockWriter:
         self._block_added = Wakeup()
         self._write_task: asyncio.Future[set[Cid]] | None = None
         self._pending_syncs: dict[PartialFile, Future[None]] = {}
-        """Syncs that began when a file was complete. Most are done by the time its group is written."""
+        """The sync to disk of each temporary file, started as soon as the file was complete.
+
+        Most syncs have finished by the time the file's group is written.
+        """
 
     @property
     def pending_cids(self) -> set[Cid]:
@@ -113,9 +125,10 @@ class BlockWriter:
                     await self._block_added.wait()
 
     async def close(self) -> None:
-        """Finish the group in progress. Close files that were not written, once no thread uses them.
+        """Finish writing the current group, then close the temporary files of the unwritten blocks.
 
-        They stay as complete partial files, unless the item is gone.
+        A file is closed only once no thread uses it. The files stay on disk, so that a later download can
+        reuse them. They are deleted if the item is no longer stored.
         """
         try:
             if self._write_task is not None:

@@ -35,16 +35,20 @@ STALL_TIMEOUT_S = 30.0
 A daemon that restarts is back within this time.
 """
 SHORT_STALL_TIMEOUT_S = 4.0
-"""Shorter wait, for when only manifests have arrived, or the connected author is missing a part.
+"""Shorter form of `STALL_TIMEOUT_S`, for two cases in which the rest is unlikely to come.
 
-By then all peers have been asked again, since one of them may be fetching the content itself.
+In the first case, only manifests (lists of block ids) have arrived, and no data. In the second case, the
+author is connected but lacks a part of the content.
+
+The wait is long enough to ask all peers once more, since a peer may still be fetching the content itself.
 """
 _TICK_S = 0.25
 _HAVE_TIMEOUT_S = 10.0
 _REJOIN_INTERVAL_S = 10.0
-"""Interval at which a connected source that the schedule has dropped gets another try.
+"""Interval at which a connected peer gets another try, after the download has stopped using it.
 
-This happens only while others deliver blocks, so that a download from failing sources still ends.
+Such a peer is tried again only while other peers deliver blocks. A download whose peers all fail therefore
+still ends.
 """
 _AUTHOR_PREFERENCE = 0.0
 _OTHER_PREFERENCE = 1.0
@@ -80,8 +84,7 @@ class _BlockFetch:
 class ContentDownload:
     """Download of one item's payload from the connected peers. Call `run` once.
 
-    `done_bytes` and `total_bytes` count bytes as they are stored, including those from an earlier run.
-    `on_absent` is called with each device that answers that it does not have the payload's first block.
+    The callback `on_absent` is called with each device that reports that it lacks the payload's first block.
     """
 
     def __init__(
@@ -93,16 +96,24 @@ class ContentDownload:
         on_absent: Callable[[DeviceId], None] = lambda device: None,
     ) -> None:
         self.done_bytes = 0
+        """Number of bytes that are stored so far, including those from an earlier download."""
         self.total_bytes = stored_size(payload.size, sealed=payload.key is not None)
+        """Size of the whole payload in the form in which it is stored, which may be encrypted."""
         self.changes = ChangeSignal()
         self.is_missing_at_author = False
-        """Whether the device that published the item has answered that it is missing a part."""
+        """Whether the device that published the item has reported that it lacks some of the blocks."""
         self.is_abandoned = False
-        """Whether all followers have left. The download then ends as soon as it would have to fetch."""
+        """Whether no caller waits for the download any more.
+
+        An abandoned download stores the blocks that have arrived, but fetches no further ones.
+        """
         self.allowed_sources: Collection[AuthorId] = ()
         """The only people to ask, so that no others learn of the download. Empty means all."""
         self.last_resort: Callable[[], Awaitable[bool]] | None = None
-        """Callback for when no source has the content, called once. It tells whether one may have it now."""
+        """Callback that is awaited at most once, when no connected peer has the content.
+
+        It returns True if a peer may have the content now. The download then asks the peers again.
+        """
         self._env = env
         self._connections = connections
         self._item = FetchedItem(env.store, stored)
@@ -127,11 +138,17 @@ class ContentDownload:
 
     @property
     def has_fetched_all(self) -> bool:
-        """Whether all known blocks have arrived, so that only storing them and marking the end remain."""
+        """Whether all known blocks have arrived.
+
+        What remains then is to store the blocks and to mark the content as complete.
+        """
         return self._missing.is_window_filled and not self._missing.window and not self._fetches
 
     def prioritise_from(self, offset: int) -> None:
-        """Fetch the blocks from this offset of the stored bytes first, because a reader waits there."""
+        """Fetch first the blocks from `offset` onwards, because a reader is waiting for them.
+
+        `offset` is a position in the payload as it is stored.
+        """
         if self._missing.prioritise_from(offset):
             self._wake.set()
 
@@ -139,7 +156,10 @@ class ContentDownload:
         """Download the payload, and tell whether it is now complete.
 
         Raises:
-            BadManifest: its author's tree is invalid. ItemGone. DiskFull. ReadBackFailed.
+            BadManifest: the tree of blocks that the author published is invalid.
+            ItemGone: the item was deleted during the download.
+            DiskFull: there is no room for a block.
+            ReadBackFailed: stored blocks vanished from the disk too often.
         """
         self._missing.start_walk()
         self.done_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, self._item.row))
@@ -199,7 +219,7 @@ class ContentDownload:
             await self._wake.wait(_TICK_S)
 
     def _is_stuck(self, now: float) -> bool:
-        """Tell whether no source has offered the missing blocks for too long."""
+        """Tell whether the download has waited too long for any peer to offer the missing blocks."""
         if self._fetches or self._writer.pending_cids or not self._schedule.is_hopeless(now):
             self._stuck_since = None
             return False
@@ -304,7 +324,10 @@ class ContentDownload:
         self._wake.set()
 
     def _on_fetch_done(self, connection: Connection, cid: Cid, task: asyncio.Task[None]) -> None:
-        """Report to the schedule a fetch that was cancelled before its task started, and so could not."""
+        """Tell the schedule about a fetch whose task was cancelled before it started.
+
+        Every other fetch reports its outcome itself, in `_run_fetch`.
+        """
         fetch = self._fetches.get((connection, cid))
         if fetch is None or fetch.task is not task:
             return

@@ -17,7 +17,11 @@ class ItemGone(Exception):
 
 
 class FetchedItem:
-    """Guard for a download's writes, so that none reaches the item that took a retracted one's row."""
+    """Guard that lets a download write to the store only while its item is still stored.
+
+    The item may be retracted during the download, and another item may then reuse its database row. The
+    download must not write to that other item.
+    """
 
     def __init__(self, store: Store, stored: StoredRecord) -> None:
         self.row = stored.rowid

@@ -1,4 +1,8 @@
-"""Fetcher of contents: short texts and documents of near authors in the background, the rest on request."""
+"""Fetcher of contents (the bytes of items) from peers.
+
+Short texts and documents are fetched in the background, if their author is close to the user in the web of
+trust. All other contents are fetched on request.
+"""
 
 from __future__ import annotations
 
@@ -60,47 +64,71 @@ from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.rows import slice_into_batches
 
 BACKGROUND_BYTES = 64 * 1024
-"""Texts up to this size are fetched in the background, if their author is near enough.
+"""Largest text that is fetched in the background, if its author is within `BACKGROUND_DISTANCE`.
 
-The user's own contents always are. They are missing only after a loss, and a friend may have the last copy.
+The user's own contents are fetched in the background whatever their size. They are missing only after a loss
+of data, and a friend may have the last copy.
 """
 BACKGROUND_DISTANCE = 2
+"""Greatest distance in the web of trust at which an author's short texts are fetched in the background."""
 DOCUMENT_BYTES = 32 * 1024 * 1024
-"""Documents and long texts up to this size are fetched too, from trusted people and members of the user's
-circles. A sketch lacks most of their words, and earlier releases signed none for documents."""
+"""Largest document or long text that is fetched in the background.
+
+This applies to authors whom the user trusts, and to members of the user's circles.
+
+Search needs the full text of such items. The sketch (a compact word list in the item's record) lacks most of
+their words, and earlier releases published documents without any sketch.
+"""
 _DOCUMENTS_SHARE = 0.5
 """Share of `max_disk` up to which documents are fetched. The rest is for notes and what the user opens."""
 BACKGROUND_INTERVAL_S = 60.0
-"""Interval between checks of the free space, and time until a newly connected peer is asked again."""
+"""Interval between checks of the free disk space.
+
+It is also the delay before a newly connected peer is asked a second time for the missing contents.
+"""
 FIRST_RETRY_S = 1.0
 """Delay before the first retry. A peer that passes a record on may not have its text yet."""
 MAX_RETRY_S = 3600.0
-"""Limit of the backoff, which doubles each time. No message announces that a peer has got a text."""
+"""Longest delay between retries. The delay doubles after each try, up to this limit.
+
+Retries are needed because a peer sends no message when it obtains a text.
+"""
 _GATHER_S = 0.1
 """Time to wait for more records, which often arrive in a row.
 
 Their texts then share a request and a transaction.
 """
 MAX_DEFER_S = 30.0
-"""Longest time for which texts wait for incoming records, which thousands of requests would delay.
+"""Longest time for which the fetching of texts is put off while records are still arriving.
 
-The wait is limited because a peer could announce more records for ever.
+Thousands of requests for texts would slow down the arrival of the records. The wait is limited because a peer
+could go on announcing more records for ever.
 """
 _BACKGROUND_WAIT_S = 30.0
 _SHORT_WAIT_S, _MAX_RUNNING_DOWNLOADS = 5.0, 16
-"""Short wait for a download while fewer than so many run. A slow one continues beside the next ones."""
+"""How long the background fetch waits for one download, and up to how many running downloads.
+
+After `_SHORT_WAIT_S` the next download starts, and the slow one continues alongside. Once
+`_MAX_RUNNING_DOWNLOADS` are running, the wait is `_BACKGROUND_WAIT_S` instead.
+"""
 _BATCH_SIZE = 32
 """Downloads between two checks of the free space."""
 _DOWNLOAD_SLOTS = 4
 _RESERVED_BYTES = 2 * 1024**3
-"""Disk space to leave free, so that large files from the user's big machine do not fill a small one."""
+"""Disk space to leave free when fetching the user's own contents.
+
+Otherwise large files from another of the user's machines could fill a smaller disk here.
+"""
 _MAX_PROBLEMS = 256
 _MAX_SKIPPED_RECORDS = 50_000
 _WAKE_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
 class SharedDownload:
-    """Download that several callers follow. It continues without them if `keeps_running` is set."""
+    """Download that several callers (its followers) wait for together.
+
+    The download ends when its last follower leaves, unless `keeps_running` is set.
+    """
 
     def __init__(self, download: ContentDownload, task: asyncio.Task[bool]) -> None:
         self.download = download
@@ -124,7 +152,11 @@ class SharedDownload:
 
 @dataclass(slots=True)
 class _FetchRound:
-    """Repeated attempt to fetch either some rows from all peers, or all missing contents from one peer."""
+    """A background job that tries to fetch missing contents, and is repeated with backoff.
+
+    If `peer` is None, the job asks all peers for the contents of the records in `rows`. If `peer` is set, the
+    job asks that one peer for all missing contents.
+    """
 
     backoff: float
     rows: list[int]
@@ -134,10 +166,12 @@ class _FetchRound:
 
 
 class Fetcher:
-    """Fetcher of items' contents, on request and in the background. Requests for an item share a download.
+    """Fetcher of items' contents, on request and in the background.
 
-    `caught_up` waits for the records that are expected. `reach_holder` connects to a machine that has a
-    content.
+    Concurrent requests for the same item share one download.
+
+    The callback `caught_up` waits until the records that peers have announced have arrived. The callback
+    `reach_holder` connects to a machine that has a given record's content.
     """
 
     def __init__(
@@ -157,15 +191,25 @@ class Fetcher:
         self._reach_holder = reach_holder
         self._wait_for_records = partial(caught_up, MAX_DEFER_S)
         self._downloads: dict[tuple[int, Cid], SharedDownload] = {}
-        """Keyed by row and record id, since a row can pass to another record, and a record to another row."""
+        """The running downloads, keyed by database row and record id.
+
+        The key needs both parts. A row can be reused for another record, and a record can be stored again in
+        another row.
+        """
         self._skipped_records: set[Cid] = set()
-        """Records that the background fetch skips, as they have no text or their author misdescribed it."""
+        """Records that the background fetch skips.
+
+        Either the content is not a text, or the content does not match what its record says.
+        """
         self._tasks = Tasks(on_error=None)
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._has_new_work = False
         self.withheld = WithheldTexts(BACKGROUND_INTERVAL_S)
         self.fetch_from_mailbox: Callable[[StoredRecord], Awaitable[bool]] | None = None
-        """Callback that fetches a content from a mailbox. It is set while this machine uses one."""
+        """Callback that fetches a content from a team's mailbox (encrypted files on a shared drive).
+
+        None while this machine uses no mailbox.
+        """
         self.fetch_via_friend: Callable[[Record], Awaitable[str | None]] | None = None
         """Callback that has a friend fetch a public content for this machine.
 
@@ -183,7 +227,10 @@ class Fetcher:
         return self._has_new_work and bool(self._network.connections)
 
     def on_records_received(self, records: Sequence[Record]) -> None:
-        """Note that the texts of received records will be fetched soon, if their authors are near."""
+        """Set `is_fetching_new` if newly received records may have texts for the background fetch.
+
+        Only records by colleagues, or by people in the user's web of trust, count.
+        """
         view = self._people.view
         if any(
             record.author in view.distances or record.author in view.all_time_colleagues for record in records
@@ -191,7 +238,10 @@ class Fetcher:
             self._has_new_work |= bool(self._env.store.changes.missing_content_rows)
 
     async def run(self) -> None:
-        """Fetch texts in the background, a step at a time. New rounds go before those in progress."""
+        """Fetch missing texts in the background, one step of one `_FetchRound` at a time.
+
+        A new round takes priority over the rounds that are in progress.
+        """
         clock = self._env.monotonic
         seen_peers = WeakSet[Connection]()
         size_limits = await self._compute_size_limits()
@@ -234,7 +284,8 @@ class Fetcher:
         A slower download continues in the background.
 
         Raises:
-            DomainError: the content does not fit into the room for others' contents, or on the disk.
+            DomainError: the content does not fit on the disk, or exceeds the quota for other people's
+                contents.
         """
         async with self.follow_download(stored, dial=dial) as shared_download:
             if shared_download is None:
@@ -247,10 +298,13 @@ class Fetcher:
     async def follow_download(
         self, stored: StoredRecord, *, dial: bool = True
     ) -> AsyncIterator[SharedDownload | None]:
-        """Start or join the download of an item's content, and yield it. Yield None if it is complete.
+        """Start or join the download of an item's content, and yield that download.
 
-        The download ends with its last follower. Received blocks are kept, and a complete content is marked
-        so. Without `dial` only connected peers are asked.
+        Yield None if the content is already complete. Without `dial`, only peers that are already connected
+        are asked.
+
+        The download ends when the last caller leaves its `async with` block. The blocks received until then
+        are kept. If they make up the whole content, the content is marked as complete.
         """
         row = stored.rowid
         cid = stored.record.id
@@ -349,7 +403,9 @@ class Fetcher:
     def _allowed_sources(self, db: sqlite3.Connection, record: Record) -> tuple[AuthorId, ...]:
         """List the only people who may be asked for the content of a far note.
 
-        An empty result, as for a shared item, means that any peer may be asked.
+        A far note is a public note from beyond the user's friends, which a friend's machine supplies. An
+        empty result means that any peer may be asked. That is the case for an item that was shared with the
+        user, for example.
         """
         people = self._people.view.leads.get(record.author, ())
         if copy := copy_of(db, record.item_id):
@@ -370,7 +426,11 @@ class Fetcher:
         return size_limits | {view.me: PAYLOAD_BYTES}
 
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
-        """Update `size_limits`, and return the rows whose content is newly missing or newly within them."""
+        """Update `size_limits` in place, and return the rows of the records whose content to fetch next.
+
+        These are the contents that have become missing since the last call, and the missing contents of
+        authors whose size limit has risen.
+        """
         store = self._env.store
         me = self._env.keys.author
         new_limits = await self._compute_size_limits()
@@ -436,8 +496,8 @@ class Fetcher:
     ) -> list[MissingContent]:
         """Return the contents that are worth a download, leaving out those that no peer offers.
 
-        A content whose signer is connected stays in, because the signer's refusal is counted only in a
-        download.
+        A content is not left out if the device that signed its record is connected. Only an actual download
+        records that this device lacks the content (see `WithheldTexts`).
         """
         devices = {peer.peer.device for peer in peers}
         withheld = self.withheld.demoted_records
@@ -489,7 +549,11 @@ class Fetcher:
             return []
 
     async def prefetch(self, stored: StoredRecord) -> None:
-        """Fetch a content that has become available, if it is current, small enough, and has room."""
+        """Fetch a content that has just become available, without waiting for a request.
+
+        Nothing is fetched if the version is outdated, if the content is too large, or if there is no room for
+        it.
+        """
         is_own = stored.record.author == self._env.keys.author
         if stored.head and stored.shown and (is_own or _payload_size(stored.record) <= DOCUMENT_BYTES):
             await self._download_batch([stored])

@@ -35,8 +35,15 @@ from pknd.storage.store.rows import slice_into_batches
 _FIRST_RETRY_SECONDS = 1.0
 _MAX_RETRY_SECONDS = 3600.0
 MAX_CONTENT_DIVISOR = 10
-"""One content of a trusted person may take a tenth of `max_disk`, which is free while `has_room` holds."""
+"""Divisor of `max_disk` that gives the largest content that is copied for a trusted person.
+
+A tenth of `max_disk` is always free as long as `Retention.has_room` returns True.
+"""
 TURN_SECONDS = 5.0
+"""Base length of a turn. Members copy a circle's file in turns, so that not all fetch it at once.
+
+A turn is longer for a larger file.
+"""
 _TURN_BYTES_PER_SECOND = 2 * 1024 * 1024
 _FILES_SHARE = 0.7
 """Share of `max_disk` up to which a circle's files are fetched. The rest is for its records and texts."""
@@ -44,9 +51,15 @@ _REPLAN_SECONDS = 600.0
 _MIN_PAUSE_SECONDS = 0.5
 _MAX_PAUSE_SECONDS = 30.0
 _PAUSE_FACTOR = 10
-"""Planning reads all files of all circles, so the pause after it lasts this many times as long."""
+"""Length of the pause between two passes, as a multiple of the time that planning took.
+
+Planning is costly, because it lists all files of all circles.
+"""
 _TIME_SLICE_SECONDS = 2.0
-"""Minimum time for each kind of work before the next plan. Other members may have made copies by then."""
+"""Minimum time that each kind of fetching may run before a new plan is made.
+
+The plan is renewed because other members may have copied some files in the meantime.
+"""
 _FETCH_TIMEOUT_SECONDS = 600.0
 _BATCH_SIZE = 256
 _WAKE_TOPICS = (Topic.CIRCLE_RECORDS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
@@ -82,7 +95,11 @@ class RetrySchedule:
         }
 
     def retry_now(self) -> None:
-        """Make all records due soon, but keep their backoffs, as peers of a large circle connect often."""
+        """Make all records due for a retry soon.
+
+        The backoffs are not reset. This is called whenever a peer connects, which happens often in a large
+        circle.
+        """
         soon = self._clock() + _FIRST_RETRY_SECONDS
         self._next_tries = {
             record_id: (min(due_at, soon), backoff)
@@ -91,9 +108,13 @@ class RetrySchedule:
 
 
 class ContentMirror:
-    """Service that copies all texts of the user's circles, and their files when it is this member's turn.
+    """Service that keeps local copies of the contents of the user's circles.
 
-    A helper fetches all those files, and all that trusted people publish.
+    All texts are copied. Members take turns to copy the other files, so this machine copies only some of
+    them.
+
+    A helper (an always-on computer) copies all files of the circles. It also copies everything that trusted
+    people publish.
     """
 
     def __init__(
@@ -116,7 +137,7 @@ class ContentMirror:
         self._retries = RetrySchedule(env.monotonic)
         self._needed_since: dict[Cid, float] = {}
         self._without_room: dict[Cid, str] = {}
-        """Texts that did not fit, each with its circle."""
+        """The texts that were not fetched for lack of disk space, as a map from record id to circle."""
         self._pause = _MIN_PAUSE_SECONDS
         self._settings = config.config
         self._neighbours: WeakSet[Connection] = WeakSet()

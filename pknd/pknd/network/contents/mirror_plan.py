@@ -15,11 +15,18 @@ from pknd.storage.store.contents.circle_contents import CircleContent, missing_t
 
 STATEMENT_RENEWAL_MS = 30 * 24 * 3_600_000
 STATEMENT_LIFETIME_MS = 3 * STATEMENT_RENEWAL_MS
-"""Lifetime of a statement that a machine has copies. After it, a lost machine no longer counts."""
+"""Lifetime of the record in which a machine announces that it has copies of some files.
+
+The record expires so that a machine which is gone for good stops counting as a holder of those files.
+"""
 
 
 class CopyDuty(NamedTuple):
-    """File that this machine must fetch if it is missing, and then announce, after waiting some turns."""
+    """A file of a circle that this machine must keep a copy of.
+
+    The machine first waits `turns_to_wait` turns, in case other members copy the file. It then fetches the
+    file if the file is missing, and announces its copy.
+    """
 
     turns_to_wait: int
     content: CircleContent

@@ -1,4 +1,7 @@
-"""Tracker of the blocks of a payload that are not stored yet, as far as its manifests are known."""
+"""Tracker of the blocks of a payload that are not stored yet.
+
+It knows only the blocks that are named in the manifests (lists of block ids) that have arrived so far.
+"""
 
 from __future__ import annotations
 
@@ -25,18 +28,23 @@ from pknd.storage.store.contents.reading import first_missing_block
 from pknd.storage.store.errors import ReadBackFailed
 
 WINDOW_BLOCKS = 256
-"""Number of blocks that are requested at a time, which is one `have` message."""
+"""Most missing blocks that a download works on at a time. Their ids fit into one `have` message."""
 _MAX_RESCANS = 5
-"""A download fails when received blocks have vanished this many times, as the disk does not keep them."""
+"""Number of times that stored blocks may turn out to be missing again, before the download fails.
+
+Repeated losses mean that the disk does not keep what is written to it.
+"""
 _RESCAN_DELAY_S = 0.125
 """Delay before all blocks are checked again. It doubles each time."""
 
 
 class MissingBlocks:
-    """Next missing blocks of a payload (`window`), in reading order.
+    """Tracker of the blocks of one payload that still have to be fetched.
 
-    Methods raise BadManifest if the author's tree is invalid, ItemGone if the item was retracted, and
-    DomainError if the disk does not keep blocks.
+    `window` holds the next of these blocks, in reading order.
+
+    Methods raise BadManifest if the tree of blocks that the author published is invalid. They raise ItemGone
+    if the item was retracted, and DomainError if stored blocks keep vanishing from the disk.
     """
 
     def __init__(self, env: Environment, item: FetchedItem, payload: Payload) -> None:
@@ -55,7 +63,7 @@ class MissingBlocks:
         """Ids of the manifests that this download has stored."""
 
     def start_walk(self) -> None:
-        """Start from the root of the payload, the first time or again."""
+        """Start or restart the search for missing blocks at the root of the payload's tree."""
         self._walk = PayloadWalk(self._payload)
         self._missing.clear()
         self._needs_refill = True
@@ -69,14 +77,21 @@ class MissingBlocks:
         return cid in self._missing
 
     def prioritise_from(self, offset: int) -> bool:
-        """Put the blocks from this offset of the stored bytes first. Tell whether the offset changed."""
+        """Move the blocks from `offset` onwards to the front. Return whether the offset has changed.
+
+        `offset` is a position in the payload as it is stored.
+        """
         has_moved = offset != self._read_offset
         self._read_offset = offset
         self._needs_refill = self._needs_refill or has_moved
         return has_moved
 
     async def refill_window(self, get_received: Callable[[], Collection[Cid]]) -> bool:
-        """Fill the window with blocks that are neither stored nor received. Tell whether it may differ."""
+        """Fill `window` with the next blocks that are neither stored nor waiting to be written.
+
+        `get_received` returns the ids of the blocks that wait to be written. Return whether `window` may have
+        changed.
+        """
         if not self._needs_refill:
             return False
         self._needs_refill = False
@@ -114,14 +129,14 @@ class MissingBlocks:
         self._needs_refill = True
 
     async def try_mark_complete(self) -> bool:
-        """Mark the payload complete if all blocks are stored, and tell whether they are.
+        """Mark the payload as complete if all its blocks are stored. Return whether they are.
 
-        Otherwise restart the walk after a growing delay.
-
-        Retention may have removed a block meanwhile, or the disk may have damaged one.
+        A block can be missing again: the clean-up for the disk quota may have removed it, or the disk may
+        have damaged it. In that case the search for missing blocks restarts, after a delay that grows each
+        time.
 
         Raises:
-            ReadBackFailed: blocks were gone again too often.
+            ReadBackFailed: stored blocks have gone missing too many times.
         """
         files = self._env.store.files
         row = self._item.row

@@ -1,4 +1,7 @@
-"""Reuse of the user's own files that were rewritten, or restored from a backup, with the same bytes."""
+"""Reuse of the user's original files whose modification time has changed, but whose bytes have not.
+
+That happens when a file is saved again without changes, or is restored from a backup.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +38,10 @@ class _TouchedFile:
 
 
 async def readopt_own_files(store: Store, record_rows: Sequence[int]) -> None:
-    """Use the user's own files again as the contents of records, if their bytes are unchanged.
+    """Make the user's original files serve as the contents of their records again.
 
-    Each file is read in full, or up to the first difference.
+    This applies to files that have a new modification time but unchanged bytes. To check that, each file is
+    read to its end or to the first difference.
     """
     for file in await store.read(lambda db: _find_touched_files(db, record_rows)):
         if await asyncio.to_thread(_has_same_bytes, file):

@@ -54,9 +54,9 @@ def batch_small_contents(records: Iterable[Record]) -> Iterator[list[SmallConten
 
 
 async def find_unavailable_blocks(peers: list[Connection], cids: Set[Cid]) -> set[Cid]:
-    """Return those of up to `MAX_IDS_PER_REQUEST` blocks that no peer offers.
+    """Ask the peers about the blocks `cids`, and return the ids of the blocks that no peer offers.
 
-    A peer that does not answer is removed from `peers`.
+    `cids` may have at most `MAX_IDS_PER_REQUEST` ids. A peer that does not answer is removed from `peers`.
     """
     have = m.Have(tuple(cids))
 

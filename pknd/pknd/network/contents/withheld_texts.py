@@ -1,6 +1,7 @@
-"""Texts that their signer does not have, or that differ from their summary (SPEC, Search).
+"""Records that search ranks lower, because their text is withheld or is not as described (SPEC, Search).
 
-The list is kept in memory. After a restart the texts are requested again.
+A text counts as withheld if the device that signed the record denies having the text. The list is kept only
+in memory, so after a restart the texts are requested again.
 """
 
 from __future__ import annotations
@@ -14,14 +15,17 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.rows import select_in
 
 STRIKE_LIMIT = 3
-"""Number of times that the signing device must deny having a text before its summary counts less.
+"""Number of times that a record's signing device must deny having the text, before search demotes it.
 
-A single denial may be an accident, such as a file that is being replaced.
+A single denial may be an accident, for example while the file is being replaced.
 """
 MAX_TRACKED_RECORDS = 10_000
 _STALE_S = 3600.0
-"""Age at which an entry may make room for a new one. Without it, more texts than fit would push each other
-out before any of them was counted often enough."""
+"""Minimum age at which an entry may be evicted from the full list to make room for a new entry.
+
+Without a minimum age, too many missing texts would keep evicting each other, and none would ever reach
+`STRIKE_LIMIT`.
+"""
 
 
 @value_class
@@ -36,16 +40,19 @@ class _Strikes:
 class WithheldTexts:
     """Tracker of the records whose text could not be fetched. Times are seconds of a monotonic clock.
 
-    Answers about one record within `spacing_s` count as one.
+    If a device denies having the same text several times within `spacing_s`, that counts as one denial.
     """
 
     def __init__(self, spacing_s: float) -> None:
         self._spacing_s = spacing_s
         self._strikes: OrderedDict[Cid, _Strikes] = OrderedDict()
-        """Ordered by the time of the last answer."""
+        """The denials counted for each record, ordered by the time of the latest denial."""
         self.demoted_records: Mapping[int, Cid] = {}
-        """Records whose summaries count less, by row. Each change makes a new object, so other threads may
-        read it. The store reuses rows, so compare the id too."""
+        """The records that search ranks lower, as a map from database row to record id.
+
+        The map is replaced on each change and never modified, so other threads may read it. The store reuses
+        rows, so a reader must compare the record id too.
+        """
 
     def record_absence(self, record: Cid, row: int, now: float) -> None:
         """Count an answer from a record's signing device that it does not have the text."""
@@ -55,7 +62,10 @@ class WithheldTexts:
         self._set_strikes(record, _Strikes(row, 1 if strikes is None else strikes.count + 1, now))
 
     def record_contradiction(self, record: Cid, row: int, now: float) -> None:
-        """Demote a record at once, because its content is not what it says. Its signature proves that."""
+        """Demote a record at once, because its content does not match what the record says about it.
+
+        One case is enough, since the record's signature proves that the author made the false claim.
+        """
         self._set_strikes(record, _Strikes(row, STRIKE_LIMIT, now))
 
     def forget(self, records: Collection[Cid]) -> None:

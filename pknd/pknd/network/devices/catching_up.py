@@ -19,7 +19,11 @@ _REDIAL_SECONDS = 5.0
 async def caught_up_with_devices(
     env: Environment, channel: Network, dialer: Dialer, sync: Sync, exchange: StateExchange, seconds: float
 ) -> None:
-    """Wait for the records of all connected peers, and of the user's reachable devices."""
+    """Wait up to `seconds` until this machine has received the records that its peers have for it.
+
+    That covers all connected peers. It also covers those of the user's other devices that can be reached by
+    dialling.
+    """
     store = env.store
     me = env.keys.author
     connections = channel.connections

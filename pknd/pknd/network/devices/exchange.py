@@ -34,29 +34,34 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import mark_state_restored
 
 MAX_STATE_BYTES = 64 * 1024 * 1024
-"""Largest size of one batch. It fits the state of a person who knows some 50,000 people."""
+"""Largest batch of shared state that is accepted from another device of the user.
+
+That is enough for the whole state of a person who knows some 50,000 people.
+"""
 _MIN_RECORD_BYTES = 128
-"""The size of two keys and a signature. A batch of tiny blocks would take many times its size in memory."""
+"""Smallest possible size of an encoded record: two keys and a signature.
+
+Shorter blocks are refused, because a batch of tiny blocks would take many times its size in memory.
+"""
 
 
 @dataclass(slots=True)
 class _OwnDevice:
-    """The progress of the exchange with another connected device of the user.
-
-    `known_blocks` are the blocks that the device has. `batch` collects the blocks of an unfinished batch.
-    """
+    """The progress of the exchange with another connected device of the user."""
 
     known_blocks: set[bytes] = field(default_factory=set)
+    """The encoded records that the other device already has, and that need not be sent again."""
     batch: list[bytes] = field(default_factory=list)
+    """The encoded records received so far of a batch whose last message has not arrived."""
     batch_bytes: int = 0
     wakeup: Wakeup = field(default_factory=Wakeup)
     has_sent_state: bool = False
 
 
 class StateExchange:
-    """Service that keeps the own state the same on all devices of the user.
+    """Service that keeps settings and keys (the "own state") the same on all devices of the user.
 
-    `on_changed` is called with the topics that have changed.
+    `on_changed` is called with the names of the topics (kinds of state) that have changed.
     """
 
     def __init__(
@@ -69,10 +74,14 @@ class StateExchange:
         self._pending_topics: set[str] = set()
         self._wakeup = env.store.changes.wakeup(Topic.OWN_STATE, Topic.SETTINGS)
         self._lock = asyncio.Lock()
-        """Locked from reading the settings file until the end of the transaction that uses it."""
+        """Held from the moment the settings file is read until the transaction that uses its values ends."""
 
     async def run(self) -> None:
-        """Sign local changes at once, so that each has its true time, and apply other devices' changes."""
+        """Sign each local change of the shared state, and apply the changes from other devices.
+
+        A local change is signed at once, so that its record carries the time at which the change was really
+        made.
+        """
         while True:
             if await self._env.store.read(has_met_other_device):
                 await self._process_changes()
@@ -91,7 +100,10 @@ class StateExchange:
 
     @contextlib.asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
-        """Send the missing state to a peer while the `async with` block runs, if it is the user's device."""
+        """Keep the peer supplied with the shared state that it lacks, while the `async with` block runs.
+
+        Nothing is sent unless the peer is one of the user's own devices.
+        """
         if connection.peer.author != self._env.keys.author:
             yield
             return
@@ -129,7 +141,8 @@ class StateExchange:
     async def receive(self, connection: Connection, message: m.Own) -> None:
         """Collect the messages of a batch, and store the batch once it is complete.
 
-        A new key must not be stored before the loss of trust that caused it.
+        A batch is stored as a whole because its records depend on each other. For example, distrusting a
+        person causes a new key. That key must not be stored while the person still counts as trusted here.
 
         Raises:
             ChannelError: the batch is too large, has an invalid record, or could not be stored.
@@ -203,7 +216,11 @@ class StateExchange:
         return OwnState(db, self._env, self._config.personal_settings())
 
     def _is_own_device(self, db: sqlite3.Connection, connection: Connection) -> bool:
-        """Tell whether the peer still belongs to the user. It may have joined through a third device."""
+        """Tell whether the peer is still one of the user's devices.
+
+        The peer's `device` record is stored first. The record may be unknown here, if another of the user's
+        devices admitted the peer.
+        """
         ingest(db, connection.peer.device_record, now=self._env.now())
         return connection.peer.device in devices_of(db, self._env.keys.author)
 

@@ -29,7 +29,10 @@ from pknd.storage.store.social.people import device_block, devices_of
 
 DEFAULT_MINUTES = 60
 MAX_MINUTES = 7 * 24 * 60
-"""Longest life of a device invitation. Its holder can become the user, so it must not lie around."""
+"""Longest lifetime of an invitation for a device.
+
+Anybody who has the invitation can add a device that acts as the user, so it must not stay valid for long.
+"""
 MAX_DEVICES = MAX_READERS - 1
 
 
@@ -51,7 +54,10 @@ class DeviceInvitations:
         self._exchange = exchange
         self._on_admitted = on_admitted
         self._author_keys: dict[int, Ed25519Key] = {}
-        """The author key for each open invitation's number. Typed recovery words never reach the disk."""
+        """The user's identity key, kept for each open invitation under the invitation's number.
+
+        The key is held only in memory, so that recovery words which the user has typed never reach the disk.
+        """
 
     async def invite_device(self, request: InviteDeviceRequest) -> Invitation:
         """Create an invitation for another machine of the user.

@@ -62,7 +62,7 @@ def read_device_invitation(text: str, *, now: int) -> Invitation:
     """Parse and check an invitation to become another device of the inviter.
 
     Raises:
-        DomainError: it is none, is for another person, or has expired.
+        DomainError: the text is not an invitation, is not an invitation for a device, or has expired.
     """
     invitation = checked_invitation(text)
     if invitation.kind is not Kind.DEVICE:
@@ -78,10 +78,12 @@ def read_device_invitation(text: str, *, now: int) -> Invitation:
 
 @value_class
 class DeviceJoin:
-    """One attempt to make a home a device of the inviter. `now` is in ms since 1970.
+    """One attempt to join this machine to the inviter's identity, as a further device.
 
-    The home is new, or already belongs to the inviter, as a copy does. An existing home keeps all its data,
-    under a new device key.
+    `home` is this machine's data folder. It must either be new or already belong to the inviter, for example
+    as a copy of another machine's home. An existing home keeps all its data, and gets a new device key.
+
+    `now` is in ms since 1970.
     """
 
     home: Home
@@ -91,10 +93,11 @@ class DeviceJoin:
     random_bytes: Callable[[int], bytes]
 
     async def run(self) -> None:
-        """Join, and leave keys and database ready for the daemon.
+        """Join, and prepare the keys and the database for the daemon's first start.
 
         Raises:
-            DomainError: the home is another person's, or the inviter was not reached or refused.
+            DomainError: the home belongs to another person, the inviter could not be reached, or the inviter
+                refused.
         """
         home = self.home
         is_new = not self.home.database.exists()
@@ -188,7 +191,11 @@ class DeviceJoin:
             ) from None
 
     def _create_guest_network(self, seed: bytes) -> Network:
-        """Create a network with temporary keys, since a device belongs to its first author for good."""
+        """Create a `Network` with temporary keys, to be used only for the join request.
+
+        The real device key cannot be used yet. Connecting needs a `device` record, and a device key belongs
+        for ever to the first person who signs such a record for it.
+        """
         author_key, device_key = (
             Ed25519Key.from_seed(blake2b(key=seed, person=person, digest_size=SEED_BYTES).digest())
             for person in (b"pkn guest author", b"pkn guest device")

@@ -30,7 +30,10 @@ from pknd.storage.store.social.teams import (
 )
 
 _SAFE_CONFIG = {"default_audience": b"private", "give_leads": b"false"}
-"""Safe values that replace those from a stolen device. Other settings go back to their defaults."""
+"""Safe values for settings whose last value came from a removed, perhaps stolen, device.
+
+A setting from such a device that is not listed here goes back to its default.
+"""
 _UNKNOWN_TIME = 0
 
 
@@ -46,10 +49,13 @@ class OwnState:
     config: Mapping[str, str | None]
 
     def sign_changes(self, *, is_source: bool = False) -> set[str]:
-        """Sign a `setting` record for each local change, and return the changed topics.
+        """Sign a `setting` record for each local change, and return the names of the changed topics.
 
-        A home that has never shared its state may be an old backup, so its values yield to all others.
-        `is_source` says that the home is no backup, since the user invites a device from it.
+        A home (data folder) that has never shared its state may be an old backup. Its values are therefore
+        dated so early that any other device's values win.
+
+        `is_source` turns that rule off. Set it when the user invites a device from this home, which shows
+        that the home is current.
         """
         db = self.db
         keys = self.env.keys
@@ -101,7 +107,8 @@ class OwnState:
     def blocks(self) -> list[bytes]:
         """Collect the encoded records to send: settings, `device` records and removals of devices.
 
-        A device that got a new key before it learned of a removal would pass the key on to the thief.
+        The removals must travel with the settings, which include keys. Otherwise a device could get a new key
+        before it learns that a stolen device was removed, and would pass the key on to the thief.
         """
         db = self.db
         me = self.env.keys.author
@@ -115,7 +122,10 @@ class OwnState:
         return [*(block for (block,) in own_rows), *notices, *setting_blocks(db)]
 
     def config_changes(self) -> dict[str, str | None]:
-        """Find the settings whose shared value differs from the file's. None stands for the default."""
+        """Find the settings whose shared value differs from the value in the settings file.
+
+        Return the shared value of each, by name. None stands for the setting's default.
+        """
         local_settings = stored_settings(self.db)
         values = {
             name: stored.setting.value
@@ -142,7 +152,7 @@ class OwnState:
         return {setting.topic}
 
     def _replace_void_settings(self) -> set[str]:
-        """Sign replacements for the settings that a device's removal has made void."""
+        """Sign new records for the settings that became invalid when their signing device was removed."""
         void_settings = undo_void_settings(self.db, self.env.keys.author, now=self.env.now())
         values = self._read_values() if void_settings else {}
         topics = set()

@@ -61,23 +61,25 @@ _MAX_TIME_MS = 2**48
 _MAX_TEXT_BYTES = limits.RECORD_BYTES
 _SUFFIX_CHARS = 4
 _FIRST_FEED_CHECK_MS = 600_000
-"""Delay before the first check of a feed. The device that added it has this long to send its entries."""
+"""Delay before this device first checks a feed that was added on another device.
+
+The delay gives the other device time to send the entries that it has already fetched.
+"""
 _MIN_FEED_INTERVAL_MS = 300_000
 
 
 @value_class
 class Topic:
-    """One kind of shared state, with the functions that read and write it.
-
-    `read` returns the values by name. `write` stores one value, and raises ValueError or DomainError if it is
-    invalid. With `can_unset`, a name that `read` no longer returns was removed by the user. With `in_place`,
-    the old value must not be unset before a new one is written.
-    """
+    """One kind of state that the user's devices share, with the functions that read and write it."""
 
     read: Callable[[sqlite3.Connection, Keys], Mapping[str, bytes]]
+    """Function that returns all of the topic's values, by name."""
     write: Callable[[sqlite3.Connection, Keys, str, bytes], None]
+    """Function that stores one value. It raises ValueError or DomainError if the value is invalid."""
     can_unset: bool = False
+    """Whether values can be removed. If so, a name that `read` no longer returns counts as removed."""
     in_place: bool = False
+    """Whether a new value must overwrite the old value directly, without the old being unset first."""
 
 
 def _decode_fields(value: bytes) -> Fields:
@@ -97,7 +99,7 @@ def _read_trust(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 
 def trust_since(value: bytes) -> int:
-    """Return the time at which the user formed the opinion in an encoded trust value."""
+    """Decode a shared trust value, and return the time at which the user set that trust."""
     return _decode_fields(value).integer("since", 0, _MAX_TIME_MS)
 
 
@@ -183,6 +185,7 @@ def _write_team_of_two(db: sqlite3.Connection, keys: Keys, name: str, value: byt
 
 
 def _read_skipped(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    """Read the ids of the questions that the user has skipped."""
     return dict.fromkeys(SKIPPED_QUESTION.members(db), b"1")
 
 
@@ -205,6 +208,7 @@ def _write_leads_default(db: sqlite3.Connection, keys: Keys, name: str, value: b
 
 
 def _read_chosen_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    """Read which continuation (a new beginning under another admin) the user follows in each team."""
     return chosen_log_roots(db)
 
 
@@ -268,7 +272,10 @@ def _encode_watch(watch: SavedWatch) -> bytes:
 
 
 def _watch_digest(watch: SavedWatch) -> str:
-    """Name a saved search by its digest, since the shared name outlives the search."""
+    """Return the digest that serves as a saved search's name in the shared state.
+
+    A name stays in the shared state after the search is deleted, so the name must not reveal the search.
+    """
     return blake2b(_encode_watch(watch), digest_size=16).hexdigest()
 
 
@@ -308,7 +315,10 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
 
 
 def _save_with_unique_name(db: sqlite3.Connection, watch: SavedWatch) -> None:
-    """Store a saved search. If two different searches have one name, add a number to the later one's."""
+    """Store a saved search.
+
+    If a different search already has the same name, a number is appended to the name of the newer search.
+    """
     existing = find_watch(db, watch.name)
     if existing is None:
         save_watch(db, watch)
@@ -408,7 +418,8 @@ TOPICS: Mapping[str, Topic] = {
     "device": Topic(_read_device_names, _write_device_name),
     ADDRESS: Topic(_read_addresses, _write_address),
 }
-"""All topics in the order of writing, since a petname needs its person.
+"""All topics (kinds of shared state) by name, in the order in which they must be written.
 
-The topic `config` is in a file, not in tables.
+The order matters because a petname can be stored only after its person. The topic `config` is not listed,
+because it is kept in the settings file and not in tables.
 """

@@ -36,11 +36,17 @@ from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.teams import known_circle
 
 MAX_PENDING_JOINS = 32
-"""Most accepted invitations that are still tried or have failed. Each is dialled again and again."""
+"""Most invitations that the user may have accepted without having joined yet. Failed ones count too.
+
+The number is limited because the daemon dials each inviter again and again.
+"""
 FIRST_TRY_WAIT_SECONDS = 15.0
-"""How long the user waits for the first try to reach the inviter."""
+"""How long a request to join waits for the result of the first try at reaching the inviter."""
 _MAILBOX_WAIT_SECONDS = 3.0
-"""The wait for the first try when joining through a mailbox, whose team is seldom reachable."""
+"""Replaces `FIRST_TRY_WAIT_SECONDS` when the user joins through a mailbox (a shared drive).
+
+The wait is short because a team that uses a mailbox can seldom be reached directly.
+"""
 BUSY_INVITER_WAIT_SECONDS = 40.0
 """The further wait for an inviter who is reachable, but busy with other guests."""
 _FLAW_MESSAGES = {
@@ -62,13 +68,20 @@ class JoinService:
     async def join(
         self, request: shapes.JoinRequest, *, via_mailbox: bool = False, is_offer: bool = False
     ) -> shapes.Joining:
-        """Accept an invitation, and wait for the first try to reach the inviter. The daemon goes on trying.
+        """Accept an invitation, and wait for the result of the first try at reaching the inviter.
 
-        A guest who joins `via_mailbox` does not need the invitation's addresses. `is_offer` marks the link of
-        an introduction. Such a link is also recognised if the user has copied it from its note.
+        If the inviter is not reached, the daemon goes on trying in the background.
+
+        `via_mailbox` means that the user joins through the team's mailbox (a shared drive), so the
+        invitation's addresses need not work.
+
+        `is_offer` means that the link came with an introduction: an offer, passed on by a friend, to form a
+        team of two. Such a link is also recognised without the flag, if the user has copied it out of the
+        note that carried it.
 
         Raises:
-            DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
+            DomainError: the text is not an invitation, or the invitation has expired, is used or is the
+                user's own. Nothing is changed in these cases.
         """
         content = self.check_invitation(request.invitation)
         petname = self._check_petname(request.petname, content)
@@ -161,7 +174,7 @@ class JoinService:
         """Stop trying an invitation, and return its last status.
 
         Raises:
-            DomainError: there is none of this number.
+            DomainError: no waiting invitation has this number.
         """
         saved = await self._env.store.read(lambda db: find_invitation(db, number))
         if saved is None or saved.own or saved.joined_at is not None:
@@ -175,7 +188,11 @@ class JoinService:
         return status
 
     async def _follow_continuation(self, attempt: JoinAttempt, rival: AnyCircle, *, yes: bool) -> None:
-        """Follow the team's continuation that a link led to. Without `yes`, raise a request to confirm."""
+        """Switch the user to `rival`, the continuation of a team that an invitation link has led to.
+
+        A continuation is a team's new beginning under another admin. Without `yes`, give up the invitation
+        instead, and raise an error that asks the user to confirm.
+        """
         store = self._env.store
         if not yes:
             await self._joiner.give_up(attempt.saved.number)
@@ -213,7 +230,10 @@ class JoinService:
         return content
 
     def _check_petname(self, requested: str | None, content: Invitation) -> str | None:
-        """Check the petname now, since the user may be away when the inviter answers."""
+        """Validate the petname (the user's own nickname) that is requested for the inviter, and return it.
+
+        This is done before joining, since the user may be away by the time the inviter answers.
+        """
         petname = validate_petname(requested)
         view = self._people.view
         if petname is not None and content.kind is Kind.CIRCLE:

@@ -18,7 +18,7 @@ _RESOLVE_TIMEOUT_SECONDS = 5.0
 _MAX_IPV4_ADDRESSES = 3
 _MAX_IPV6_ADDRESSES = 2
 _LIKELY_VIRTUAL_NETWORK = ipaddress.ip_network("172.16.0.0/12")
-"""Containers and virtual machines use these addresses, homes seldom."""
+"""An address range that is common for containers and virtual machines, and rare in home networks."""
 
 
 def own_addresses(listen_host: str | None, port: int) -> tuple[Address, ...]:
@@ -32,8 +32,8 @@ def own_addresses(listen_host: str | None, port: int) -> tuple[Address, ...]:
 def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
     """Choose the addresses at which others may reach this machine, the most useful first.
 
-    Loopback addresses count only if there are no others, and IPv6 addresses of a local network only without
-    IPv4.
+    Loopback addresses are chosen only if there are no other addresses. IPv6 addresses of a local network are
+    chosen only if there is no IPv4 address.
     """
     ips = [ipaddress.ip_address(host) for host in dict.fromkeys(hosts) if "%" not in host]
     external = [ip for ip in ips if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
@@ -49,9 +49,9 @@ def is_too_long(address: Address) -> bool:
 
 
 async def shorten_addresses(addresses: Iterable[Address]) -> list[Address]:
-    """Replace each name that is too long for an invitation by its public IP address, if it has one.
+    """Replace each host name that is too long for an invitation by the host's public IP address.
 
-    The guest learns the name itself after joining.
+    A long name without a public IP address is left out. The guest learns the full host name after joining.
     """
     short = []
     for address in addresses:

@@ -30,18 +30,17 @@ MarkUsed = Callable[[sqlite3.Connection], None]
 
 @value_class
 class Guest:
-    """A guest who has proved the secret of an invitation.
-
-    The guest claims `name`, and the inviter chose `petname`. `data` is the part of the request that depends
-    on the kind of invitation. `is_repeat` means that the guest was admitted before, and may have missed the
-    answer.
-    """
+    """An invited person or device that has proved that it knows the invitation's secret."""
 
     peer: PeerAuthenticated
     name: str
+    """The name that the guest claims to have."""
     petname: str | None
+    """The nickname that the inviter chose for the guest, if any."""
     data: bytes
+    """The part of the join request that depends on the kind of invitation."""
     is_repeat: bool
+    """Whether the guest was admitted before, and may be asking again because the reply was lost."""
     invitation_number: int
 
 
@@ -149,7 +148,10 @@ class PersonAdmission:
 async def trust_by_invitation(
     people: People, author: AuthorId, petname: str | None, in_transaction: MarkUsed
 ) -> None:
-    """Trust a person, under the petname if it is free, and run `in_transaction` in the same transaction."""
+    """Trust a person, and run `in_transaction` in the same transaction.
+
+    The person gets `petname` as a nickname, unless somebody else already has that petname.
+    """
     try:
         await people.trust(did_key(author), petname=petname, in_transaction=in_transaction)
     except DomainError:
@@ -161,7 +163,7 @@ async def trust_by_invitation(
 def _find_proved_invitation(
     db: sqlite3.Connection, transcript: bytes, message: m.Join
 ) -> SavedInvitation | None:
-    """Find the invitation whose secret the guest has proved."""
+    """Find the user's invitation whose secret matches the proof in a guest's join request."""
     for saved in saved_invitations(db, own=True):
         content = saved.content
         if content.kind is not Kind.CIRCLE and compare_digest(

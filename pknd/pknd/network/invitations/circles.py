@@ -1,4 +1,7 @@
-"""Both sides of a circle's invitation link: the host's answer, and the guest's check of it."""
+"""Joining a circle by an invitation link, on both sides.
+
+The host (the machine that a guest asks) decides on the join request. The guest then checks the host's answer.
+"""
 
 from __future__ import annotations
 
@@ -63,10 +66,14 @@ _ANNOUNCE_SECONDS = 2.0
 Guests who arrive together are also collected for this long.
 """
 NO_TEAM_OF_TWO = "this offer leads to no team of two: others are in it, and may see that you tried to join"
+"""The message for the user when `NoTeamOfTwo` ends an attempt to join."""
 
 
 class NeedsConsent(Exception):
-    """Error for a link that leads to a circle's continuation, whose admins the user has not accepted."""
+    """Error for an invitation link that leads to admins whom the user has not agreed to follow.
+
+    `rival` is the continuation (the circle's new beginning under another admin) that the link belongs to.
+    """
 
     def __init__(self, rival: AnyCircle) -> None:
         super().__init__(rival.name)
@@ -74,7 +81,7 @@ class NeedsConsent(Exception):
 
 
 class NoTeamOfTwo(Exception):
-    """Error for an introduction's link that leads to a team of more than two people."""
+    """Error for a link that was offered for a team of two, but leads to a team with more members."""
 
 
 class CircleAdmission:
@@ -88,7 +95,7 @@ class CircleAdmission:
         self._announce_lock = asyncio.Lock()
 
     async def answer(self, audience: str, peer: PeerAuthenticated, request: m.Join) -> m.Joined:
-        """Decide on a guest who has proved a circle's invitation link."""
+        """Admit or refuse a guest who has proved that they hold an invitation link of the circle."""
         env = self._env
 
         def decide(db: sqlite3.Connection) -> tuple[m.Joined, list[Record] | None]:
@@ -111,7 +118,11 @@ class CircleAdmission:
         return reply
 
     async def _announce(self, audience: str, records: list[Record]) -> None:
-        """Notify the members of a new guest. That is work on every connection, so guests are batched."""
+        """Tell the circle's members about a newly admitted guest.
+
+        Each announcement causes work on every connection, so guests who arrive together are announced in one
+        batch.
+        """
         self._unannounced.append((audience, records))
         async with self._announce_lock:
             if len(self._unannounced) > 1:
@@ -128,7 +139,10 @@ class CircleAdmission:
 def find_proved_circle(
     db: sqlite3.Connection, me: AuthorId, transcript: bytes, request: m.Join
 ) -> str | None:
-    """Find the circle whose invitation a guest has proved, whichever admin made it."""
+    """Find the circle whose invitation link matches the proof in a guest's join request.
+
+    Any admin of the circle may have made the link.
+    """
     own_circles = [
         saved.circle
         for saved in saved_invitations(db, own=True)
@@ -141,7 +155,10 @@ def find_proved_circle(
 
 
 def admin_addresses(db: sqlite3.Connection, audience: str, *, public: bool = False) -> list[Address]:
-    """List the last working addresses of other admins' machines, or their `public` addresses."""
+    """List one address for each known machine of the circle's other admins.
+
+    By default this is the address that worked last. With `public`, it is the machine's public address.
+    """
     team = team_of(db, audience)
     return [
         Address(*parse_address(address))
@@ -154,7 +171,10 @@ def admin_addresses(db: sqlite3.Connection, audience: str, *, public: bool = Fal
 
 
 def read_referred_admins(invitation: Invitation, host: Connection, reply: m.Joined) -> list[Address] | None:
-    """Read the addresses of admins from a refusal. Return None unless the host knows the circle."""
+    """Read the admins' addresses from the reply of a machine (`host`) that did not admit the user.
+
+    Return None if the reply does not show that this machine knows the invitation's circle.
+    """
     try:
         addresses = read_referral(reply.data, invitation)
     except (BadEncoding, BadField):
@@ -173,14 +193,20 @@ def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
 
 
 def is_introduction_link(db: sqlite3.Connection, env: Environment, link: Invitation) -> bool:
-    """Tell whether a link is part of an introduction that a friend has passed on to the user."""
+    """Tell whether an invitation link came to the user with an introduction.
+
+    An introduction is an offer to form a team of two, which a friend has passed on to the user.
+    """
     query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
     copies = (decode_stored(block) for (block,) in db.execute(query, (PASSED_ON,)).fetchall())
     return any(_offered_pin(db, env, copy) == link.pin for copy in copies)
 
 
 def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> bytes | None:
-    """Read the pin of the link that a passed-on comment offers, if it offers one."""
+    """Return the pin of the invitation link that a forwarded comment offers, or None if it offers none.
+
+    The pin is the keyed hash by which a link names its circle.
+    """
     if not (isinstance(comment := copy.body, Comment) and comment.introduces and comment.encloses):
         return None
     note = get_record(db, comment.encloses)
@@ -195,7 +221,10 @@ def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> byte
 def _newest_key_blocks(
     db: sqlite3.Connection, env: Environment, audience: str, peer: PeerAuthenticated
 ) -> list[bytes]:
-    """Return the blocks of the last roster and its key for a member. Older keys follow on any connection."""
+    """Return the encoded records that give a member the circle's latest member list and newest key.
+
+    Older keys are not included. The member gets those later, over any connection.
+    """
     circle = managed_circle(db, env.keys.author, audience)
     if circle is None or removed_at(db, peer.author, peer.device) is not None:
         return []
@@ -211,7 +240,10 @@ async def enter_circle(
     host: Connection,
     data: bytes,
 ) -> str | None:
-    """Join the circle of an invitation, and return its audience; None if the host's records do not let us in.
+    """Join the circle of an invitation, after the machine `host` has admitted the user.
+
+    Return the circle's id (its audience string). Return None if the records that `host` sends do not list the
+    user as a member.
 
     Raises:
         ConnectionClosed, TimeoutError, NeedsConsent, NoTeamOfTwo.
@@ -230,7 +262,9 @@ async def enter_circle(
 async def join_if_listed(
     env: Environment, people: People, saved: SavedInvitation, audience: str, host: AuthorId | None
 ) -> AuthorId | None:
-    """Join an invitation's circle if it lists the user, and return the admin who admitted them.
+    """Join an invitation's circle, if the stored member list includes the user.
+
+    Return the admin who admitted the user, or None if the user has not joined.
 
     Raises:
         NeedsConsent, NoTeamOfTwo.

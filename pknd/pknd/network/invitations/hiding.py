@@ -20,7 +20,7 @@ _REPEAT_WINDOW_MS = 10 * 60_000
 
 @value_class
 class HiddenModeGate:
-    """The channel's `Gate`, which shuts out uninvited strangers while the setting `hidden` is on."""
+    """The `StrangerGate` that shuts out uninvited strangers while the setting `hidden` is on."""
 
     env: Environment
     config: ConfigFile

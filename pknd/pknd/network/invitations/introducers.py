@@ -1,4 +1,7 @@
-"""Introducers: friends of an inviter, through whom a guest connects when both are behind routers."""
+"""Introducers: friends of an inviter who relay a guest's connection to that inviter.
+
+An introducer is needed when the guest and the inviter are both behind NAT.
+"""
 
 from __future__ import annotations
 
@@ -22,19 +25,25 @@ from pknd.network.reach.sockets import connect, send_ticket
 
 @value_class
 class Introducers:
-    """Service that chooses the introducers for invitations, and dials inviters through introducers.
+    """Service for introducers, the friends of an inviter who relay a guest's connection.
 
-    `on_reached` is called with an introducer that led to the inviter, so that it is dialled again later.
+    On the inviter's side, the service chooses the introducers to name in an invitation. On the guest's side,
+    it dials the inviter through an introducer.
     """
 
     network: Network
     reach: Reach
     on_reached: Callable[[Connection], Awaitable[None]]
+    """Callback that gets the connection to an introducer through whom the inviter was reached.
+
+    The callback sees to it that this introducer is dialled again later.
+    """
 
     def available_addresses(self, circle: str | None) -> Iterator[Address]:
-        """Yield the addresses of connected friends whom a guest can dial, helpers first.
+        """Yield the addresses of connected friends whom a guest can dial, to be relayed to this machine.
 
-        A circle's members count too.
+        Helpers (always-on computers) come first. For an invitation to `circle`, the circle's members qualify
+        as well as friends.
         """
         for connection, report in self.reach.friends.reports():
             if not (report.trusts and self.reach.friends.may_bring_guests(connection, circle)):
@@ -59,15 +68,18 @@ class Introducers:
         )
 
     def public_addresses(self) -> Iterator[Address]:
-        """List the addresses at which a guest needs no introducer."""
+        """List the public addresses at which a guest can probably dial this machine directly."""
         return (Address(*listener) for listener in self.reach.addresses.open_listeners())
 
     async def invitations_changed(self) -> None:
-        """Notify the introducers of the invitations that are valid now."""
+        """Tell the friends who relay guests to this machine which invitations are valid now."""
         await self.reach.on_consent_changed()
 
     def dialers_via_friends(self, invitation: Invitation) -> list[Callable[[], Awaitable[Connection]]]:
-        """List a dial function for each connected friend of the guest, since any may know the inviter."""
+        """List functions that each try to reach the inviter through one of the user's connected friends.
+
+        Every such friend gets a function, since any of them may know the inviter.
+        """
         friends = (connection for connection, report in self.reach.friends.reports() if report.trusts)
         return [
             partial(self.reach.socket_opener.connect_to_inviter, friend, invitation.secret)
@@ -75,7 +87,11 @@ class Introducers:
         ]
 
     async def dial_through(self, address: Address, invitation: Invitation) -> Connection:
-        """Connect through an introducer, and remember it for later meetings; raises ChannelError, OSError."""
+        """Connect to the inviter through the introducer (a relaying friend of the inviter) at `address`.
+
+        The introducer is remembered, for later connections to the inviter. Raise ChannelError or OSError on
+        failure.
+        """
         if self.reach.friends.is_off:
             raise ConnectionError("not asked, because the setting reach is off")
         connection = await dial_through(self.network, address, invitation)
@@ -91,7 +107,10 @@ class Introducers:
 
 
 async def dial_through(network: Network, address: Address, invitation: Invitation) -> Connection:
-    """Connect to the inviter, with an introducer as the relay. Raise ChannelError or OSError on failure."""
+    """Connect to the inviter through the introducer (a relaying friend of the inviter) at `address`.
+
+    Raise ChannelError or OSError on failure.
+    """
     remote = (address.host, address.port)
     existing = (
         connection

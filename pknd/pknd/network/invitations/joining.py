@@ -72,7 +72,10 @@ ANSWER_TIMEOUT_SECONDS = 20.0
 FIRST_BACKOFF_SECONDS = 2.0
 MAX_BACKOFF_SECONDS = 300.0
 CLOCK_TOLERANCE_MS = 10 * MINUTE_MS
-"""How long after its expiry by this clock an invitation is still tried. The inviter's clock decides."""
+"""How long an invitation is still tried after it has expired according to this machine's clock.
+
+This clock may be wrong, and the inviter's clock decides whether the invitation is valid.
+"""
 EXPIRED_MESSAGE = "this invitation has expired"
 _TOO_OLD_MESSAGE = "the pkn there is too old for invitations: update it"
 _REFUSAL_MESSAGES: Mapping[m.JoinState, str] = {
@@ -86,14 +89,13 @@ _REFUSAL_MESSAGES: Mapping[m.JoinState, str] = {
 
 @value_class
 class Inviter:
-    """An inviter who has admitted the user.
-
-    The inviter claims `name`, and the user chose `petname`.
-    """
+    """An inviter who has admitted the user."""
 
     peer: PeerAuthenticated
     name: str
+    """The name that the inviter claims to have."""
     petname: str | None
+    """The nickname that the user chose for the inviter, if any."""
     data: bytes
     """The part of the reply that depends on the kind of invitation."""
 
@@ -102,11 +104,14 @@ class Acceptance(Protocol):
     """The guest's steps that depend on the kind of invitation."""
 
     async def request_data(self, peer: PeerAuthenticated) -> bytes:
-        """Return what the inviter needs besides the proof."""
+        """Return the data that the join request must carry besides the proof of the invitation's secret."""
         ...
 
     async def accept(self, inviter: Inviter, record_join: MarkUsed) -> None:
-        """Carry out the invitation. `mark_joined` ends the tries, and must run in the same transaction."""
+        """Make the local changes that follow from being admitted, such as trusting the inviter.
+
+        Call `record_join` in the same transaction. It marks the invitation as joined, which ends the retries.
+        """
         ...
 
 
@@ -125,30 +130,36 @@ class PersonAcceptance:
 
 @dataclass(slots=True)
 class JoinAttempt:
-    """The state of the repeated tries to join by one invitation.
-
-    `next_try_at` is in monotonic seconds, and `try_finished` is set after each try. `skips_backoff` means
-    that something changed during the try, so the next need not wait. `problems` are those of the last try.
-    `end_reason` says why there will be no further try.
-    """
+    """The state of the repeated tries to join by one invitation."""
 
     saved: SavedInvitation
     content: Invitation
     next_try_at: float
+    """The time of the next try, in seconds of the monotonic clock."""
     failures: int = 0
     is_trying: bool = False
     skips_backoff: bool = False
+    """Whether the next try starts without delay, because something changed during the current try."""
     problems: tuple[Unreached, ...] = ()
+    """The problems that the last try met."""
     end_reason: str | None = None
+    """The reason why there will be no further try, if the attempt has failed for good."""
     inviter: AuthorId | None = None
     circle: str | None = None
     rival: AnyCircle | None = None
-    """The team's continuation that a link led to, and that waits for the user's consent."""
+    """The continuation (a team's new beginning under another admin) that the link has led to.
+
+    The user joins the continuation only after agreeing to follow its admins.
+    """
     admin_addresses: tuple[Address, ...] = ()
     """Addresses of admins that members have named for this invitation."""
     try_finished: asyncio.Event = field(default_factory=asyncio.Event)
+    """Event that is set after each try."""
     asked_hosts: WeakSet[Connection] = field(default_factory=WeakSet)
-    """Other hosts that have answered. They are asked again at `ask_again_at`, however often pkn dials."""
+    """The connections over which the join request was already sent.
+
+    These peers are not asked again before `ask_again_at`, however many tries there are until then.
+    """
     ask_again_at: float = 0.0
 
     def retry_now(self, now: float) -> None:
@@ -220,7 +231,10 @@ class Joiner:
         self.attempts.pop(number, None)
 
     async def join_via_mailbox(self, saved: SavedInvitation, circle: str) -> bool:
-        """Join a circle whose changes came through its mailbox. Return whether the tries are over."""
+        """Join a circle whose membership changes have arrived through its mailbox (a shared drive).
+
+        Return whether the attempt to join is over, by success or by failure.
+        """
         attempt = self.attempts.get(saved.number) or self.start_attempt(saved)
         try:
             if admin := await join_if_listed(self._env, self._people, saved, circle, None):
@@ -234,13 +248,16 @@ class Joiner:
         return attempt.is_over
 
     async def on_knock_refused(self, saved: SavedInvitation, state: m.JoinState) -> None:
-        """End the tries, since an admin has refused a knock."""
+        """Stop trying an invitation, since an admin has refused the user's knock.
+
+        A knock is a join request that is left in the team's mailbox.
+        """
         await self._end_attempt(
             self.attempts.get(saved.number) or self.start_attempt(saved), _REFUSAL_MESSAGES[state]
         )
 
     def on_connected(self, connection: Connection) -> None:
-        """Retry the invitations that the peer of a new connection may be able to admit."""
+        """Retry each invitation for which the newly connected peer may be able to admit the user."""
         for attempt in self.attempts.values():
             # A try notices its own connection by itself.
             is_own_dial = attempt.is_trying and connection.outbound
@@ -265,7 +282,8 @@ class Joiner:
     def open_attempts(self) -> list[JoinAttempt]:
         """List the unfinished attempts whose invitations have not expired.
 
-        Expired ones are still tried slowly, in case an answer was lost.
+        An attempt with an expired invitation is not listed, but is still retried at long intervals. The
+        inviter may have admitted the user in time, and the reply may have been lost.
         """
         now = self._env.now()
         return [
@@ -350,9 +368,12 @@ class Joiner:
         log.event("invitation.accepted", number=saved.number, device=connection.peer.device.hex()[:16])
 
     async def _ask_other_hosts(self, attempt: JoinAttempt) -> bool:
-        """Ask all connected machines, and then the admins whom they name. Return whether the tries are over.
+        """Send the join request to all connected machines, and then to the admins that their replies name.
 
-        Any of them may be an admin: one at an address of the invitation, or one found on the local network.
+        Any connected machine may belong to an admin of the circle. It may have answered at an address of the
+        invitation, or have been found on the local network.
+
+        Return whether the attempt to join is over, by success or by failure.
         """
         content = attempt.content
         asked_hosts = attempt.asked_hosts
@@ -406,7 +427,11 @@ class Joiner:
         return attempt.circle is not None
 
     async def _ask_inviter(self, attempt: JoinAttempt) -> tuple[Connection, m.Joined]:
-        """Ask the inviter's connected machines, and then the one that made the invitation."""
+        """Send the join request to the inviter, and return the connection and the reply.
+
+        The inviter's machines that are already connected are asked first. If none of them knows the
+        invitation, the machine that made the invitation is dialled.
+        """
         for connection in connected_inviters(self._network, attempt.content):
             is_issuer = is_at_invitation_address(connection, attempt.content)
             try:
@@ -463,9 +488,10 @@ class Joiner:
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
 
     async def _end_unless_knocking(self, attempt: JoinAttempt, reason: str) -> None:
-        """End an attempt, unless its link has merely expired while a knock waits in a mailbox.
+        """End an attempt to join, unless the user's knock may still succeed.
 
-        An admin may still decide on that knock.
+        A knock is a join request that is left in the team's mailbox. An admin may accept a knock after the
+        link has expired, so the link's expiry alone does not end such an attempt.
         """
         mailbox_invitations = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
         if reason != EXPIRED_MESSAGE or attempt.saved.text not in mailbox_invitations:

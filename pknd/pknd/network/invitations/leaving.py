@@ -28,15 +28,18 @@ from pknd.storage.store.social.teams import (
 
 _DEBOUNCE_SECONDS = 0.3
 _ANSWER_TIMEOUT_SECONDS = 5.0
-"""A request without an answer is made again on the next connection."""
+"""Time to wait for an admin's answer. An unanswered request is sent again on the next connection."""
 
 
 async def answer_member(
     env: Environment, people: People, tasks: Tasks, person: AuthorId, request: m.Seat
 ) -> m.Joined:
-    """Answer a member's request to leave a circle, or refuse a former member's return.
+    """Answer, as an admin, a person's request to leave a circle or to rejoin it.
 
-    A database that is paused after going back to an earlier state decides nothing.
+    A former member's request to rejoin is never granted here.
+
+    While the store is paused because its database went back to an earlier state, nothing is decided. The
+    reply then tells the person to ask later.
     """
     view = people.view
     circle = view.circles.get(request.circle)
@@ -79,7 +82,11 @@ class MembershipRequests:
         return states[0] if states and m.JoinState.NOT_NOW not in states else m.JoinState.NOT_NOW
 
     async def run(self) -> None:
-        """Notify admins that the user has left their circles, once for each connection and circle version."""
+        """Tell the admins of each circle that the user has left, so that they remove the user.
+
+        The request is sent once on each connection to an admin. It is sent again if the circle's membership
+        changes.
+        """
         while True:
             await self._wakeup.wait(debounce=_DEBOUNCE_SECONDS)
             await self._env.store.pause.wait()

@@ -21,8 +21,12 @@ DIAL_TIMEOUT_SECONDS = 8.0
 _FRIEND_DELAY_SECONDS = 0.3
 """Delay before dialling through a friend, who may not have heard of a new invitation yet."""
 _FALLBACK_STAGGER_SECONDS = 0.1
-"""Delay between the requests to two friends, so that few of them open a relayed connection."""
+"""Delay between asking one friend and asking the next to relay a connection to the inviter.
+
+The delay keeps many friends from opening a relayed connection at the same time.
+"""
 ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
+"""The problem that is reported when a connection ends before the join is complete."""
 _OTHER_NETWORK_TEXT = "answers: you may be on another network"
 _BUSY_NOTICE = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
@@ -56,12 +60,14 @@ async def dial_inviter(
     invitation: Invitation,
     fallback_dialers: Sequence[Callable[[], Awaitable[Connection]]] = (),
 ) -> Connection:
-    """Connect to the inviter at the addresses of the invitation, or else through its introducers.
+    """Connect to the inviter at the invitation's addresses, or else through its introducers.
 
-    `fallback_dialers` are tried last. Most lead nowhere, so their problems are not reported.
+    The introducers are friends of the inviter who can relay the connection.
+
+    `fallback_dialers` are tried last. Most of these fail, so their failures are not reported.
 
     Raises:
-        InviterNotReached: with the problem at each address.
+        InviterNotReached: no way worked. The error has the problem at each address.
     """
 
     async def dial_and_check(dial: Callable[[], Awaitable[Connection]]) -> Connection:

@@ -52,9 +52,15 @@ from pknd.storage.store.social.invitations import (
 DEFAULT_MINUTES = 7 * 24 * 60
 MAX_MINUTES = 366 * 24 * 60
 _MAX_PREFERRED_ADMINS = 2
-"""Most addresses of other admins that go into an invitation before this machine's further addresses."""
+"""Number of other admins' addresses that get priority for the limited space in an invitation.
+
+They come after this machine's best addresses, but before its remaining local addresses.
+"""
 MAX_SAVED_INVITATIONS = 256
-"""Most stored invitations, used and expired ones included. Each guest's proof is compared with all."""
+"""Most invitations that are stored, including used and expired ones.
+
+The number is limited because each join request is checked against every stored invitation.
+"""
 
 
 class InvitationService:
@@ -85,7 +91,8 @@ class InvitationService:
         """Make an invitation.
 
         Raises:
-            DomainError: it would last too long, a name or address is none, or there are too many.
+            DomainError: the requested lifetime is too long, a name or an address is invalid, or the user has
+                too many invitations.
         """
         minutes = DEFAULT_MINUTES if request.minutes is None else request.minutes
         if not 1 <= minutes <= MAX_MINUTES:
@@ -204,7 +211,7 @@ class InvitationService:
         """Remove an invitation, so that it admits nobody any more.
 
         Raises:
-            DomainError: there is none of this number.
+            DomainError: none of the user's invitations has this number.
         """
 
         def work(db: sqlite3.Connection) -> SavedInvitation:

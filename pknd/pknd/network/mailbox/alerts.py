@@ -21,7 +21,10 @@ from pknd.social.trust.view import PeopleView
 SILENCE_ALERT_MS = 3 * DAY_MS
 """How long other members may be silent before an alert. It is longer than a weekend."""
 _LOSS_ALERT_MS = 7 * DAY_MS
-"""How long an alert about a loss is shown. It ends by itself, since the user cannot end it."""
+"""How long an alert about lost work is shown.
+
+Such an alert expires by itself, because the user has no way to clear it.
+"""
 _OFFLINE_GRACE_MS = HOUR_MS
 """How long a storage may be unreachable without an alert, since a laptop is often offline."""
 
@@ -29,7 +32,11 @@ _OFFLINE_GRACE_MS = HOUR_MS
 def mailbox_alerts(
     box: Mailbox, state: MailboxState, view: PeopleView, now: int, *, has_unread_work: bool
 ) -> Iterator[Alert]:
-    """Yield at most one alert about the storage, and those about people and large items."""
+    """Yield the alerts about one mailbox (a team's encrypted files on a shared drive).
+
+    At most one alert says that the storage does not work. The others concern guests, former members, a move
+    of the mailbox, and items that are too large for it.
+    """
     if box.team and state.circle not in view.circles and not box.saved.invitation:
         return  # A former member is meant to lose the storage.
     label = f"the mailbox of {state.name}" if state.name else "the invitation's mailbox"
@@ -138,7 +145,7 @@ def mailbox_alerts(
 
 
 def _leftover_alerts(status: MailboxStatus, label: str, view: PeopleView, now: int) -> Iterator[Alert]:
-    """Yield the alerts about the packs of former members and removed devices."""
+    """Yield the alerts about work that former members or removed devices left in the mailbox."""
     if people := status.locked_by - view.blocked:
         text = f"{view.join_names(people)} left work in {label} under a key that this computer lacks"
         yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
@@ -161,7 +168,11 @@ def _leftover_alerts(status: MailboxStatus, label: str, view: PeopleView, now: i
 
 
 def _refused_guest_names(box: Mailbox, team: Team, now: int) -> list[str]:
-    """Name the guests whom an admin's daemon lately refused, though their link was not withdrawn."""
+    """List the names of the guests who were recently refused because their link was suspended.
+
+    No admin withdrew such a link. It stopped working by itself, for example when a member left or was
+    removed.
+    """
     refused_knocks = {
         entry.message.knock
         for entry in box.entries

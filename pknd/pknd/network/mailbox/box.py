@@ -58,18 +58,26 @@ from pknd.storage.store.social.people import device_block
 
 ROUND_INTERVAL_SECONDS = 60.0
 FLUSH_TIMEOUT_SECONDS = 10.0
-"""Longest time that a command waits for its round."""
+"""Longest time that `Mailbox.flush` waits for the sync round that it has started."""
 _DEBOUNCE_SECONDS = 0.5
-"""Delay after a change, so that records that are written in a row share a pack."""
+"""Delay between a local change and the next sync round.
+
+Records that are written in quick succession then go into one pack (a file with a batch of records).
+"""
 _MAX_FAILED_LOGINS, _LOGIN_BACKOFF_MS = 2, 6 * HOUR_MS
-"""Failed logins before a pause, and its length. A company locks an account after three to ten."""
+"""The number of failed logins after which logins pause, and the length of that pause.
+
+Companies typically lock an account after three to ten failed logins.
+"""
 MAX_LISTED = 20
+"""Most guests or oversized items that are named in an alert or in a mailbox's state."""
 
 
 class Mailbox:
-    """One place of a team's mailbox, with the loop that reads and writes it in rounds.
+    """A team's mailbox at one place (a folder or a server), with the loop that syncs it in rounds.
 
-    While `saved.number` is 0, the place is on trial and is not saved in the store.
+    A mailbox is a set of encrypted files through which the members exchange records. While `saved.number` is
+    0, the mailbox is on trial: its place is still being tested, and is not saved in the store yet.
     """
 
     def __init__(
@@ -90,6 +98,7 @@ class Mailbox:
         self.login: Login | None = None
         self._listing_lock = asyncio.Lock()
         self.waits_until = 0
+        """The time until which reading the team's membership files must wait, in ms since 1970, or 0."""
         self._last_round: int | None = None
         self._storage_and_rounds: tuple[MailboxStorage, RoundRunner] | None = None
         self._wakeup = self._env.store.changes.wakeup(
@@ -99,11 +108,14 @@ class Mailbox:
         self._next_round = asyncio.Event()
         self._lock = asyncio.Lock()
         self._last_idle_round: tuple[object, int] = (None, 0)
-        """The store's change stamp at the last round that found nothing to do, and that round's time."""
+        """The change stamp and the time of the last sync round that found nothing to do.
+
+        The change stamp is a small value that changes whenever the team's stored data changes.
+        """
 
     @property
     def teams(self) -> list[Team]:
-        """The mailbox's team, followed by its sections."""
+        """The mailbox's team, followed by its sections (restricted parts of the team)."""
         return carried_teams(self._deps.people.view, self.saved.circle)
 
     @property
@@ -130,7 +142,7 @@ class Mailbox:
 
     @property
     def is_former_place(self) -> bool:
-        """Whether the team has moved away from this place."""
+        """Whether the team has moved its mailbox away from this folder or server."""
         return bool(
             self.saved.left_at
             or (
@@ -141,12 +153,19 @@ class Mailbox:
 
     @property
     def is_unconfirmed(self) -> bool:
-        """Whether an admin has updated the mailbox, and may use another place now."""
+        """Whether it is uncertain that the team still uses this folder or server for its mailbox.
+
+        That is the case after an admin has changed the mailbox's setting, until a newer file by that admin
+        appears here.
+        """
         return bool(self.team and not is_place_confirmed(self.team, self.entries, self.saved.confirmed))
 
     @property
     def is_left_without_move(self) -> bool:
-        """Whether this admin has named another place without a move, so that members may still be here."""
+        """Whether this machine has switched to another place, although the team has recorded no move.
+
+        Other members may then still be using this old folder or server.
+        """
         saved = self.saved
         team = self.team
         return bool(
@@ -155,17 +174,22 @@ class Mailbox:
 
     @property
     def _is_alias(self) -> bool:
-        """Whether a replaced place is the new one under another path, as it has this machine's new letter."""
+        """Whether this replaced place is really the new place, reached by another path.
+
+        The sign is a letter (membership file) here that this machine wrote after it switched to the new
+        place.
+        """
         is_later = self.team is not None and self.team.mailbox_update != self.saved.confirmed
         return is_later and self._env.keys.device in self.updated_devices
 
     @property
     def updated_devices(self) -> set[DeviceId]:
+        """The devices that have used this place since an admin last changed the mailbox's setting."""
         return devices_since_update(self.team, self.entries) if self.team else set()
 
     @property
     def trouble(self) -> str | None:
-        """The reason for which work may not travel through this place now."""
+        """A phrase that says why records may not be getting through this mailbox now, or None."""
         if self.saved.left_at:
             return "has moved, and this computer needs its new place"
         if self.saved.problem:
@@ -180,7 +204,11 @@ class Mailbox:
 
     @property
     def _same_account_boxes(self) -> list[Mailbox]:
-        """The mailboxes that send the same password to the same server. A mailbox on trial stands alone."""
+        """The mailboxes that use the same login at the same server, including this one.
+
+        For a mailbox that is not among the machine's mailboxes yet (one on trial), the list has only that
+        mailbox.
+        """
         same_account = [box for box in self._boxes if (box.server, box.login) == (self.server, self.login)]
         return same_account if self in same_account else [self]
 
@@ -212,7 +240,7 @@ class Mailbox:
             self.login = await asyncio.to_thread(read_login, self._deps.keys_folder, self.saved.address)
 
     async def replace_login(self, login: Login) -> None:
-        """Switch to a password that the server has just accepted for another place."""
+        """Switch to a new login, which the same server has just accepted for another mailbox."""
         async with self._lock:
             await asyncio.to_thread(save_login, self._deps.keys_folder, self.saved.address, login)
             if self._place:
@@ -241,6 +269,7 @@ class Mailbox:
         return self.status.held_back.get(circle, {})
 
     def carries(self, circle: str | None) -> bool:
+        """Tell whether this mailbox serves a circle, as its team or as a section of that team."""
         return any(team.id == circle for team in self.teams)
 
     def retry_now(self) -> None:
@@ -253,7 +282,7 @@ class Mailbox:
         await _wait_for_event(self._next_round, FLUSH_TIMEOUT_SECONDS)
 
     async def run(self) -> None:
-        """Run rounds until the mailbox has ended, or the guest is refused."""
+        """Run sync rounds until the team ends the mailbox, or the user's request to join it is refused."""
         while True:
             this_round = self._next_round
             self._next_round = asyncio.Event()
@@ -279,16 +308,19 @@ class Mailbox:
             await self._place.close()
 
     async def probe_and_read_letters(self) -> None:
-        """Test the place, and learn the team's members from its letters. Raise DomainError on failure."""
+        """Test the storage, and learn the team's members from the letters (membership files) there.
+
+        Raise DomainError on failure.
+        """
         await (await self._open())[0].probe()
         await self._refresh_listing()
         await self._read_letters()
 
     async def end_trial(self) -> None:
-        """Save the mailbox, which ends its trial.
+        """Save a newly tested mailbox in the store, so that it is no longer on trial.
 
-        Posting waits if the place has members' files, since a sync client may still be downloading their
-        packs.
+        If the storage already has files by members, this machine waits a while before it posts records. A
+        cloud sync client may still be downloading the members' packs (batches of records).
         """
         self.saved = await self._env.store.write(lambda db: save_mailbox(db, self.saved))
         storage, rounds = await self._open()
@@ -297,7 +329,10 @@ class Mailbox:
         )
 
     async def retire(self) -> None:
-        """Mark this place as replaced. It is still read while another place is in use."""
+        """Mark this folder or server as replaced by another one.
+
+        The old storage is still read for a time, while the new one is in use.
+        """
         await self._update_saved(
             replace(self.saved, is_replaced=True, left_at=self.saved.left_at or self._env.now())
         )
@@ -408,9 +443,10 @@ class Mailbox:
                 return
 
     async def _keep_for_unread_work(self) -> bool:
-        """Keep reading an ended mailbox if unread work waits there, and return whether any does.
+        """Keep reading a mailbox that an admin has ended, if it holds unread work. Return whether it does.
 
-        The admin who ended the mailbox may not see that work.
+        Unread work is records that former members left there and that no admin has accepted yet. The admin
+        who ended the mailbox may not have seen those records.
         """
         has_unread_work = bool(await self.unread_work())
         if has_unread_work and not self.saved.is_replaced:
@@ -513,9 +549,10 @@ class Mailbox:
         return True
 
     async def _log_in_and_list(self, storage: MailboxStorage) -> list[CatalogueEntry]:
-        """List the place, count a failed login, and return the entries of lost files.
+        """List the files in the storage, and return the catalogue entries of the files that have vanished.
 
-        Only a listing tests the password, since a server may refuse an upload with the same reply.
+        If the server refuses the login, the failure is counted. Only a listing is taken as a test of the
+        password, because a server may refuse an upload with the same reply as a wrong password.
         """
         async with self._same_account_boxes[0]._listing_lock:
             if self._is_locked_out:

@@ -1,4 +1,4 @@
-"""Encoding of a mailbox catalogue's entries for the store."""
+"""Encoding of catalogue entries for the store. Each entry describes one file in a mailbox."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Storing what a mailbox's files prove: comparisons, receipts and confirmed removals."""
+"""Recording in the store what the files in a mailbox prove about the other members.
+
+The files show when a member was last in sync with this machine, which records a member has received, and
+which removals of members are confirmed.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,10 @@ from pknd.storage.store.social.peers import record_sign_of_life
 
 
 def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: MailboxSnapshot) -> None:
-    """Record when members were last heard from, and which removals they have confirmed or refused."""
+    """Record when each member was last heard from through the mailbox.
+
+    Also record which removals from the team the members have confirmed or refused.
+    """
     team = shelf.local_state.team
     files = other_members_files(shelf)
     versions = agents_by_device(shelf)
@@ -47,7 +54,8 @@ def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Mail
 async def record_deliveries(env: Environment, shelf: MailboxSnapshot, *, is_confirmed: bool) -> None:
     """Record which of the user's undelivered records are in the mailbox, and which have reached a member.
 
-    No record counts as being in the mailbox unless the place is confirmed.
+    `is_confirmed` tells whether the team is known to use this storage for its mailbox. If it is False, no
+    record counts as being in the mailbox.
     """
     if not (undelivered := await env.store.read(lambda db: undelivered_ids(db, shelf.local_state.team.id))):
         return

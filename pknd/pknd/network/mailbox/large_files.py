@@ -1,4 +1,7 @@
-"""Posting and fetching of payloads in parts. One part at a time is in memory."""
+"""Upload and download of large payloads, which a mailbox holds as several files called parts.
+
+Only one part at a time is in memory.
+"""
 
 from __future__ import annotations
 
@@ -26,13 +29,16 @@ from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 
 
 def get_inner_record(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None:
-    """Return the stored record that a sealed record contains, or None."""
+    """Return the decrypted record that is inside a sealed (encrypted) record, or None if it is not stored."""
     row = db.execute("SELECT inner FROM record WHERE id = ?", (sealed,)).fetchone()
     return get_by_rowid(db, row[0]) if row else None
 
 
 async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSnapshot, sealed: Cid) -> bool:
-    """Write the needed parts of a record's payload. Return False if the store cannot read it."""
+    """Upload those parts of a record's large payload that the mailbox lacks.
+
+    Return False if the payload cannot be read from the local store.
+    """
     circle = shelf.local_state.team.id
     stored = await env.store.read(partial(get_inner_record, sealed=sealed))
     if stored is None or (payload := payload_of(stored.record)) is None:
@@ -64,7 +70,10 @@ async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSn
 
 
 async def fetch_parts(env: Environment, storage: MailboxStorage, stored: StoredRecord) -> bool:
-    """Fetch an item's payload, if all its parts are listed. Return whether it is now complete."""
+    """Download an item's large payload from the mailbox, if all of the payload's part files are there.
+
+    Return whether the payload is now complete.
+    """
     circle = stored.record.audience or ""
     payload = payload_of(stored.record)
     listed = storage.catalogue.entries

@@ -1,4 +1,7 @@
-"""Reading and writing of letters, which carry a team's changes, keys and devices."""
+"""Reading and writing of letters, the membership files in a mailbox.
+
+A letter carries a team's log of membership changes, the team's keys, and the members' `device` records.
+"""
 
 from __future__ import annotations
 
@@ -38,20 +41,25 @@ from pknd.storage.store.social.teams import device_blocks, known_circle, secret_
 
 @dataclass(eq=False)
 class OpenedLetter:
-    """A decrypted letter, with its catalogue entry and the secrets that it gave this machine."""
+    """A decrypted letter (a mailbox's membership file), with the team keys that it gave this machine."""
 
     entry: CatalogueEntry
     cover: Cover
+    """The letter's signed metadata, such as its author and time."""
     letter: Letter
     secrets: Mapping[Cid, bytes]
     changes: Mapping[Change, bytes] = field(default_factory=dict)
-    """The letter's verified changes that are missing from the followed log, each with its `device` record."""
+    """The verified membership changes in the letter that this machine's log of the team lacks.
+
+    Each change maps to the encoded `device` record of the device that signed it.
+    """
 
 
 class LetterReader:
-    """Reader of a mailbox's letters during one round.
+    """Reader of a mailbox's letters (membership files) during one sync round.
 
-    `find_team` returns the id of the mailbox's team, and may use the letters to find it.
+    The callback `find_team` returns the id of the mailbox's team. It is given the opened letters, in case the
+    team is not known yet.
     """
 
     def __init__(
@@ -153,7 +161,11 @@ class LetterReader:
         return 0
 
     def _verify_changes(self, opened: OpenedLetter, stored_team: Team | None) -> bytes:
-        """Verify the changes that no letter has brought yet, and return their root. Raises ValueError."""
+        """Verify the membership changes in a letter, skipping those that are already stored or verified.
+
+        Return the root of the log that the changes belong to. The root tells the original team from a
+        continuation (a new beginning under another admin). Raise ValueError if a change is invalid.
+        """
         log = stored_team.log if stored_team else ChangeLog("")
         verified = self._verified_changes
         blocks = {cid: block for block in opened.letter.changes if (cid := dag_cbor_cid(block)) not in log}

@@ -1,4 +1,4 @@
-"""Reading a mailbox's local state from the store, as input for the rules of a round."""
+"""Reading from the store what this machine knows of a team, as input for a mailbox's sync round."""
 
 from __future__ import annotations
 
@@ -26,11 +26,14 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import change_arrival_times, team_of
 
 _MAX_RECORDS_PER_KIND = 64
-"""Most records of one person and kind in a letter, so that no member can make all letters too large."""
+"""Most records of one kind about one person that go into a letter (a mailbox's membership file).
+
+Without the limit, one member could make everybody's letters too large.
+"""
 
 
 def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
-    """List the teams that a mailbox carries: the team itself, then its sections."""
+    """List the teams that share a mailbox: the team itself, then its sections (restricted parts)."""
     teams = (team for team in view.teams.values() if circle and circle in (team.id, team.followed_team_id))
     return sorted(teams, key=lambda team: team.id != circle)
 
@@ -38,7 +41,11 @@ def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
 def read_membership(
     db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team
 ) -> MailboxLocalState:
-    """Read only the local state that is needed to tell sound files from void ones, and to store packs."""
+    """Read the part of the local state that says who belongs to a team.
+
+    That part is enough to tell valid mailbox files from void ones, such as those signed by a removed member
+    or device. It is also enough to store the records in packs (a mailbox's batches of records).
+    """
     env = deps.env
     team = team_of(db, cached_team.id) or cached_team
     me = env.keys.author

@@ -1,4 +1,8 @@
-"""Joining and leaving through a mailbox: a guest's knock, a restored home's team, and an admin's answers."""
+"""Joining and leaving a team through its mailbox.
+
+A guest leaves a join request (a knock) in the mailbox. A member who has restored their data finds the team
+again by its name. An admin answers the requests to join and to leave.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,11 @@ from pknd.storage.store.social.teams import team_from_root, team_of
 def find_team(
     saved: SavedMailbox, known_circles: Sequence[str], letters: Sequence[OpenedLetter], me: AuthorId
 ) -> str | None:
-    """Find the team of the mailbox's invitation or typed name. Raise DomainError if the name is ambiguous."""
+    """Find the id of the team that a newly added mailbox belongs to.
+
+    The team is identified by the mailbox's invitation link, or else by the team name that the user typed.
+    Raise DomainError if several teams have that name.
+    """
     if saved.invitation:
         link = read_invitation(saved.invitation)
         circles = [*known_circles, *(opened.letter.circle for opened in letters)]
@@ -65,7 +73,11 @@ def find_team(
 
 
 async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, circle: str) -> None:
-    """Enter the team that the user has named, under the admins whom their last letter followed."""
+    """Enter a team that the user has identified by its name, without an invitation.
+
+    The team may have continuations (new beginnings under other admins). In that case, follow the one for
+    which the user wrote their latest letter (membership file) in the mailbox.
+    """
     me = deps.env.keys.author
     own_covers = [
         entry.cover
@@ -125,7 +137,10 @@ async def join_or_knock(deps: MailboxDependencies, storage: MailboxStorage, mail
 
 
 def late_guests(shelf: MailboxSnapshot) -> dict[AuthorId, LateGuest]:
-    """Find the newcomers who wait for this admin's command, since their link has expired."""
+    """Find the guests who asked to join through the mailbox with a link that has recently expired.
+
+    Such a guest is not admitted automatically, but waits for the user's decision as an admin.
+    """
     team = shelf.local_state.team
     return {
         cover.author: LateGuest(
@@ -143,7 +158,10 @@ async def answer_requests(
     shelf: MailboxSnapshot,
     decisions: Mapping[AuthorId, bool] = {},
 ) -> None:
-    """Admit the guests who knock, and let members leave. Guests come first, since leaving ends the links."""
+    """Answer, as an admin, the requests in a mailbox to join the team or to leave it.
+
+    Requests to join are handled first, because a member's leaving makes the invitation links invalid.
+    """
     env = deps.env
     local_state = shelf.local_state
     is_changed = False

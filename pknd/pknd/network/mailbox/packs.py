@@ -1,4 +1,4 @@
-"""Reading and writing of packs, which carry sealed records and small payloads."""
+"""Reading and writing of packs: mailbox files with a batch of encrypted records and small payloads."""
 
 from __future__ import annotations
 
@@ -41,9 +41,10 @@ _MAX_CONCURRENT_READS = 4
 
 
 class UnreadRecord(NamedTuple):
-    """Summary of a record in a former member's pack, which an admin has yet to accept.
+    """Summary of a record that a former member left in the mailbox, and that no admin has accepted yet.
 
-    Only a new item has a `title`, since the title of a stored item may be erased.
+    `title` is empty unless the record creates a new item. For an existing item, the title in the record may
+    be one that has since been erased.
     """
 
     author: AuthorId
@@ -53,7 +54,10 @@ class UnreadRecord(NamedTuple):
 
 
 class _OpenedPack(NamedTuple):
-    """A decrypted pack. `records` maps each sealed record's id to its block and its payload."""
+    """A decrypted pack (a mailbox file with a batch of records).
+
+    `records` maps the id of each encrypted record to a pair: the encoded record and its payload.
+    """
 
     local_state: MailboxLocalState
     cover: Cover
@@ -63,7 +67,10 @@ class _OpenedPack(NamedTuple):
 
 
 class Packs:
-    """Reader and writer of the packs of a team and its sections, during one round."""
+    """Reader and writer of a mailbox's packs (files with a batch of records) during one sync round.
+
+    It covers a team and the team's sections.
+    """
 
     def __init__(
         self,
@@ -103,7 +110,11 @@ class Packs:
                     raise result
 
     async def accept_unread_work(self, entry: CatalogueEntry, authors: Collection[AuthorId]) -> None:
-        """Store some former members' records from a void pack. Raise PlaceError if it cannot be read."""
+        """Store the records by `authors`, who are former members, from a void pack.
+
+        A pack is void, and is normally ignored, if its signer no longer counts as a member. Raise PlaceError
+        if the pack cannot be read.
+        """
         if not (opened := await self._storage.open(entry, self._open_pack)):
             raise PlaceError(
                 PlaceFailure.UNREACHABLE, f"the mailbox's file {entry.name} cannot be read", "try again later"
@@ -111,7 +122,10 @@ class Packs:
         await self._store_pack(opened[1], authors)
 
     async def list_unread(self, entry: CatalogueEntry) -> dict[Cid, UnreadRecord] | None:
-        """Describe a pack's records that are not stored. Return None if the pack cannot be fetched now."""
+        """Describe those records in a pack that this machine has not stored.
+
+        Return None if the pack cannot be fetched now.
+        """
         if not (opened := await self._storage.open(entry, self._open_pack)):
             return None
         _, _, absent = await self._store.read(partial(_classify_records, pack=opened[1]))
@@ -126,7 +140,11 @@ class Packs:
         }
 
     async def write(self, local_state: MailboxLocalState, plan: PackPlan, unreadable: set[Cid]) -> None:
-        """Write a planned pack, unless a pack that it replaces is needed and cannot be fetched now."""
+        """Write a planned pack to the mailbox.
+
+        The new pack may replace older packs, and may need records that only an older pack has. If that older
+        pack cannot be fetched now, nothing is written.
+        """
         storage = self._storage
         planned_ids = set(plan.records)
         replaced = [storage.catalogue.entries[name] for name in plan.replaces]
@@ -275,10 +293,11 @@ def _missing_payloads(db: sqlite3.Connection, pack: _OpenedPack) -> list[tuple[C
 def _classify_records(
     db: sqlite3.Connection, pack: _OpenedPack
 ) -> tuple[dict[Cid, tuple[bytes, bytes]], set[Cid], list[tuple[Record, Record]]]:
-    """Compare a pack's records with the store.
+    """Compare a pack's records with the store, and return three collections.
 
-    Return the records to keep, the ids whose record or payload is not stored, and the absent records as pairs
-    of the sealed and the inner record.
+    The first has the records that should stay in the pack. The second has the ids of the records that are not
+    stored, or whose payload is not stored. The third has each record that is not stored, as a pair of its
+    encrypted and its decrypted form.
     """
     rows = select_from_values(
         db,
@@ -314,7 +333,11 @@ def _classify_records(
 def _find_erased(
     db: sqlite3.Connection, team: Team, records: Iterable[tuple[Record, Record]]
 ) -> dict[Cid, Cid]:
-    """Find the records that the store refuses as erased. The store stays unchanged, as they may be void."""
+    """Find which of a pack's records the store would refuse, because they were erased.
+
+    The check runs in a savepoint that is rolled back. The records may come from a pack that no longer counts,
+    so they must not change the store.
+    """
     erased = {}
     db.execute("SAVEPOINT asking")
     for outer, inner in records:

@@ -1,4 +1,8 @@
-"""The mailboxes that this machine uses: choosing a place, joining through one, and stopping."""
+"""Service for the mailboxes that this machine uses.
+
+A mailbox is a set of encrypted files through which a team syncs. Its "place" is the folder or server that
+stores the files. The user can choose a place, join a team through a mailbox, and stop using a mailbox.
+"""
 
 from __future__ import annotations
 
@@ -48,6 +52,7 @@ class MailboxService:
         self._env = deps.env
         self._people = deps.people
         self.boxes: dict[Mailbox, asyncio.Task[None] | None] = {}
+        """One `Mailbox` object for each storage location, with its task once that is started."""
         self._tasks = Tasks()
         self._change_lock = asyncio.Lock()
 
@@ -69,15 +74,22 @@ class MailboxService:
 
     @property
     def current_boxes(self) -> list[Mailbox]:
-        """The mailbox for each team's latest place. Replaced places are only read."""
+        """Each team's mailbox at its latest storage location.
+
+        Mailboxes at replaced locations are left out. Those are still read, but no longer written.
+        """
         return [box for box in self.boxes if not box.saved.is_replaced]
 
     def places_of(self, box: Mailbox) -> list[Mailbox]:
-        """List all mailboxes of the same team as `box`, including replaced places."""
+        """List the mailboxes of the same team as `box`, including those at replaced storage locations."""
         return [other for other in self.boxes if other is box or _is_same_team(other.saved, box.saved)]
 
     def _left_behind_address(self, box: Mailbox) -> str | None:
-        """Find the place that this admin has left without a move, unless a member has followed to `box`."""
+        """Find an earlier address of the mailbox that other members may still be using.
+
+        That happens if the user, as an admin, switched to the storage of `box` without announcing a move in
+        the team's log. Return None once another device has followed to the new storage.
+        """
         if box.updated_devices - {self._env.keys.device} or not (box.team and len(box.team.people) > 1):
             return None
         old_addresses = (old.saved.address for old in self.places_of(box) if old.is_left_without_move)
@@ -136,7 +148,7 @@ class MailboxService:
         )
 
     def find_ended(self, ref: str) -> Mailbox | None:
-        """Find an ended mailbox that is still read, because unread work waits there."""
+        """Find a mailbox that its team has ended, but that still holds work which nobody has read."""
         circle = self._find_known_circle(ref)
         return next((box for box in self.boxes if circle and box.saved.circle == circle.id), None)
 
@@ -205,7 +217,10 @@ class MailboxService:
         return await self.state(box)
 
     def _is_admins_new_place(self, box: Mailbox) -> bool:
-        """Tell whether an admin is leaving the team's place, and not just following a colleague."""
+        """Tell whether the user, as an admin, is the one who switches the team to the storage of `box`.
+
+        Return False if the user merely follows a switch that a colleague made.
+        """
         team = box.teams[0]
         keys = self._env.keys
         if keys.author not in team.admins or box.waits_until:
@@ -217,7 +232,11 @@ class MailboxService:
         return old.saved.address != box.saved.address and not (old.is_former_place or old.is_unconfirmed)
 
     def _check_not_other_teams(self, box: Mailbox, circle: AnyCircle) -> None:
-        """Raise a request to confirm if the place has letters of other teams only."""
+        """Ask the user to confirm if the storage seems to hold only another team's mailbox.
+
+        The letters (membership files) in the storage show whose mailbox it is. The question is raised as a
+        DomainError.
+        """
         address = box.saved.address
         log = box.team.log if box.team else ()
         covers = [entry.cover for entry in box.entries if entry.kind is FileKind.LETTER and entry.lock]
@@ -230,7 +249,10 @@ class MailboxService:
             )
 
     def _is_move(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
-        """Tell whether naming a place moves the mailbox. Raise DomainError if it may split the team."""
+        """Tell whether the user's choice of the storage of `box` moves the team's mailbox there.
+
+        Raise DomainError if the choice may split the team between two storage locations.
+        """
         team = box.teams[0]
         address = box.saved.address
         old = next((other for other in self.current_boxes if other.saved.circle == team.id), None)
@@ -293,9 +315,9 @@ class MailboxService:
     async def _try_place(
         self, saved: SavedMailbox, login: Login | None, *, may_create: bool
     ) -> AsyncIterator[Mailbox]:
-        """Open a place on trial, and read its letters.
+        """Open a storage location on trial, read its letters (membership files), and yield its mailbox.
 
-        The place replaces the team's present one only if the `async with` block succeeds.
+        The new location replaces the team's present location only if the `async with` block succeeds.
         """
         keys_folder = self._deps.keys_folder
         address, address_login = await asyncio.to_thread(check_address, saved.address, self._env.home)
@@ -339,7 +361,10 @@ class MailboxService:
                     await other.replace_login(login)
 
     async def _is_login_accepted(self, address: str, login: Login) -> bool:
-        """Tell whether a place accepts a login. A server may have a different password for each folder."""
+        """Tell whether the storage at `address` accepts a login.
+
+        A server may have a different password for each folder.
+        """
         place = open_place(address, login, self._env, self._deps.config)
         try:
             await place.list()
@@ -354,7 +379,7 @@ class MailboxService:
         await self._remove_mailbox(box)
 
     async def _remove_mailbox(self, box: Mailbox) -> None:
-        """Forget a place. Its files stay for the other members."""
+        """Stop using a mailbox on this machine. Its files stay in the storage for the other members."""
         if box not in self.boxes:
             return
         if (task := self.boxes.pop(box)) and task is not asyncio.current_task():
@@ -376,7 +401,10 @@ class MailboxService:
         return False
 
     async def _write_mailbox_change(self, circle: AnyCircle, hint: str, *, moves: bool = False) -> None:
-        """Write the mailbox's hint into the team's log. An empty hint ends the mailbox."""
+        """Write into the team's log the `hint`, which tells members where the mailbox is.
+
+        An empty hint ends the mailbox.
+        """
         move = [acts.SetMailbox(hint, moves=True)] if moves else []
 
         def work(db: sqlite3.Connection) -> list[Record]:
@@ -417,6 +445,9 @@ def _checked_hint(hint: str) -> str:
 
 
 def _default_hint(address: str) -> str:
-    """Describe a place for the members. A folder has another path on each of their machines."""
+    """Build the text that tells members where the mailbox is: a server's address, or a folder's name.
+
+    A folder's path is left out, since the path differs on each member's machine.
+    """
     hint = address if is_server(address) else f'the shared folder "{Path(address).name or address}"'
     return hint.encode(errors="replace")[: acts.MAX_HINT_BYTES].decode(errors="ignore")

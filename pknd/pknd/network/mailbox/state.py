@@ -1,4 +1,7 @@
-"""A mailbox's state for the front ends, and the services that it needs. Every daemon loads this module."""
+"""A mailbox's state as the front ends show it, and the services that a mailbox depends on.
+
+Every daemon loads this module.
+"""
 
 from __future__ import annotations
 
@@ -27,39 +30,51 @@ from pknd.storage.environment import Environment
 
 @value_class
 class MailboxState:
-    """The state of a team's mailbox, as the user is shown it.
-
-    Times are in ms since 1970. `address` is None if this machine has no place for the mailbox.
-    """
+    """The state of a team's mailbox, as shown to the user. Times are in ms since 1970."""
 
     circle: str | None
     name: str
     hint: str | None = None
+    """The text in the team's log that tells members where the mailbox is."""
     address: str | None = None
+    """The folder or server that stores the mailbox, or None if this machine has none set."""
     last_round: int | None = None
     problem: str | None = None
     waits_until: int | None = None
-    """The time until which rounds wait for other letters, because one letter removes an admin."""
+    """The time until which syncing waits, because a letter (a membership file) removes an admin.
+
+    The wait lets the letters of other members arrive.
+    """
     halted_by: tuple[AuthorId, ...] = ()
-    """The members whose letters leave this device out, which stops it from posting."""
+    """The members whose letters (membership files) omit this device, which stops it from posting."""
     files: int = 0
     bytes: int = 0
     last_receipt: int | None = None
+    """When another member was last heard from through the mailbox."""
     pending_removals: tuple[AuthorId, ...] = ()
     removal_vanished: bool = False
+    """Whether the file with the user's removal of a member vanished before any member confirmed it."""
     moved: bool = False
+    """Whether the team has moved its mailbox away from the storage that this machine used."""
     unconfirmed: bool = False
+    """Whether an admin has updated the mailbox, and may now be using another storage location."""
     left_behind: str | None = None
-    """The address that this admin has left without a move, and that members may still use."""
+    """An earlier address of the mailbox that members may still use.
+
+    The user, as an admin, switched away from that address without announcing a move.
+    """
     followed: tuple[AuthorId, ...] = ()
-    """The other members who have followed the last move to the new place."""
+    """The other members who have written to the mailbox's new location since its last move."""
     not_followed: tuple[AuthorId, ...] = ()
+    """The other members who have not yet written to the mailbox's new location since its last move."""
     unreadable: int = 0
+    """The number of files that repeatedly could not be read."""
     held_back: tuple[str, ...] = ()
     """Descriptions of the user's items that are too large for the mailbox."""
     guests: tuple[LateGuest, ...] = ()
+    """The people who ask to join with an expired invitation link, so that an admin must decide."""
     undecided: tuple[str, ...] = ()
-    """Descriptions of the unread work and the join requests that wait for the user's decision."""
+    """Descriptions of what awaits the user's decision: former members' unread work, and requests to join."""
 
 
 @value_class
@@ -79,7 +94,7 @@ class MailboxDependencies:
 
 
 def state_from_log(view: PeopleView, circle: AnyCircle) -> MailboxState:
-    """Describe a mailbox by the team's log alone. A section has that of its team."""
+    """Build a mailbox's state from the team's log alone. A section uses the mailbox of its team."""
     team = view.circles.get(followed_team(circle) or circle.id, circle)
     return MailboxState(
         team.id, circle_label(view, team), team.mailbox_hint if isinstance(team, Team) else None

@@ -36,14 +36,17 @@ from pknd.storage.store.social.mailboxes import save_file_entries
 T = TypeVar("T")
 
 _MAX_FAILURES = 3
-"""Number of failed fetches that ends a round. Those files then wait, so the next round reaches the others."""
+"""Number of failed fetches after which a sync round stops.
+
+The files that failed are skipped for a while, so that the next round gets to the other files.
+"""
 _PLACEHOLDER_NAME = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
 """The name that a sync client gives to a file which it has not downloaded."""
 _KEEP_FILES_HINT = "let your sync program keep the folder on this computer, or the server hand out .pkn files"
 
 
 class MailboxStorage:
-    """A mailbox's place, together with the catalogue of what this machine knows about its files."""
+    """A mailbox's folder or server, together with this machine's catalogue of the files there."""
 
     def __init__(self, env: Environment, place: Place, catalogue: Catalogue, device_record: bytes) -> None:
         self._env = env
@@ -61,7 +64,7 @@ class MailboxStorage:
         return list(self.catalogue.entries.values())
 
     async def refresh_listing(self) -> list[CatalogueEntry]:
-        """List the place, and return the entries of the files that are lost."""
+        """List the files in the storage, update the catalogue, and return the entries of lost files."""
         sizes = await self.place.list()
         entries = self.catalogue.entries
         matches = filter(None, map(_PLACEHOLDER_NAME.fullmatch, sizes))
@@ -79,7 +82,7 @@ class MailboxStorage:
     def unreadable_files(self) -> list[CatalogueEntry]:
         """List the files that repeatedly could not be read.
 
-        One failure may only mean that a member deleted one.
+        A single failure does not count, since a member may just have deleted the file.
         """
         now = self._env.now()
         return [
@@ -106,7 +109,7 @@ class MailboxStorage:
         return PlaceError(PlaceFailure.UNREADABLE, failure.message if failure else message, _KEEP_FILES_HINT)
 
     async def probe(self) -> None:
-        """Check that the place lists a new file and returns its content. Raise PlaceError if not."""
+        """Write a test file, and check that the storage lists and returns it. Raise PlaceError if not."""
         data = self._env.random_bytes(16)
         await self.place.write(name := f"probe-{data.hex()}.pkn", data)
         try:
@@ -135,7 +138,7 @@ class MailboxStorage:
             }
 
     async def fetch(self, entry: CatalogueEntry) -> bytes | None:
-        """Read a file of the listed size. Return None if that fails for now."""
+        """Read a file. Return None if the read fails, or if the size differs from that in the listing."""
         self.failures.pop(entry.name, None)
         try:
             data = await self.place.read(entry.name, entry.size)
@@ -186,7 +189,10 @@ class MailboxStorage:
         )
 
     async def check_own_files(self) -> None:
-        """Mark this device's files that were damaged in place. The rules then write them again."""
+        """Re-read files that this device wrote, and mark those that were damaged in the storage.
+
+        The sync rules then write the marked files again.
+        """
         now = self._env.now()
         for entry in files_to_check(self.entries, self._env.keys.device, now):
             if (data := await self.fetch(entry)) is not None:
@@ -196,7 +202,7 @@ class MailboxStorage:
                 )
 
     async def read_messages(self, cover_secrets: Collection[bytes]) -> None:
-        """Read the new receipts, knocks and refusals into the catalogue."""
+        """Read the new receipts, join requests ("knocks") and refusals of them into the catalogue."""
 
         def read(envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, None]:
             if (secret := envelope.lock.find_cover_secret(cover_secrets)) is None:
@@ -220,7 +226,10 @@ class MailboxStorage:
     async def write(
         self, kind: FileKind, cover: Cover, seal: Callable[[FileSigner, bytes], bytes]
     ) -> CatalogueEntry:
-        """Seal a file in a thread and write it. The caller completes its entry and catalogues it."""
+        """Encrypt a file with `seal` in a thread, write it to the storage, and return its catalogue entry.
+
+        The caller must complete the entry and put it into the catalogue.
+        """
 
         def work() -> tuple[str, bytes]:
             data = seal(self.signer, self._env.random_bytes(KEY_BYTES))
@@ -242,7 +251,10 @@ class MailboxStorage:
         self.catalogue.put(replace(entry, message=message))
 
     async def delete(self, names: Collection[str]) -> None:
-        """Delete files. Failures are only recorded, since a storage that forbids deletion still works."""
+        """Delete files. Record failures instead of raising them.
+
+        A mailbox still works on a storage that forbids deletion.
+        """
         failure_count = 0
         for name in sorted(names, key=self.failures.__contains__):
             try:

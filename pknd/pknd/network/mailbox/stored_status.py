@@ -1,4 +1,7 @@
-"""The results of a mailbox's last rounds. They are stored, since the storage may be away after a start."""
+"""The results of a mailbox's last sync rounds.
+
+The results are saved in the database, since the mailbox's storage may be unreachable after a restart.
+"""
 
 from __future__ import annotations
 
@@ -18,22 +21,30 @@ class MailboxStatus:
     """
 
     halted_by: set[AuthorId] = field(default_factory=set)
-    """The members whose letters leave this device out, which stops it from posting."""
+    """The members whose letters (membership files) omit this device, which stops it from posting."""
     last_receipt: int | None = None
+    """When another member was last heard from through the mailbox, in ms since 1970."""
     held_back: dict[str, dict[Cid, str]] = field(default_factory=dict)
     """For each circle, the user's records that are too large for the mailbox, each with the reason."""
     guests: dict[AuthorId, LateGuest] = field(default_factory=dict)
+    """The people who ask to join with an expired invitation link, so that an admin must decide."""
     locked_by: set[AuthorId] = field(default_factory=set)
-    """The former members whose packs this admin cannot open."""
+    """The former members who left packs (files of records) that the user, as an admin, cannot decrypt."""
     erased_with: set[AuthorId] = field(default_factory=set)
-    """The former members whose unread packs keep an erased record in the storage."""
+    """The former members whose unread packs (files of records) still contain a record that was erased."""
     dropped: dict[AuthorId, int] = field(default_factory=dict)
-    """The people whose removed devices left unread packs, each with the time when that was noticed."""
+    """The people whose removed devices left unread packs (files of records), and when that was noticed."""
     vanished: dict[Cid, tuple[AuthorId, int]] = field(default_factory=dict)
-    """The records that left the storage while waiting for a decision, with author and time of noticing."""
+    """The records that disappeared from the storage while they awaited an admin's decision.
+
+    Each value is the record's author, and the time at which the loss was noticed.
+    """
     is_read_since_move: bool = False
     is_login_good: bool = False
-    """Whether the server refuses this place, but has since accepted the same password for another."""
+    """Whether the password is right although the server refused it for this mailbox.
+
+    That is known once the server has accepted the same password for another mailbox.
+    """
 
 
 def read_status(db: sqlite3.Connection, mailbox: int) -> MailboxStatus:

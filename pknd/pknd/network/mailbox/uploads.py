@@ -24,8 +24,9 @@ class UploadLimit:
 
     def __init__(self) -> None:
         self.pack_bytes: int | None = None
+        """The size limit for a pack (a file of records), or None if none has been learned."""
         self.refused_ids: set[Cid] = set()
-        """The records that are posted without their payloads, which the storage refused."""
+        """The records whose payloads the storage refused as too large. They are posted without payloads."""
         self._reset_at = 0
 
     def expire(self, now: int) -> None:
@@ -36,7 +37,10 @@ class UploadLimit:
             self._reset_at = now
 
     def lower_limit(self, local_state: MailboxLocalState, plan: PackPlan) -> bool:
-        """Lower the limit after a pack was refused. Return whether the next plan will be smaller."""
+        """Lower the limit after the storage refused a pack (a file of records) as too large.
+
+        Return whether the next pack will be smaller.
+        """
         if len(plan.records) == 1 and not plan.replaces:
             [cid] = plan.records
             if (

@@ -11,24 +11,37 @@ from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 Address = tuple[str, int]
 
 MAX_LEARNED_ADDRESSES = 8
-"""Most unpinned addresses that are kept: this many that have worked, and this many that have not."""
+"""Limit on a peer's unpinned addresses, which are those that may be evicted.
+
+The limit applies separately to the addresses that have worked, and to those that never have.
+"""
 PUBLIC = "public"
+"""The origin of an address that the peer states as its own public address."""
 INVITATION = "invitation"
+"""The origin of an address that came with an invitation."""
 _PINNED_ORIGIN_RANKS = {PUBLIC: 1, INVITATION: 2, "manual": 3}
-"""The ranks of the origins whose addresses are never evicted. An address keeps its highest origin."""
+"""The origins (sources) that pin an address, so that it is never evicted, each with a rank.
+
+An address that was learned from several origins keeps the origin with the highest rank.
+"""
 
 
 @value_class
 class AddressEntry:
-    """An address with its last success and failure, in ms since 1970."""
+    """A peer's address, with the times of its last successful and last failed dial in ms since 1970."""
 
     address: Address
     origin: str
+    """How the address was learned, such as "mdns" or "manual"."""
     last_success: int | None = None
     last_failure: int | None = None
     failure: DialFailure | None = None
     is_failing: bool = False
-    """Whether the last dial failed. The two times cannot tell that, since the clock may have been set."""
+    """Whether the last dial failed.
+
+    Comparing `last_success` with `last_failure` cannot tell, since the clock may have been changed between
+    them.
+    """
 
     @property
     def is_pinned(self) -> bool:
@@ -36,13 +49,11 @@ class AddressEntry:
 
 
 class AddressBook:
-    """The known addresses of one peer.
-
-    `entries` has the best address first. It is replaced as a whole, since threads read it.
-    """
+    """The known addresses of one peer."""
 
     def __init__(self) -> None:
         self.entries: tuple[AddressEntry, ...] = ()
+        """The addresses, best first. The tuple is replaced as a whole, since other threads read it."""
         self.wrong_addresses: set[Address] = set()
         """Learned addresses at which another device answered. They are skipped until added again."""
         self.public_address: Address | None = None
@@ -88,9 +99,10 @@ class AddressBook:
         self.add([AddressEntry(address, PUBLIC)] if address else [])
 
     def is_unproven(self, address: Address) -> bool:
-        """Tell whether only an invitation ties an address to this peer.
+        """Tell whether an address came from an invitation, and has never worked for this peer.
 
-        A team's link also has the addresses of other machines.
+        Such an address may not be the peer's, since a team's invitation link also lists addresses of other
+        machines.
         """
         return any(
             entry.address == address and entry.origin == INVITATION and not entry.last_success

@@ -13,10 +13,10 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.social.peers import record_violation, refused_devices
 
 FIRST_BAN_MS = 60_000
-"""Length of the ban after a first fault.
+"""Length of the ban after a device's first protocol violation.
 
-It is long enough that a fault cannot be repeated for free, and short enough that two versions with a bug
-between them lose little.
+The ban is long enough that repeating a violation has a cost. It is short enough that little is lost if the
+cause is an incompatibility between two pkn versions.
 """
 MAX_BAN_MS = 24 * 3_600_000
 FORGIVEN_AFTER_MS = 7 * 24 * 3_600_000

@@ -19,8 +19,9 @@ _MAX_NAMED_DEVICES = 3
 class ClockMonitor:
     """Monitor of how far this machine's clock differs from the clocks of other devices.
 
-    Each clock is kept as its origin, the time that it showed when this machine's monotonic clock was at zero.
-    So this machine's clock agrees at once when it is corrected.
+    Each clock is stored as its "origin": the time that the clock showed when this machine's monotonic clock
+    was at zero. Origins do not depend on this machine's wall clock. So when the user corrects that clock, the
+    difference disappears at once.
     """
 
     def __init__(self, env: Environment, people: CurrentView, network: Network) -> None:
@@ -29,7 +30,10 @@ class ClockMonitor:
         self._network = network
         self._reported_origins: dict[DeviceId, int] = {}
         self._agreed_origins: dict[DeviceId, int] = {}
-        """This clock's own origin at the moment when each device last named about the same hour."""
+        """Assumed clock origins of the devices that reported only an hour, and about the right one.
+
+        Each value is the origin that this machine's own clock had at the time of the report.
+        """
         self._newest_receipts: dict[str, tuple[int, AuthorId, DeviceId]] = {}
         self._last_origin = self._own_origin()
 
@@ -39,7 +43,10 @@ class ClockMonitor:
         self._reported_origins[device] = time_ms - self._elapsed_ms()
 
     def record_comparison_hour(self, device: DeviceId, instant: int) -> None:
-        """Record the hour that a device named for a comparison. It reveals only errors of several hours."""
+        """Record the full hour that a device named when it began a sync comparison.
+
+        That hour comes from the device's clock, but reveals only errors of several hours.
+        """
         if device in self._reported_origins:
             if (
                 abs(comparison_instant(self._reported_origins[device] + self._elapsed_ms()) - instant)
@@ -56,7 +63,10 @@ class ClockMonitor:
         self._agreed_origins[device] = self._own_origin()
 
     def record_receipt_time(self, circle: str, time_ms: int, author: AuthorId, device: DeviceId) -> None:
-        """Record the newest receipt of another person in a circle's mailbox. Members renew theirs daily."""
+        """Record the date of the newest receipt file that another person wrote to a circle's mailbox.
+
+        Members renew their receipts daily, so the date is evidence of the present time.
+        """
         if self._newest_receipts.get(circle) != (time_ms, author, device):
             self._env.store.changes.notify(Topic.CLOCKS)
         self._newest_receipts[circle] = (time_ms, author, device)
@@ -73,7 +83,10 @@ class ClockMonitor:
         return abs(before - self._last_origin) > MAX_AHEAD_MS
 
     def agreeing_devices(self) -> dict[DeviceId, AuthorId]:
-        """Find the known people's devices that show this clock to be about right, unless most disagree."""
+        """Find the devices of known people whose clocks roughly agree with this machine's clock.
+
+        Return no devices if most connected devices disagree with this machine's clock.
+        """
         if abs(self.offset_ms() or 0) > HOUR_MS:
             return {}
         known = self._people.view.neighbours
@@ -90,7 +103,10 @@ class ClockMonitor:
         return {device: author for device, author in agreeing.items() if author in known}
 
     def offset_ms(self) -> int | None:
-        """Measure how far this clock is ahead of most devices (negative: behind); None if it is neither."""
+        """Measure how far this machine's clock is ahead of the clocks of most devices.
+
+        The result is negative if this clock is behind. It is None if no majority shows a notable difference.
+        """
         offsets = self._offsets()
         # A device that has named only the hour has no say on minutes.
         coarse_offset = _majority_offset(offsets.values(), HOUR_MS)
@@ -143,7 +159,10 @@ class ClockMonitor:
         )
 
     def refusal_warnings(self, people: Collection[AuthorId]) -> list[str]:
-        """List a warning for each device of `people` that refuses new records from here as dated ahead."""
+        """List a warning for each device of `people` whose clock is far behind this machine's.
+
+        Such a device refuses this machine's new records, because they seem to be dated in the future.
+        """
         return [
             f"the clock of {self._device_label(device)} is {_describe_offset(-offset)} this one;"
             " it ignores this change until the wrong clock is corrected"
@@ -152,9 +171,9 @@ class ClockMonitor:
         ]
 
     def _offsets(self) -> dict[DeviceId, int]:
-        """Measure how far this clock is ahead of each connected device.
+        """Measure how far this machine's clock is ahead of the clock of each connected device.
 
-        Strangers' devices count only if no known person's device is among them.
+        Strangers' devices are included only if no known person's device has reported its time.
         """
         own_origin = self._own_origin()
         origins = self._agreed_origins | self._reported_origins
@@ -180,7 +199,10 @@ class ClockMonitor:
 
 
 def _majority_offset(offsets: Collection[int], threshold: int) -> int | None:
-    """Return the offset that more than half reach in one direction, if it is beyond `threshold`."""
+    """Return the largest clock offset that more than half of `offsets` reach, all with the same sign.
+
+    Return None unless its size exceeds `threshold`.
+    """
     ordered = sorted(offsets) or [0]
     low = ordered[(len(ordered) - 1) // 2]
     high = ordered[len(ordered) // 2]

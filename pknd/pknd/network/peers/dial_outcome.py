@@ -41,6 +41,7 @@ class DialOutcome(Enum):
 
     CONNECTED = auto()
     SELF = auto()
+    """The device that answered has this device's own key."""
     WRONG_DEVICE = auto()
     DUPLICATE = auto()
     REFUSED = auto()

@@ -1,8 +1,10 @@
 """Schedule of dials: which devices, at which addresses, and when. A state machine without I/O.
 
-Times are in seconds, and `random` returns a number from 0 to 1. A target is a device, or an mDNS instance
-whose device is not known yet. There is one dial at a time for each target and for each address of an
-instance, so a peer that was found in two ways is not dialled twice.
+Times are in seconds, and `random` returns a number from 0 to 1.
+
+A target is a device, or an mDNS instance whose device is not known yet. Each target has at most one dial in
+progress. An address of an unknown instance is also used by only one dial at a time. So a peer that was found
+in two ways is not dialled twice.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ from pknd.network.peers.address_book import Address, AddressBook, AddressEntry
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome, backoff_seconds
 
 Key = DeviceId | str
+"""The id of a dial target: a device's key, or the name of an mDNS instance whose device is unknown."""
 TargetChooser = Callable[[list[Key], list[Key], int], list[Key]]
 """Function that chooses which of the ready targets to dial.
 
@@ -23,10 +26,17 @@ Its arguments are the ready targets, the targets being dialled, and the number t
 """
 
 MAX_CONCURRENT_DIALS = 8
-"""Limit for newly announced targets, and separately for the rest, whose silence must not delay them."""
+"""Limit on dials in progress.
+
+Targets that mDNS has just announced get this many slots of their own, so that dials to unresponsive targets
+do not delay them.
+"""
 _MAX_EARLY_RETRIES = 4
 MAX_TARGETS = 2048
-"""Limit on devices and instances together. The stranger with the most failures is evicted first."""
+"""Limit on dial targets, counting both devices and mDNS instances.
+
+At the limit, the stranger with the most failed dials is evicted first.
+"""
 JITTER_SECONDS = 0.3
 """Random delay, since two devices that find each other at the same moment should not dial at the same
 moment."""
@@ -34,14 +44,17 @@ REFUSAL_BACKOFF_SECONDS = 300.0
 """Longest wait for the next dial after a refusal."""
 DUPLICATE_BACKOFF_SECONDS = 5.0
 SHORT_CONNECTION_SECONDS = 10.0
-"""A shorter connection counts as a failure."""
+"""Minimum duration of a successful connection. A connection that ends sooner counts as a failure."""
 _EVICTION_RANKS = {"inbound": 2, "mdns": 1}
 """Rank of a target by how it was found. A higher rank is evicted first."""
 
 
 @value_class
 class Dial:
-    """Order to try a target's addresses until one answers. Only `expected_device` may answer, if set."""
+    """Instruction to try a target's addresses until one answers.
+
+    If `expected_device` is set, an answer by any other device is a failure.
+    """
 
     key: Key
     addresses: tuple[Address, ...]
@@ -62,20 +75,26 @@ class Target:
     outcome: DialOutcome | None = None
     """Outcome of the last dial or connection."""
     should_retry_now: bool = False
-    """Whether its backoff was reset during the dial, so that the next dial need not wait."""
+    """Whether the backoff was reset while a dial was in progress, so that the next dial need not wait."""
     connected_at: float | None = None
-    """Time at which it answered a dial, while the connection lasts."""
+    """Time at which the target answered a dial. It is reset to None when that connection ends."""
     short_connections: int = 0
     """Number of consecutive connections that ended soon."""
     is_passed_over: bool = False
     """Whether the target is due, but other targets were preferred."""
     instance: str | None = None
     announced_at: float | None = None
-    """Time of its last announcement, unless it has left or was connected since."""
+    """Time of the target's last mDNS announcement.
+
+    It is reset to None when the target leaves the network, or a connection to the target ends.
+    """
     is_unanswered: bool = False
     """Whether a dial has failed since the target announced itself."""
     is_blocked: bool = False
-    """Whether it announced itself again after a failed dial, so has not just left without a goodbye."""
+    """Whether the target announced itself again after a dial to it had failed.
+
+    The target is then still on the network, and something such as a firewall blocks the dials.
+    """
 
     def forget_announcement(self) -> None:
         self.announced_at = None
@@ -100,7 +119,7 @@ class DialPlan:
         self._dialling: dict[Key, set[Address]] = {}
 
     def ensure_target(self, key: Key, found_by: str, now: float) -> Target:
-        """Return a target, which is added if it is new."""
+        """Return the target with this key. Add the target first if it is new."""
         if key not in self.targets:
             self._make_room()
             self.targets[key] = Target(found_by, now + JITTER_SECONDS * self._random())
@@ -116,7 +135,7 @@ class DialPlan:
     def on_announcement(
         self, name: str, device: DeviceId | None, addresses: Iterable[Address], now: float
     ) -> bool:
-        """Record an mDNS announcement, with its device if that was recognised.
+        """Record an mDNS announcement. `device` is the announcing device, or None if it is unknown.
 
         Return whether the instance or any of its addresses is new.
         """
@@ -147,14 +166,20 @@ class DialPlan:
             self.add_addresses(device, target.address_book.entries, target.found_by, now)
 
     def forget_instance(self, name: str) -> None:
-        """Forget an instance that has left. Its device stays, as it may be met elsewhere."""
+        """Forget an mDNS instance that has left the network.
+
+        The instance's device remains a target, since it may be reachable at another address.
+        """
         self.targets.pop(name, None)
         for target in self.targets.values():
             if target.instance == name:
                 target.forget_announcement()
 
     def due_unknown_instances(self, now: float) -> list[str]:
-        """List the unknown instances that are due, as they may be recognised by now."""
+        """List the mDNS instances that are due for a dial, and whose devices are unknown.
+
+        The caller tries again to identify them, since their devices may have become known.
+        """
         return [
             key
             for key, target in self.targets.items()
@@ -208,9 +233,9 @@ class DialPlan:
         }
 
     def _free_addresses(self, key: Key, now: float) -> tuple[Address, ...]:
-        """List a target's addresses at which no other dial may be reaching the same peer.
+        """List a target's addresses, except those at which another dial may be reaching the same peer.
 
-        If there are none, postpone the target by a second.
+        If no address is left, postpone the target by a second.
         """
         target = self.targets[key]
         busy_sets = [
@@ -229,7 +254,7 @@ class DialPlan:
         return addresses
 
     def on_address_failed(self, key: Key, address: Address, failure: DialFailure, wall_ms: int) -> None:
-        """Note the failure of one address, while the dial may go on."""
+        """Record that one address has failed. The dial may continue with the target's other addresses."""
         self._dialling.get(key, set()).discard(address)
         if key in self.targets and failure.outcome is not DialOutcome.DUPLICATE:
             self.targets[key].address_book.record_failure(address, failure, wall_ms)
@@ -283,7 +308,10 @@ class DialPlan:
             target.due_at = now + backoff_seconds(max(1, target.short_connections), self._random())
 
     def shorten_refusal_backoff(self, device: DeviceId, now: float) -> None:
-        """Shorten the backoff after a refusal. It stays long enough to let other devices have their turn."""
+        """Shorten the wait before the next dial to a device whose last connection was refused.
+
+        The wait stays long enough to let other devices have their turn.
+        """
         if (target := self.targets.get(device)) is not None:
             target.due_at = min(
                 target.due_at,
@@ -297,9 +325,10 @@ class DialPlan:
             self._reset_backoff(target, now)
 
     def retry_now(self, is_awaited: Callable[[DeviceId], bool], now: float) -> bool:
-        """End the backoff of the few awaited devices that were dialled longest ago.
+        """End the backoff early for a few of the devices for which `is_awaited` is true.
 
-        Return whether any awaited device was in backoff.
+        Devices with a pinned address come first, and then those that were dialled longest ago. Return whether
+        any awaited device was in backoff.
         """
         backed_off = [
             target

@@ -17,7 +17,10 @@ STAGGER_SECONDS = 0.25
 
 
 class DialAttempt(Protocol):
-    """One way to dial a peer. It calls `await_turn` before its handshake."""
+    """One way to dial a peer.
+
+    The attempt must await `await_turn` before its handshake, so that only one handshake runs at a time.
+    """
 
     def __call__(self, *, await_turn: AwaitTurn) -> Awaitable[Connection]: ...
 
@@ -27,9 +30,10 @@ async def race_dials(
     on_failure: Callable[[K, DialFailure], object],
     stagger: Callable[[K], float] = lambda key: STAGGER_SECONDS,
 ) -> Connection | None:
-    """Start the attempts in order, each after a delay or a failure, and return the first connection.
+    """Start the attempts one after another, and return the first connection that succeeds.
 
-    Return None if all attempts have failed.
+    The next attempt starts after the delay that `stagger` returns, or as soon as an attempt fails. Return
+    None if all attempts have failed.
     """
     # Of two handshakes at once, the peer might keep the one that this side cancels.
     handshake_lock = asyncio.Lock()

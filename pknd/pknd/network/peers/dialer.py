@@ -26,9 +26,15 @@ from pknd.network.peers.mdns import MAX_INSTANCES, FoundInstance, blinded_id
 _MIN_WAIT_SECONDS = 0.02
 _MAX_WAIT_SECONDS = 60.0
 _OUTDATED_DIAL_SECONDS = 1.0
-"""Time that an outdated dial may last from its start, since it may be about to succeed."""
+"""Minimum time that a dial runs before new addresses or a new network may cancel it.
+
+The dial may be just about to succeed.
+"""
 GUEST_GRACE_SECONDS = 20.0
-"""Time that a surplus stranger or newcomer stays connected, since they may have an invitation."""
+"""Time for which a stranger or a new peer stays connected although the limit on neighbours is reached.
+
+Such a peer may have come to use an invitation.
+"""
 
 
 class DialerNetwork(Protocol):
@@ -45,19 +51,11 @@ class DialerNetwork(Protocol):
         ...
 
     async def drop(self, device: DeviceId, reason: str) -> None:
-        """Close a connection that is one too many."""
+        """Close the connection to a device, because this machine has too many neighbours."""
 
 
 class Dialer:
-    """Dialer that keeps a good set of neighbours connected.
-
-    `clock` returns seconds, `wall_clock` ms since 1970, and `random` a number from 0 to 1. `known_devices`
-    lists the devices that were met before. `describe` returns the facts about a device that count for the
-    choice. Targets for which `is_excluded` is true are not dialled.
-
-    `on_wrong_device` is called with a device, an unproven address of it, and the other device that answered
-    there. `found_by` records how each dialled device was found.
-    """
+    """Dialer that keeps this machine connected to a good choice of peers, its neighbours."""
 
     def __init__(
         self,
@@ -75,13 +73,24 @@ class Dialer:
             None
         ),
     ) -> None:
+        """Create a dialer without targets.
+
+        `clock` returns seconds. `wall_clock` returns ms since 1970. `random` returns a number from 0 to 1.
+
+        `known_devices` lists the devices that were met before. `describe` returns the facts about a device by
+        which neighbours are chosen. A target is never dialled while `is_excluded` is true for it.
+
+        `on_wrong_device` is called when another device answers at an address that only an invitation vouched
+        for. Its arguments are the expected device, the address, and the device that answered.
+        """
         self._on_wrong_device = on_wrong_device
         self._is_excluded = is_excluded
         self.found_by: dict[DeviceId, str] = {}
+        """How each dialled device was found, such as "mdns" or "manual"."""
         self._own_device = own_device
         self._wall_clock = wall_clock
         self._dial_timers: dict[Key, tuple[asyncio.Timeout, float]] = {}
-        """The timer of each dial, and its earliest end by the event loop's clock."""
+        """For each dial in progress, the timeout that can cancel it, and the earliest loop time for that."""
         self._network = network
         self._clock = clock
         self._known_devices = known_devices
@@ -92,12 +101,16 @@ class Dialer:
         self._arriving_devices: set[DeviceId] = set()
         """Dialled devices not yet reported to `on_connected`. They already count as neighbours."""
         self._crowded_devices: set[DeviceId] = set()
+        """Known people's devices that were disconnected because one side had too many connections."""
         self._guest_deadlines: dict[DeviceId, float] = {}
         self._blinded_ids: FIFOCache[str, bytes] = FIFOCache(MAX_INSTANCES)
         self._instance_owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(
             MAX_INSTANCES
         )
-        """The device of each announcement, and the state of `_known_devices` when it was looked up."""
+        """Cache of the device behind each mDNS announcement, or None if no known device matched.
+
+        Each entry also notes the state of `_known_devices` at the lookup, to tell when to search again.
+        """
         self._awaited_devices: list[Collection[DeviceId]] = []
         self._round_ended = asyncio.Event()
         self._wake = Wakeup()
@@ -153,7 +166,10 @@ class Dialer:
             self._wake.set()
 
     def retry_all(self, *, has_moved: bool = False) -> None:
-        """Dial all targets soon. `has_moved` means a new network, so dials in progress are cut short."""
+        """Dial all targets soon.
+
+        `has_moved` means that this machine is on a new network. The dials in progress are then cancelled.
+        """
         self._plan.retry_all(self._clock())
         for key in self._dial_timers if has_moved else ():
             self._expire_dial(key)
@@ -176,7 +192,10 @@ class Dialer:
         return target is not None and target.outcome is DialOutcome.FAILED and not is_connected
 
     def settled_instances(self) -> set[str | None]:
-        """List the mDNS instances that need not answer again, since they are connected or no dial failed."""
+        """List the mDNS instances that need not answer the next query.
+
+        An instance need not answer if it is connected, or if its last dial did not fail.
+        """
         return {target.instance for key, target in self._plan.targets.items() if not self._is_unreached(key)}
 
     def unreached_targets(self) -> dict[Key, Target]:
@@ -196,7 +215,11 @@ class Dialer:
         self._admit_neighbour(device, may_be_guest=is_full)
 
     def _admit_neighbour(self, device: DeviceId, *, may_be_guest: bool) -> None:
-        """Add a device to the neighbours. An evicted neighbour is dropped, or stays briefly as a guest."""
+        """Add a device to the neighbours, which may evict a neighbour.
+
+        The evicted device is disconnected. If `may_be_guest`, a stranger or the new device itself stays
+        connected briefly, since it may have an invitation.
+        """
         self._arriving_devices.discard(device)
         evicted = self._neighbourhood.connected(self._describe(device))
         if isinstance(evicted, bytes):
@@ -210,8 +233,8 @@ class Dialer:
     def on_disconnected(self, device: DeviceId, *, refused: bool = False, crowded: bool = False) -> None:
         """Record the end of a connection. The next dial is soon, or later if one side refused the other.
 
-        `crowded` means that the connection was closed as one too many. If that device is near, it is dialled
-        again once no other near device is connected.
+        `crowded` means that one side closed the connection because it had too many. If the device belongs to
+        a known person, it is dialled again early once no other known person's device is connected.
         """
         self._neighbourhood.disconnected(device)
         self._surplus_devices.pop(device, None)
@@ -354,7 +377,10 @@ class Dialer:
         return None if connection is None else connection.peer.device
 
     def _recognise_device(self, instance: str, blinded: bytes) -> DeviceId | None:
-        """Find the device of an announcement. A search hashes every known device, so its result is kept."""
+        """Find the known device that made an mDNS announcement, or return None.
+
+        The result is cached, since the search hashes the key of every known device.
+        """
         owner, searched_state = self._instance_owners.get((instance, blinded), (None, None))
         if owner is None:
             known_devices = self._known_devices()

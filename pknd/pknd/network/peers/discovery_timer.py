@@ -10,7 +10,7 @@ from pknd.base.wakeup import Wakeup
 SEARCH_INTERVAL_SECONDS = 10.0
 USER_WAIT_SECONDS = 600.0
 RECHECK_SECONDS = 4 * SEARCH_INTERVAL_SECONDS
-"""Time that the mDNS queries need to show whether a neighbour has left."""
+"""Time that repeated mDNS queries need to show whether a peer has left the local network."""
 _MAX_INTERVAL_SECONDS = 3600.0
 
 

@@ -1,4 +1,4 @@
-"""Devices that were met, in this run or before, and their worth as neighbours."""
+"""Devices that this daemon has met, now or in an earlier run, and how useful each is to connect to."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pknd.social.people.service import People
 from pknd.storage.store.social.peers import MAX_PEERS
 
 MAX_DEVICES_WITH_AUTHORS = 256
-"""Limit on the devices for which pkn remembers whose records they store."""
+"""Limit on the cache that tells, for each device, which authors' records the device stores."""
 
 
 class KnownDevices:
@@ -66,7 +66,7 @@ class NeighbourCandidates:
         uninformed_members: Callable[[], frozenset[AuthorId]] = frozenset,
     ) -> None:
         self._uninformed_members = uninformed_members
-        """Members of a team that the user is no longer in, who may not have heard of a removal."""
+        """Function that returns the members of the user's former teams who may not know of a removal yet."""
         self._people = people
         self._sync = sync
         self._network = network

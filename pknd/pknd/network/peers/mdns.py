@@ -39,6 +39,7 @@ from pknd.network.peers.dial_outcome import ALLOW_NETWORK_ADVICE
 
 SERVICE_TYPE = "_pkn._tcp.local."
 BLINDED_BYTES = 8
+"""Length of the hash that `blinded_id` returns."""
 _NAME_BYTES = 8
 _HASH_PERSONALISATION = b"pkn mdns id    1"
 MAX_INSTANCES = 1024
@@ -50,7 +51,10 @@ _MAX_PENDING_RESOLVES = 256
 _MAX_ADDRESSES = 8
 _MAX_ANNOUNCED_IPV6 = 2
 ECHO_TIMEOUT_SECONDS = 5.0
-"""Time to wait for the daemon's own announcement to come back. It is sent three times within a second."""
+"""Time to wait until the daemon receives its own announcement from the network.
+
+The announcement is sent three times within a second.
+"""
 _STOP_TIMEOUT_SECONDS = 1.0
 _WILDCARD_HOSTS = (None, "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _LINK_LOCAL_PREFIX = "169.254."
@@ -90,7 +94,9 @@ def blinded_id(device: DeviceId, instance: str) -> bytes:
 
 
 class LocalDiscovery(RecordUpdateListener):
-    """mDNS service that announces this daemon and looks for others, on the interfaces that it listens on.
+    """mDNS service that announces this daemon and looks for other daemons.
+
+    The service uses the network interfaces that the daemon listens on.
 
     `on_found` is called on the event loop for each announcement of another instance. `on_lost` is called for
     each instance that says goodbye or stays silent.
@@ -151,9 +157,10 @@ class LocalDiscovery(RecordUpdateListener):
         return self._was_denied
 
     def is_denied(self) -> bool:
-        """Tell whether the system denies pkn access to the local network.
+        """Tell whether the operating system denies pkn access to the local network.
 
-        Without mDNS, nothing is sent until the probe after a failed dial has found a denial.
+        The check sends a multicast probe. If mDNS is off, the check sends nothing and returns False, unless
+        `probe_denial` has already found a denial after a failed dial.
         """
         return bool(self._instance_name or self._was_denied) and self.probe_denial()
 
@@ -177,8 +184,8 @@ class LocalDiscovery(RecordUpdateListener):
     def send_query(self, settled_instances: Collection[str | None] = ()) -> None:
         """Send an mDNS query that all instances but `settled_instances` should answer.
 
-        This daemon answers too, by multicast. So if only the peer can dial, it hears that the user is
-        waiting.
+        This daemon answers its own query too, by multicast. That matters if a connection works only from the
+        peer's side: the answer tells the peer that the user is waiting.
         """
         # zeroconf drops a packet that equals a recent one, even of another sender. So each question gets
         # an id, which its unicast reply repeats (RFC 6762, 6.7).
@@ -200,7 +207,10 @@ class LocalDiscovery(RecordUpdateListener):
             querier.async_send(query)
 
     async def read_interfaces(self, host: str | None) -> list[str]:
-        """Return the addresses that `host` stands for, and note them for the alerts. This sends nothing."""
+        """Return this machine's addresses that the listening address `host` covers.
+
+        Also remember whether they include a network, for the alerts. This method sends no packets.
+        """
         is_wildcard = host in _WILDCARD_HOSTS
         addresses = await asyncio.to_thread(discovery_addresses) if is_wildcard or host is None else [host]
         self._is_loopback_only = all(map(is_loopback, addresses))
@@ -211,7 +221,7 @@ class LocalDiscovery(RecordUpdateListener):
         return addresses
 
     async def start(self, host: str | None, port: int, *, announces: bool = True) -> None:
-        """Announce and browse; a network without multicast is logged, not fatal."""
+        """Announce this daemon and look for others. On a network without multicast, only log the failure."""
         self._instance_name = self._random_bytes(_NAME_BYTES).hex()
         self._own_names.append(f"{self._instance_name}.{SERVICE_TYPE}")
         self._port, self._subnets = port, _own_subnets()
@@ -271,7 +281,7 @@ class LocalDiscovery(RecordUpdateListener):
         return True
 
     async def stop(self) -> None:
-        """Say goodbye and listen no more."""
+        """Withdraw this daemon's announcement with an mDNS goodbye, and stop listening."""
         self._state = Announcement.OFF
         self._queriers.clear()
         await self._tasks.stop()
@@ -334,7 +344,11 @@ class LocalDiscovery(RecordUpdateListener):
 
 
 def interface_addresses(*, both_families: bool = False) -> list[str]:
-    """List where others may reach this machine: by IPv4, and by IPv6 on adapters without IPv4."""
+    """List the addresses at which others may reach this machine.
+
+    These are its IPv4 addresses, and an IPv6 address for each adapter without IPv4. With `both_families`, the
+    adapters that have IPv4 add an IPv6 address too.
+    """
     adapters = []
     for adapter in ifaddr.get_adapters():
         # Windows also lists the fixed address of an unplugged adapter. Plugging it in is then a change.
@@ -346,7 +360,7 @@ def interface_addresses(*, both_families: bool = False) -> list[str]:
 
 
 def discovery_addresses() -> list[str]:
-    """List the addresses for mDNS. An adapter with both families uses both (RFC 6762, 20)."""
+    """List the addresses for mDNS. An adapter that has both IPv4 and IPv6 uses both (RFC 6762, 20)."""
     return interface_addresses(both_families=True)
 
 
@@ -356,10 +370,12 @@ def has_network() -> bool:
 
 
 def choose_reachable(*adapters: Sequence[str]) -> list[str]:
-    """Choose the addresses to announce from each adapter's addresses. Use loopback if there is no other.
+    """Choose the addresses to announce, given one list of addresses for each network adapter.
 
-    A link-local address counts unless its own adapter has another of IPv4 (RFC 3927, 3). So neither
-    Wi-Fi nor the bridge of containers hides a direct cable.
+    Loopback addresses are chosen only if there are no others.
+
+    A link-local address is left out only if the same adapter has another IPv4 address (RFC 3927, 3). So a
+    direct cable between two computers is still announced beside Wi-Fi or a container bridge.
     """
     chosen = []
     loopback_addresses = []
@@ -405,7 +421,7 @@ def read_announcement(
 ) -> FoundInstance | None:
     """Parse an instance's announcement.
 
-    Return None if it is no pkn of a known version, or has no address that this machine can dial.
+    Return None if the instance is not a pkn of a known version, or has no address that this machine can dial.
     `loopback_only` means that this daemon listens on loopback alone.
     """
     properties = info.properties

@@ -12,11 +12,14 @@ from pknd.base import log
 from pknd.base.wakeup import Wakeup
 
 POLL_SECONDS = 5.0
-"""Time between polls. It leaves time for the announcement within 15 s of a change."""
+"""Time between polls. It is short enough for the daemon to announce itself within 15 s of a change."""
 _SETTLE_SECONDS = 0.3
-"""Wait after a reported change, since routes and further addresses follow a new address."""
+"""Delay after the system reports a network change. Routes and further addresses often appear just after."""
 SLEEP_THRESHOLD_SECONDS = 10.0
-"""Drift of the two clocks between two polls that means sleep, or a clock that was set."""
+"""Drift between the wall clock and the monotonic clock, within one poll interval, that counts as sleep.
+
+Setting the wall clock causes the same drift.
+"""
 
 REASON_ADDRESSES = "addresses"
 REASON_SLEPT = "slept"
@@ -33,7 +36,11 @@ class NetworkState:
     def detect_change(
         self, addresses: Iterable[str], *, wall: float, monotonic: float, expected_seconds: float
     ) -> str | None:
-        """Return what has changed since the last check, or None. That should be `expected_seconds` ago."""
+        """Return what has changed since the last check: `REASON_ADDRESSES`, `REASON_SLEPT` or None.
+
+        `expected_seconds` is the planned time between two checks. A much later check means that the machine
+        slept.
+        """
         current_addresses = frozenset(addresses)
         # Linux and macOS stop the monotonic clock during sleep. On other systems this check is late.
         sleep_seconds = (wall - self._wall_time) - (monotonic - self._monotonic_time)

@@ -1,4 +1,7 @@
-"""Repair of the user's records that are dated in the future, once a peer confirms the clock."""
+"""Repair of the user's records that are dated in the future.
+
+The repair waits until a peer's clock confirms that this machine's clock is now right.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ from pknd.storage.store.social.people import devices_of
 _CHECK_SECONDS = 60.0
 """Time between checks, since the user can correct the clock while peers stay connected."""
 _GATHER_SECONDS = 1.0
-"""Time for further peers to show their clocks, which may contradict the first."""
+"""Wait for more peers to report their time, since their clocks may contradict the first peer's clock."""
 _CATCH_UP_SECONDS = 30.0
 _BATCH_SIZE = 50
 _MAX_NAMED_ITEMS = 5
@@ -80,9 +83,9 @@ class DateRepairer:
                     await self._repair_items()
 
     async def alerts(self) -> list[Alert]:
-        """List alerts for clocks that disagree, and for changes that peers refuse as dated ahead.
+        """List alerts for clocks that disagree, and for the user's changes that are dated in the future.
 
-        The dates are judged by the peers' clocks.
+        Peers refuse such changes. The dates are judged by the peers' clocks.
         """
         env = self._env
         view = self._people.view
@@ -115,7 +118,11 @@ class DateRepairer:
         return self._clocks.alerts() + await env.store.read(work)
 
     def _old_release_alerts(self, db: sqlite3.Connection, latest_allowed: int) -> list[Alert]:
-        """Alert about people whose older release refuses a record that only the author key can sign again."""
+        """Build an alert about people whose older pkn ignores a future-dated change of the user's devices.
+
+        The record that adds or removes a device is not repaired automatically, since only the author key (the
+        user's identity key) can sign it again.
+        """
         view = self._people.view
         removal_query = "SELECT 1 FROM device_retraction WHERE author = ? AND time > ?"
         if has_joined_after(db, self._env.keys.device, latest_allowed):
@@ -131,9 +138,9 @@ class DateRepairer:
         return [Alert("dated-ahead", text, "ask them to update pkn")] if outdated_people else []
 
     async def _may_repair(self) -> bool:
-        """Tell whether a peer confirms this clock, and the store is not paused.
+        """Tell whether a peer's clock agrees with this machine's clock, and the store is not paused.
 
-        A clock that is behind makes all records look future-dated, so it needs a witness.
+        The peer's agreement is needed because a clock that is behind makes all records look future-dated.
         """
         env = self._env
         witnesses = self._clocks.agreeing_devices()
@@ -174,10 +181,13 @@ class DateRepairer:
 
 
 def _is_clock_confirmed(db: sqlite3.Connection, witnesses: Mapping[DeviceId, AuthorId], now: int) -> bool:
-    """Tell whether a device that agrees with this clock shows no sign of being behind too.
+    """Tell whether any of the `witnesses` can be trusted to confirm this machine's clock.
 
-    If both clocks are slow, that device's whole history lies in the future. If both were once fast, only a
-    short, distant stretch of it does.
+    A witness is a device whose clock agrees with this machine's clock. But both clocks may be behind. In that
+    case all of the witness's records seem to lie in the future, and the witness does not count.
+
+    The witness still counts if only a short stretch of its records lies far in the future. That means that
+    its clock was once ahead too.
     """
     query = "SELECT min(time), max(time) FROM record WHERE author = ? AND time > ? AND signer = ?"
     latest_allowed = now + REFUSED_AHEAD_MS

@@ -1,4 +1,4 @@
-"""Directory of peers for the control API, and upkeep of the store's rows about them."""
+"""Directory of peers for the control API, which also keeps the database's table of peers up to date."""
 
 from __future__ import annotations
 
@@ -103,7 +103,7 @@ class PeerDirectory:
         return tuple(join_address(host, self._network.port) for host in hosts)
 
     async def list_peers(self) -> Peers:
-        """List the peers for the user, and search more often since the user may be waiting for one."""
+        """List the peers for the user, and speed up the mDNS search, as the user may be awaiting a peer."""
         self._discovery_timer.renew()
         return await self.network_status()
 
@@ -130,8 +130,8 @@ class PeerDirectory:
     async def alerts(self) -> list[Alert]:
         """List alerts about what now prevents connections to peers.
 
-        An unreached neighbour is a fault only if it is a friend or colleague that seems blocked, as by a
-        firewall.
+        A device that is seen on the local network but not reached usually gets only a hint. It counts as a
+        fault if it belongs to a friend or colleague and seems to be blocked, for example by a firewall.
         """
         alerts = self._own_alerts()
         unreached = self._unreached_peers()
@@ -178,7 +178,7 @@ class PeerDirectory:
         return tuple(unreached)
 
     async def find_peer(self, ref: str) -> Peer:
-        """Find a device by the beginning of its key, by its name, or by its person."""
+        """Find a device by the beginning of its key, by its name, or by its owner's name."""
         self._discovery_timer.renew()
         all_peers = await self._read_peers()
         text = ref.casefold()
@@ -247,7 +247,8 @@ class PeerDirectory:
     ) -> None:
         """Remember a device that answered at an address that the user gave.
 
-        The surviving connection may be one that the device opened. Then only `address` says where it listens.
+        If both sides dialled, the connection that was kept may be the inbound one. Then only `address` says
+        where the device listens.
         """
         if address is not None or (connection.outbound and connection.route.kind is RouteKind.DIALLED):
             self._dialer.found_by[connection.peer.device] = "manual"
@@ -257,7 +258,8 @@ class PeerDirectory:
     async def remember_inviter(self, connection: Connection, addresses: Iterable[Address]) -> None:
         """Remember the device that answered an invitation, with all of the invitation's addresses.
 
-        The addresses are left out if dialling them would reveal what the setting reach hides.
+        The addresses are left out if dialling them would reveal this machine's address, which the setting
+        `reach` can forbid.
         """
         device = connection.peer.device
         is_dialled = connection.route.kind is RouteKind.DIALLED
@@ -274,10 +276,10 @@ class PeerDirectory:
     async def reassign_address(
         self, device: DeviceId, address: tuple[str, int], actual_device: DeviceId
     ) -> None:
-        """Move an invitation's address to the colleague's device that answers there.
+        """Move an invitation's address from `device` to `actual_device`, which answered at that address.
 
-        The address stays if a stranger answers, since a server that starts without its volume is a stranger
-        for a while.
+        This happens only if `actual_device` is a colleague's. If a stranger answered, nothing changes: a
+        server that starts without its data volume looks like a stranger for a while.
         """
         author = await self._env.store.read(lambda db: author_of(db, actual_device))
         view = self._people.view
@@ -297,7 +299,10 @@ class PeerDirectory:
         await self._env.store.write(work)
 
     async def load_saved_peers(self) -> None:
-        """Give the dialer the devices of earlier runs. Public addresses count only if reach is direct."""
+        """Give the dialer the devices that were saved in earlier runs.
+
+        Their public addresses are included only if the setting `reach` is "direct".
+        """
         rows = await self._env.store.read(peers)
         is_direct = self._config.config.reach == "direct"
         for row in reversed(rows):  # the devices met last come first
@@ -515,10 +520,10 @@ def fetching_status(progress: Progress) -> Fetching | None:
 
 
 def parse_address(text: str, default_port: int = DEFAULT_PORT) -> tuple[str, int]:
-    """Parse host and port of HOST[:PORT] or [IPv6][:PORT].
+    """Parse HOST[:PORT] or [IPv6][:PORT] into host and port.
 
     Raises:
-        DomainError: it is neither.
+        DomainError: the text has neither form.
     """
     host = text.strip()
     port = str(default_port)

@@ -41,7 +41,7 @@ _PMP_MAP_REPLY = struct.Struct("!10xHI")
 
 
 class PcpClient:
-    """PCP client. Only the holder of `nonce` can renew or end its lease."""
+    """PCP client. The router renews or ends a lease only for a request with the same `nonce`."""
 
     name = "PCP"
 

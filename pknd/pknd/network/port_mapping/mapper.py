@@ -30,17 +30,21 @@ from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.people import devices_of
 
 MAX_RENEWAL_SECONDS = 600.0
-"""Longest time between two requests, whatever the answer was. A restarted router forgets its leases."""
+"""Longest time between two requests to the router, however long the granted lease is.
+
+A router that restarts forgets its leases.
+"""
 _MIN_RENEWAL_SECONDS = 30.0
 _CLOSE_TIMEOUT_SECONDS = 1.0
-"""Longest time that the daemon waits for the router to close the port, as when it stops."""
+"""Longest time that the daemon waits for the router to close the port, for example at shutdown."""
 _FIRST_ANSWER_SECONDS = 8.0
-"""Longest time that an invitation waits for the router. All three protocols are tried in this time."""
+"""Longest time that making an invitation waits for the router. It is enough to try PCP, NAT-PMP and UPnP."""
 
 PROBLEM_NOT_ASKED = Notice(
     "the router is asked for a port once you invite or trust somebody, or are in a team",
     code=NoticeCode.PORT_NOT_ASKED,
 )
+"""The reason for a closed port while nobody is expected to connect, so that the router was not asked."""
 PROBLEM_NO_ANSWER = "the router does not open ports on request (UPnP, NAT-PMP, PCP)"
 PROBLEM_REFUSED = "the router refused to open a port"
 PROBLEM_SECOND_ROUTER = Notice(
@@ -51,8 +55,7 @@ PROBLEM_SECOND_ROUTER = Notice(
 class PortMapper:
     """Service that opens the daemon's port on the router, renews the lease, and closes the port at the end.
 
-    `problem` says why no port is open. It is also None if no port is needed or wanted. `is_needed` decides
-    that while the user has not set `open_port`.
+    If the user has not set `open_port`, the callback `is_needed` decides whether the port is opened.
     """
 
     def __init__(
@@ -64,6 +67,7 @@ class PortMapper:
         is_needed: Callable[[], Awaitable[bool]],
     ) -> None:
         self.problem: str | None = None
+        """Why no port is open. None if a port is open, or if the settings or the network call for none."""
         self._changes = changes
         self._config = config
         self._port = port
@@ -75,7 +79,10 @@ class PortMapper:
         self._was_needed = False
         self._pending_invitations = 0
         self._answered = asyncio.Event()
-        """Set while no request for a first answer is due or in progress."""
+        """Event that is set once the router has been asked about the port.
+
+        It is cleared when the need for the port changes. A new invitation waits for this event.
+        """
 
     @property
     def external_address(self) -> tuple[str, int] | None:
@@ -114,7 +121,7 @@ class PortMapper:
 
     @contextlib.asynccontextmanager
     async def open_for_invitation(self) -> AsyncIterator[None]:
-        """Keep the port open while an invitation is made, so that it can carry the external address."""
+        """Keep the port open while an invitation is made, so the invitation can name the external address."""
         self._pending_invitations += 1
         try:
             await self.recheck_need()

@@ -9,19 +9,22 @@ from pkn_protocol.values import value_class
 from pkn_system import system
 
 LEASE_SECONDS = 3600
-"""A port that a killed daemon left open closes after this time."""
+"""Lifetime that is requested for a port mapping. If the daemon is killed, the port closes after this time."""
 
 
 class NoAnswer(Exception):
-    """The router does not speak this protocol."""
+    """Error for a router that does not answer in the port mapping protocol that was tried."""
 
 
 class MappingRefused(Exception):
-    """The router understood, and did not open the port."""
+    """Error for a router that understood the request, but did not open the port."""
 
 
 class NoExternalAddress(MappingRefused):
-    """The router names no external address. miniupnpd does this if its own address is private."""
+    """Error for a router that reports no external address.
+
+    A router that runs miniupnpd does this if its external address is in a private range.
+    """
 
 
 @value_class

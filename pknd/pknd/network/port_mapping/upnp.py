@@ -1,4 +1,4 @@
-"""Client for UPnP internet gateway devices. It speaks to the router's address alone."""
+"""Client for UPnP internet gateway devices. It sends HTTP requests to no address but the router's."""
 
 from __future__ import annotations
 
@@ -27,17 +27,23 @@ from pknd.network.port_mapping.router import (
 )
 
 _GATEWAY_DEVICE_TYPE = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
-"""Devices of version 2 answer to this as well."""
+"""The UPnP device type to search for. Gateways of version 2 also answer a search for version 1."""
 _MAX_SEARCHES = 3
 _SEARCH_SECONDS = 1
 _TIMEOUT_SECONDS = 20.0
-"""Timeout for all requests together. Small routers take a second for each of their descriptions."""
+"""Timeout for all requests of one operation together.
+
+A small router takes a second to send each of the XML files that describe its services.
+"""
 _MAX_RESPONSE_BYTES = 256 * 1024
-"""A description has some 20 KiB."""
+"""Size limit of a router's HTTP response. The XML description of a router has about 20 KiB."""
 _ERROR_PORT_TAKEN = 718
 _ERROR_ONLY_PERMANENT = 725
 _MAX_TRIES = 8
-"""Limit on the ports to try. Other machines of the household may have the same port and the next ones."""
+"""Limit on the external ports to try, counting up from the preferred port.
+
+Other machines behind the same router may already have taken several of them.
+"""
 
 # The library logs a network that has gone as an error. That is normal on a laptop, and ends in NoAnswer.
 logging.getLogger("async_upnp_client.ssdp").setLevel(logging.CRITICAL)
@@ -89,7 +95,10 @@ class UpnpClient:
         raise MappingRefused("no port is free")
 
     async def _find_active_service(self) -> tuple[UpnpService, str]:
-        """Find the active connection's service, with its external address. Routers list unused ones too."""
+        """Find the UPnP service of the router's active internet connection, and its external address.
+
+        Routers also list the services of connections that are not in use.
+        """
         factory = UpnpFactory(RouterRequester(self._route.router), non_strict=True)
         device = await factory.async_create_device(await self._find_description_url())
         for service in device.all_services:

@@ -1,4 +1,7 @@
-"""Addresses of colleagues in a private network, so that a team there does not depend on one machine."""
+"""Exchange of colleagues' addresses within a private network.
+
+The members of a team can then dial each other, and do not all depend on one machine.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +19,17 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
 _MAX_ACCEPTED_ADDRESSES = 2 * m.MAX_COLLEAGUES
-"""Limit on the addresses that one person may name in a run. It bounds the dials that a liar can cause."""
+"""Limit on the addresses accepted from one person until the daemon restarts.
+
+The limit bounds the number of dials that a dishonest peer can cause.
+"""
 _SECONDS_PER_MEMBER, _MAX_COUNTED_MEMBERS = 1.0, 60
-"""The delay before dialling the next colleague grows with the team, so a crowd does not all dial at once."""
+"""The delay between two dials to colleagues: seconds per team member, and the most members that count.
+
+The delay grows with the team, so that the members of a large team do not all dial at once.
+"""
 _ENOUGH_COLLEAGUES = 8
-"""With this many connected colleagues, further addresses stay in reserve. Each connection costs idle CPU."""
+"""Number of connected colleagues at which no more are dialled. Even an idle connection costs CPU time."""
 
 
 class ColleagueAddresses:
@@ -46,23 +55,29 @@ class ColleagueAddresses:
         self._reports: dict[Connection, m.Present] = {}
 
     def dial_saved_colleagues(self) -> None:
-        """Dial the colleagues that were named in earlier runs."""
+        """Dial the colleagues whose addresses peers sent in earlier runs of the daemon."""
         for contact, listener in self._memory.received_addresses.items():
             if self._people.view.circles_with(contact.author):
                 self._dial(contact, listener)
 
     def may_share_with(self, connection: Connection) -> bool:
-        """Tell whether a peer may name this machine's address to colleagues, and theirs to this machine."""
+        """Tell whether this machine exchanges colleagues' addresses with a peer.
+
+        If so, the peer may pass this machine's address on to colleagues, and may send their addresses here.
+        """
         is_direct = self._config.config.reach == "direct" and connection.route.kind is RouteKind.DIALLED
         return is_direct and bool(self._shared_circles(connection))
 
     def _shared_circles(self, connection: Connection) -> list[frozenset[AuthorId]]:
-        """List the set of people of each circle that the user shares with a peer."""
+        """List the circles that the user shares with a peer, each as the set of its people."""
         circles = (circle.people for circle in self._people.view.circles.values())
         return [people for people in circles if connection.peer.author in people]
 
     def on_message(self, connection: Connection, message: m.Seek | m.Present) -> None:
-        """Keep a peer's message for later, since it may arrive before the news of a new member."""
+        """Keep a peer's message for `process_messages`.
+
+        The message may concern a new member of whom this machine has not heard yet.
+        """
         if isinstance(message, m.Seek):
             self._listing_consents[connection] = message.listed
         else:
@@ -75,7 +90,11 @@ class ColleagueAddresses:
         self._accept_addresses(connection, self._reports.pop(connection, m.Present()))
 
     def process_messages(self) -> None:
-        """Queue the colleagues that peers last named, and list the connected colleagues who consent."""
+        """Act on the latest message of each peer.
+
+        Queue the colleagues' addresses in those messages for dialling. Also store the address of each
+        connected colleague who allows this machine to share it.
+        """
         for connection, report in self._reports.items():
             self._accept_addresses(connection, report)
         for connection, has_consented in self._listing_consents.items():
@@ -92,7 +111,10 @@ class ColleagueAddresses:
             self._memory.shareable_addresses.pop(contact_of(connection.peer), None)
 
     def dial_next_due(self, now: float) -> float | None:
-        """Give the dialer the next named colleague, and return the seconds until another is due."""
+        """Pass the next queued colleague to the dialer, if the delay since the last one is over.
+
+        Return the seconds until the next colleague is due, or None if no more need dialling.
+        """
         connected = {connection.peer.device for connection in self._listing_consents}
         self._dial_queue = [
             colleague for colleague in self._dial_queue if colleague[0].device not in connected

@@ -1,4 +1,8 @@
-"""Further sockets to a connected peer, or through it: for blocks, and as the two halves of a pipe."""
+"""Opening of extra sockets beside the main connection to a peer.
+
+An extra socket carries the blocks of a file. Or it is one half of a pipe, which is a connection that a friend
+relays between two peers.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,10 @@ _LOCAL_TIMEOUT_SECONDS = 1.5
 
 
 class SocketOpener:
-    """Opener of sockets that end at a peer's listener, whichever side dials. Methods raise OSError."""
+    """Opener of extra sockets on which the peer acts as the server, whichever side has to dial.
+
+    Its methods raise OSError.
+    """
 
     def __init__(
         self,
@@ -41,7 +48,10 @@ class SocketOpener:
         self._tasks = tasks
 
     async def open_for_blocks(self, connection: Connection) -> socket.socket:
-        """Open a socket for blocks, by the same route as the peer's connection or else through a friend."""
+        """Open a socket to download the blocks of files from a peer.
+
+        Try the route of the existing connection first, and then a relay through a common friend.
+        """
         problem: OSError = Declined()
         if not connection.is_relayed:
             try:
@@ -54,20 +64,24 @@ class SocketOpener:
         raise problem
 
     async def connect_relayed(self, friend: Connection, contact: m.Contact) -> Connection:
-        """Connect to a device through a friend's pipe; also raises ChannelError."""
+        """Connect to a device, with `friend` as the relay. Raise OSError or ChannelError on failure."""
         route = Route(RouteKind.RELAYED, contact, contact_of(friend.peer))
         return await self._network.dial_over(await self._open_pipe(friend, m.Relay(contact.device)), route)
 
     async def connect_to_inviter(self, friend: Connection, secret: bytes) -> Connection:
-        """Connect through a friend's pipe to the maker of an invitation; also raises ChannelError."""
+        """Connect to the device that made the invitation with this `secret`, with `friend` as the relay.
+
+        Raise OSError or ChannelError on failure.
+        """
         request = m.Relay(proof=handle_proof(invitation_handle(secret), friend.peer.transcript))
         route = Route(RouteKind.RELAYED, relay=contact_of(friend.peer))
         return await self._network.dial_over(await self._open_pipe(friend, request), route)
 
     def answer_come(self, connection: Connection, request: m.Come) -> m.Arranged:
-        """Grant a `Come` request: open a socket to the peer, send the ticket, and act as the server on it.
+        """Grant a peer's `Come` request, which asks this machine to open another socket to the peer.
 
-        Raises `Declined` if the peer may not ask for this.
+        This machine sends the request's ticket (a one-time token) on the new socket, and then acts as the
+        server there. Raise `Declined` if the peer may not ask for this.
         """
         if request.caller is None:
             # This dials only what this side has dialled before, so a stranger may ask for it too.

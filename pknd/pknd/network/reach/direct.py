@@ -1,4 +1,8 @@
-"""Direct connections: two sides exchange offers of addresses, then dial them and punch through routers."""
+"""Direct connections between two machines behind routers.
+
+Each side sends the other an "offer", a list of its addresses. Both sides then dial those addresses, and try
+TCP hole punching.
+"""
 
 from __future__ import annotations
 
@@ -31,23 +35,32 @@ from pknd.network.reach.sockets import (
 )
 
 RELAY_FALLBACK_SECONDS = 0.25
-"""Time after the exchange of offers at which a pipe is tried too, unless a direct socket is open."""
+"""Time to wait for a direct socket after addresses were exchanged, before a relay is tried as well."""
 OFFER_BURST, OFFER_RATE = 32, 0.1
-"""Rate limit on one person's offers. It bounds the packets that a liar can aim at others."""
+"""Rate limit on the address offers from or through one person: the burst size, and offers per second.
+
+The limit bounds the packets that a dishonest peer can make this machine send to third parties.
+"""
 CALLER_BURST, CALLER_RATE = 8, 0.05
-"""Rate limit on one caller's share of the offers that an introducer passes on."""
+"""Rate limit on the address offers that one introducer (a common friend) forwards from a single caller.
+
+The values are the burst size, and offers per second.
+"""
 _HEAD_START_SECONDS = 0.02
-"""Head start of the better route: the local network before the internet, a listener before a punch."""
+"""Head start that the better of two routes gets.
+
+The local network is preferred to the internet. An ordinary dial is preferred to hole punching.
+"""
 _CALL_BACK_SECONDS = 0.1
-"""Delay before the called side dials too, so that two connections seldom result."""
+"""Delay before the called side dials the caller too. The delay makes a duplicate connection rare."""
 
 _Attempt = tuple[RouteKind, Callable[[], Awaitable[socket.socket]]]
 
 
 class DirectConnector:
-    """Maker of direct connections, as caller or as called side.
+    """Maker of direct connections to peers behind routers, as the caller or as the called side.
 
-    The caller is the TLS client on a punched connection.
+    On a connection made by hole punching, the caller is the TLS client.
     """
 
     def __init__(
@@ -81,7 +94,9 @@ class DirectConnector:
         punching: bool,
         on_slow: Callable[[], None] = lambda: None,
     ) -> None:
-        """Try to connect directly, arranged through an introducer or over a relayed connection.
+        """Exchange addresses with `contact` over `connection`, and try to connect to it directly.
+
+        `connection` leads to an introducer (a common friend), or is a relayed connection to `contact` itself.
 
         `on_slow` is called if no socket is open after `RELAY_FALLBACK_SECONDS`. Raises OSError.
         """
@@ -114,7 +129,7 @@ class DirectConnector:
             self._memory.record_punch(contact.device, worked=self.is_direct(contact.device))
 
     async def punch_extra_socket(self, connection: Connection) -> socket.socket:
-        """Punch a further socket to a peer whose connection was punched. Raises OSError."""
+        """Open another socket by hole punching, to a peer that was reached that way. Raises OSError."""
         with reserve_port() as reserved:
             own_offer = self._addresses.make_offer(reserved.getsockname()[1], include_local=False)
             peer_offer = (await self._requests.ask(connection, m.Meet(own_offer))).offer
@@ -123,9 +138,9 @@ class DirectConnector:
             )
 
     def answer_offer(self, connection: Connection, request: m.Meet) -> m.Arranged:
-        """Answer an offer with this machine's own, and start connecting once the caller has it.
+        """Answer a caller's offer of addresses with this machine's addresses, and start connecting.
 
-        Raises `Declined`.
+        Connecting starts when the answer should have reached the caller. Raises `Declined`.
         """
         self._check_consent(connection, request.caller)
         contact = request.caller or contact_of(connection.peer)

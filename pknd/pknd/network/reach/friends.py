@@ -1,4 +1,8 @@
-"""The user's consent to introductions: whom to meet, through which peers, and those peers' reports."""
+"""The user's consent to introductions, in which a common friend helps two machines to connect.
+
+This module decides whom this machine wants to meet, and which peers may act as introducers. It also keeps
+each introducer's report of who is online.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import saved_invitations
 
 _USED_INVITATION_MS = 24 * 3_600_000
-"""Time that a used invitation stays registered, since its guest may have missed the answer."""
+"""Time for which introducers still accept an invitation after it was used.
+
+The invited person may have missed the answer, and try again.
+"""
 
 
 class Friends:
@@ -31,15 +38,24 @@ class Friends:
         self._people = people
         self._memory = memory
         self._invitation_handles: dict[bytes, tuple[int, str | None]] = {}
-        """For each own invitation's handle, until when (ms) it admits a guest, and into which circle."""
+        """The user's invitations by handle, which is a hash of the invitation's secret.
+
+        Each value is the time (ms) until which the invitation admits a guest, and the circle that it is for.
+        """
         self._wanted_cache: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Connection, m.Present] = {}
         self._lookup_hashes: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
-        """Cache of the people to look up at each peer, and their hashes. Each event needs all of them."""
+        """Cache of the people whom each peer is asked to introduce, and of the hashes that name them.
+
+        Without the cache, every event would compute all the hashes again.
+        """
 
     @property
     def allows_direct(self) -> bool:
-        """Whether this machine shares and dials addresses. A machine that listens on loopback does not."""
+        """Whether this machine may reveal its addresses to peers, and dial the addresses that they offer.
+
+        False if the machine listens only on loopback.
+        """
         return self._config.config.reach == "direct" and not self._listens_locally
 
     @property
@@ -51,7 +67,10 @@ class Friends:
         return self.allows_direct or self._config.config.reach == "relayed"
 
     async def read_invitations(self) -> None:
-        """Load the invitations that introducers have to know, and note the guests who joined by them."""
+        """Load the user's invitations whose guests may arrive through an introducer (a common friend).
+
+        Also remember the people who have joined by an invitation that names introducers.
+        """
         handles = {}
         for invitation in await self._env.store.read(lambda db: saved_invitations(db, own=True)):
             # A guest may know a friend whom the invitation does not name. A new machine knows nobody.
@@ -84,10 +103,10 @@ class Friends:
         return self._wanted_cache[1]
 
     def wanted_through(self, connection: Connection) -> frozenset[AuthorId]:
-        """Return the people whom a peer may introduce.
+        """Return the people to whom a peer may introduce this machine.
 
-        A colleague introduces only the members of common circles, so that one team learns nothing of another.
-        An inviter's friend introduces only the inviter.
+        A colleague may introduce only the members of common circles, so that one team learns nothing of
+        another. A peer who was named in an invitation that the user accepted may introduce only the inviter.
         """
         if connection.is_relayed:
             return frozenset()
@@ -106,7 +125,10 @@ class Friends:
         return bool(self._introducible_contacts(connection, {contact}))
 
     def _introducible_contacts(self, connection: Connection, contacts: set[m.Contact]) -> list[m.Contact]:
-        """Select the devices that a peer may introduce. A stolen device must not learn this address."""
+        """Select those of `contacts` to which a peer may introduce this machine.
+
+        Removed devices are left out, since a stolen device must not learn this machine's address.
+        """
         wanted = self.wanted_through(connection)
         removed = self._people.view.removed_devices
         return [
@@ -119,7 +141,7 @@ class Friends:
         return self.trusts(connection) or connection.peer.author in self._people.view.members(circle or "")
 
     def handles_for(self, connection: Connection) -> tuple[bytes, ...]:
-        """List the handles of the invitations whose guests a peer may introduce."""
+        """List the invitations whose guests a peer may introduce, each as a hash of its secret."""
         if connection.is_relayed or not self.allows_introductions:
             return ()
         now = self._env.now()
@@ -130,7 +152,7 @@ class Friends:
         )[-m.MAX_GUESTS :]
 
     def seek_message_for(self, connection: Connection) -> m.Seek:
-        """Build the `Seek` message that asks a peer for the people and guests whom it may introduce."""
+        """Build the `Seek` message for a peer, which says whom this machine wants to be introduced to."""
         wanted = self.wanted_through(connection)
         transcript = connection.peer.transcript
         if connection not in self._lookup_hashes or self._lookup_hashes[connection][0] != wanted:
@@ -154,7 +176,10 @@ class Friends:
         self._lookup_hashes.pop(connection, None)
 
     def reports(self) -> list[tuple[Connection, m.Present]]:
-        """List each introducer's last `Present` message, helpers first and then by round-trip time."""
+        """List the last `Present` message (a report of who is online) of each peer that may introduce.
+
+        Helpers (always-on machines) come first. Within each group, the shortest round-trip time comes first.
+        """
         accepted = [
             (connection, report)
             for connection, report in self._reports.items()
@@ -163,13 +188,16 @@ class Friends:
         return sorted(accepted, key=lambda pair: (not pair[1].helper, pair[0].rtt_ms or 0))
 
     def _is_introducer(self, connection: Connection) -> bool:
-        """Tell whether a peer may introduce anybody, without listing the members of a large circle."""
+        """Tell whether a peer may introduce this machine to anybody.
+
+        For a friend or colleague this avoids `wanted_through`, which lists all members of a large circle.
+        """
         if connection.is_relayed or not self.allows_introductions:
             return False
         return self.is_trusted_or_colleague(connection) or bool(self.wanted_through(connection))
 
     def present_contacts(self) -> dict[m.Contact, list[Connection]]:
-        """Return the devices that can be met now, each with its introducers."""
+        """Map each wanted device that is online to the common friends who can introduce that device."""
         introducers: dict[m.Contact, list[Connection]] = {}
         for connection, report in self.reports():
             for contact in self._introducible_contacts(connection, set(report.contacts)):

@@ -1,4 +1,7 @@
-"""Connections to particular members, such as those who store a file. In a large circle few are neighbours."""
+"""Connecting on demand to particular members of a circle, such as those who store a file.
+
+In a large circle, this machine is normally connected to only a few of the members.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _TIMEOUT_SECONDS = 5.0
 
 
 async def reach_holder(meetings: MeetingScheduler, record: Record) -> None:
-    """Try to connect to a machine that has a file, unless one is connected."""
+    """Try to connect to a machine that has the file `record`, unless such a machine is already connected."""
     env = meetings.env
     view = meetings.people.view
     network = meetings.network

@@ -1,4 +1,8 @@
-"""The introducer's side of NAT traversal: it reports who is connected, forwards offers, and grants pipes."""
+"""NAT traversal on the side of the introducer, the common friend who helps two peers to connect.
+
+The introducer reports who is online, and forwards the two peers' offers of addresses. On request it also
+relays their connection, which is then called a pipe.
+"""
 
 from __future__ import annotations
 
@@ -22,20 +26,30 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 
 PAIR_BURST, PAIR_RATE = 16, 0.5
-"""Rate limit on one person's requests to one device: a quarter of all that may be sent there."""
+"""Rate limit on the requests forwarded from one person to one device: burst size, and requests per second.
+
+That is a quarter of all the requests that this machine may send to the device.
+"""
 
 
 @value_class
 class _SeekRequest:
-    """A peer's last `Seek` message: hashes of the people and guests to meet, and its invitation handles."""
+    """A peer's last `Seek` message, which says whom the peer wants to be introduced to."""
 
     people: frozenset[bytes]
+    """Hashes of the people whom the peer wants to meet."""
     guests: frozenset[bytes]
+    """Hashes of those of `people` who joined by an invitation of the peer."""
     handles: tuple[bytes, ...]
+    """The peer's open invitations, each as a hash of its secret."""
 
 
 class Introducer:
-    """Introducer of two people who both ask for it. Each is trusted, a colleague, or the other's guest."""
+    """Service that helps two peers to connect to each other, if both ask for that.
+
+    Each of the two must be trusted by the user, be a colleague of the user, or have been invited by the
+    other.
+    """
 
     def __init__(
         self,
@@ -92,7 +106,10 @@ class Introducer:
         )
 
     async def introduce(self, connection: Connection, request: m.Introduce) -> m.Arranged:
-        """Forward an offer to a device, and return that device's offer. Raises `Declined`."""
+        """Forward a caller's offer of addresses to a device, and return that device's addresses.
+
+        Raises `Declined`.
+        """
         other = self._network.connections.get(request.device)
         if other is None or not self._may_meet(connection, other):
             raise Declined
@@ -103,7 +120,10 @@ class Introducer:
         return m.Arranged(offer=as_observed(reply.offer, other.address))
 
     async def relay(self, connection: Connection, request: m.Relay) -> m.Arranged:
-        """Grant a pipe, and return the asker's ticket; raises Declined."""
+        """Agree to relay a connection between two peers, or raise `Declined`.
+
+        The reply has the ticket (a one-time token) that the asking peer must send on a new socket.
+        """
         other, handle = self._find_other_end(connection, request)
         self._pair_limit.take((handle or connection.peer.author, other.peer.device))
         granted_ticket: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()

@@ -1,4 +1,7 @@
-"""Schedule of meetings: connect to friends who are present, and make relayed connections direct."""
+"""Schedule of meetings, which are attempts to connect to a device through a common friend.
+
+The schedule also has the attempts to replace relayed connections with direct connections.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +36,15 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
 DIALER_HEAD_START_SECONDS = 0.5
-"""Head start of the dialer, for a device on the local network or at an address that worked before."""
+"""Time that an ordinary dial gets before a common friend is asked for an introduction.
+
+It applies to a device on the local network, or with an address that worked before.
+"""
 SECOND_CALLER_SECONDS = 3.0
-"""Time that the side with the greater key waits for the other's call, as both learn of each other at once."""
+"""Extra delay before the device with the greater key calls the other device.
+
+Both devices learn of each other at the same moment, and would otherwise call each other at once.
+"""
 UPGRADE_BACKOFF_SECONDS = (15.0, 60.0, 300.0, 900.0)
 """Delays between attempts to replace a relayed connection with a direct one. The last delay repeats."""
 
@@ -113,9 +122,9 @@ class MeetingScheduler:
         return min(delays, default=None)
 
     async def meet_now(self, contact: m.Contact, friend: Connection | None) -> None:
-        """Meet a device even if there are enough neighbours.
+        """Connect to a device through a common friend now, even if this machine has enough connections.
 
-        `friend` is asked if no introducer lists the device, since it may be connected to the device anyway.
+        If no friend reports the device as online, ask `friend`, who may be connected to the device anyway.
         """
         introducers = self.friends.present_contacts().get(contact, [])
         if not introducers and friend is not None and self.friends.may_introduce(friend, contact):
@@ -123,7 +132,10 @@ class MeetingScheduler:
         await self._meet(contact, _MeetingPlan(0, introducers=introducers))
 
     def on_disconnected(self, connection: Connection) -> None:
-        """Schedule the next meeting after a connection has ended. Back off if it was refused or short."""
+        """Schedule the next attempt to reach a device whose connection has ended.
+
+        Wait longer if the connection was refused, or lasted only briefly.
+        """
         plan = self._plans.get(contact_of(connection.peer))
         now = self.env.monotonic()
         if plan is None:
@@ -141,7 +153,7 @@ class MeetingScheduler:
             plan.due_at = self.env.monotonic() + self._initial_delay(contact.device)
 
     def last_problem(self, device: DeviceId) -> str | None:
-        """Say why the last meeting with a device failed."""
+        """Return why the last attempt to reach a device through a common friend failed, or None."""
         # A copy, since the list of peers is made in a thread.
         return next(
             (plan.problem for contact, plan in self._plans.copy().items() if contact.device == device), None
@@ -192,7 +204,10 @@ class MeetingScheduler:
                 return
 
     async def _meet_through(self, friend: Connection, contact: m.Contact) -> None:
-        """Race a direct connection against the pipe. A direct one that comes late replaces the pipe."""
+        """Connect to a device with the help of `friend`, racing a direct connection against a relayed one.
+
+        If the direct connection succeeds later, it replaces the relayed connection.
+        """
         started_at = self.env.monotonic()
         pipe_is_due = asyncio.Event()
         punching = not self.memory.is_unpunchable(contact.device)

@@ -13,26 +13,35 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.settings import PEER_REACHABILITY
 
 PUNCH_BACKOFF_MS = 24 * 3_600_000
-"""Time that a failed punch is remembered. Routers are seldom replaced, but laptops move."""
+"""Time for which a failure of hole punching to a device is remembered.
+
+The failure is likely to repeat, since routers are seldom replaced. But a laptop may move to another network.
+"""
 _MAX_ENTRIES = 256
 
 
 class ReachMemory:
-    """Saved facts for NAT traversal: failed punches, introduced people, and addresses of colleagues."""
+    """Saved facts for NAT traversal: failed hole punching, introduced people, and colleagues' addresses."""
 
     def __init__(self, env: Environment) -> None:
         self.guests: list[AuthorId] = []
-        """People who joined by an invitation with introducers, the latest last."""
+        """People who joined by an invitation of the user that named introducers (common friends).
+
+        The latest comes last.
+        """
         self.inviters: list[tuple[AuthorId, AuthorId]] = []
-        """People whose invitation the user accepted, each with one of its introducers."""
+        """Pairs of a person whose invitation the user accepted, and a friend who can introduce them."""
         self.shareable_addresses: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
-        """Addresses of the colleagues who let this machine share them with others."""
+        """Addresses of the colleagues who allow this machine to pass their address on to other colleagues."""
         self.received_addresses: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
-        """Addresses that colleagues have named."""
+        """Addresses of colleagues, as received from other colleagues."""
         self._failed_punches: FIFOCache[DeviceId, int] = FIFOCache(_MAX_ENTRIES)
         self._env = env
         self._saved: dict[str, Any] | None = None
-        """None until the facts are loaded. A write before that would erase them."""
+        """The facts as they were last loaded or saved, or None before `load`.
+
+        Nothing is saved while this is None, since that would erase the stored facts.
+        """
 
     async def load(self) -> None:
         saved = await self._env.store.read(PEER_REACHABILITY.get)
@@ -83,7 +92,10 @@ class ReachMemory:
 
 
 def save_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
-    """Add an inviter and their introducer to the stored `ReachMemory.inviters`, before the daemon starts."""
+    """Add the pair of `inviter` and `friend` to `ReachMemory.inviters` in the database.
+
+    `friend` can introduce this machine to `inviter`. This function is for use before the daemon starts.
+    """
     facts = PEER_REACHABILITY.get(db) or {}
     facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
     PEER_REACHABILITY.put(db, facts)

@@ -1,4 +1,4 @@
-"""Addresses of this machine as its interfaces, its router and its friends know them."""
+"""This machine's own addresses, as learned from its network interfaces, its router and connected friends."""
 
 from __future__ import annotations
 
@@ -45,13 +45,16 @@ class OwnAddresses:
         self.public_ipv6 = next((host for host in hosts if is_ipv6(host) and is_public(host)), None)
 
     def interface_public_ipv4(self) -> str | None:
-        """Return a public IPv4 address that this machine has itself."""
+        """Return a public IPv4 address of one of this machine's own interfaces, or None."""
         return next(
             (str(interface.ip) for interface in self.interfaces if is_public(str(interface.ip))), None
         )
 
     def router_address(self) -> str | None:
-        """Return the public IPv4 address that most friends beyond the local network see."""
+        """Return the router's public IPv4 address, as most friends outside the local network report it.
+
+        Without such reports, return the address of the port that the router has opened, or None.
+        """
         mapped = self._mapper.external_address
         return self._observed_address(from_outside=True) or (mapped[0] if mapped else None)
 
@@ -64,7 +67,7 @@ class OwnAddresses:
         )
 
     def open_listeners(self) -> tuple[m.Endpoint, ...]:
-        """List the public addresses at which the listener is likely to answer."""
+        """List the public addresses at which this daemon is likely to accept connections."""
         if not self._friends.allows_direct:
             return ()
         host = self.public_ipv4() if self.was_dialled else self.interface_public_ipv4()
@@ -72,7 +75,10 @@ class OwnAddresses:
         return () if listener is None else (listener,)
 
     def make_offer(self, port: int, *, include_local: bool) -> m.Offer:
-        """Build an offer to punch from `port`. `include_local` adds the addresses on the local network."""
+        """Build the offer that tells a peer at which addresses to try this machine.
+
+        `port` is the local port for hole punching. `include_local` adds the addresses on the local network.
+        """
         hosts = tuple(host for host in (self.public_ipv4(), self.public_ipv6) if host is not None)
         # The user may have forwarded the port by hand, so the router's address is worth a try.
         guessed_hosts = [*hosts, *(str(interface.ip) for interface in self.interfaces if include_local)]

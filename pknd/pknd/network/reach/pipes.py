@@ -20,9 +20,12 @@ from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 
 MAX_GUEST_PIPES = 4
-"""Limit on the pipes of one guest or invitation, which carry its channel and its blocks."""
+"""Limit on the pipes (relayed connections) of one invited guest, or of one invitation.
+
+A guest needs several: for the main connection, and for downloads of file blocks.
+"""
 IDLE_TIMEOUT_SECONDS = 120.0
-"""Time after which a silent pipe is closed. A channel has a ping every 30 seconds."""
+"""Time without traffic after which a relayed connection is closed. Live peers ping every 30 seconds."""
 _CLOSING_SECONDS = 2.0
 _CHUNK_BYTES = 128 * KIB
 _DAY_MS = 24 * 3_600_000
@@ -53,20 +56,18 @@ def pipe_limits(config: Config) -> PipeLimits:
 
 @dataclass(eq=False, slots=True)
 class Pipe:
-    """A connection that this machine relays between two peers.
-
-    `payer` is the trusted person whose limits count. `guest` identifies a guest of theirs who asked for the
-    pipe.
-    """
+    """A connection that this machine relays between two peers."""
 
     payer: AuthorId
+    """The trusted person against whose limits the connection counts."""
     guest: bytes | None
+    """The id of the person or invitation that asked for the connection, if a guest of `payer` asked."""
     is_allowed: Callable[[], bool]
     task: asyncio.Task[object] | None = field(default_factory=asyncio.current_task)
 
 
 class Pipes:
-    """Open pipes, and the bytes that they have passed on today (UTC)."""
+    """The connections that this machine is relaying, and the bytes that it has relayed today (UTC)."""
 
     def __init__(self, env: Environment, config: ConfigFile) -> None:
         self._env = env
@@ -97,7 +98,10 @@ class Pipes:
 
     @contextlib.contextmanager
     def reserve(self, pipe: Pipe) -> Iterator[None]:
-        """Count a pipe as open while the block runs. Raises `Declined` if a limit is reached."""
+        """Count a relayed connection as open during a `with` block.
+
+        Raise `Declined` if a limit is reached.
+        """
         self._check_daily_limit(pipe.payer)
         payer_guests = [other.guest for other in self._open_pipes if other.payer == pipe.payer]
         if (
@@ -113,7 +117,7 @@ class Pipes:
             self._open_pipes.remove(pipe)
 
     async def join(self, pipe: Pipe, first: socket.socket, second: socket.socket) -> None:
-        """Pass bytes both ways until a side ends, or the day's limit is reached."""
+        """Copy bytes both ways between two sockets, until one closes or the daily limit is reached."""
         async with asyncio.timeout(IDLE_TIMEOUT_SECONDS) as idle_timer, asyncio.TaskGroup() as group:
             directions = ((first, second), (second, first))
             copies = [
@@ -144,7 +148,7 @@ class Pipes:
             sink.shutdown(socket.SHUT_WR)
 
     def _charge_chunk(self, payer: AuthorId, size: int) -> float:
-        """Count relayed bytes against a person's limits, and return the seconds to wait before the next."""
+        """Count relayed bytes against a person's limits. Return the seconds to wait before the next chunk."""
         self._check_daily_limit(payer)
         self._bytes_by_payer[payer] += size
         now = self._env.monotonic()
@@ -154,7 +158,10 @@ class Pipes:
         return self._rate_buckets[payer].charge(size, now)
 
     def try_charge(self, payer: AuthorId, size: int) -> bool:
-        """Count content that is fetched for a person if it fits the day's limit. Return whether it fits."""
+        """Count `size` bytes against the daily limit for relaying if they fit, and return whether they do.
+
+        The bytes are content that this machine fetches on behalf of `payer`.
+        """
         daily_bytes = self._limits.bytes_per_day
         fits = (
             self.bytes_today() + size <= daily_bytes

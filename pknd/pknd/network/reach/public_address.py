@@ -1,4 +1,7 @@
-"""The setting `public_address`, which is sent to friends and colleagues, who store it (SPEC, Reach)."""
+"""Exchange of the setting `public_address` with friends and colleagues (SPEC, Reach).
+
+Each machine sends its own public address, and stores the addresses that it receives.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +61,7 @@ class PublicAddresses:
     async def save_reported(self) -> None:
         """Save the public addresses that friends and colleagues have reported.
 
-        Other peers' reports stay pending, since they may arrive before the news that the sender is a
+        The report of any other peer stays pending, since this machine may soon learn that the peer is a
         colleague.
         """
         if self.config.config.reach != "direct":

@@ -16,9 +16,12 @@ from pknd.network.channel.errors import ConnectionClosed
 Request: TypeAlias = m.Introduce | m.Meet | m.Relay | m.Come
 
 REQUEST_BURST, REQUEST_RATE = 128, 4.0
-"""Rate limit on one device's requests: at once, and per second. More is a fault, so this side sends half."""
+"""Rate limit on one device's requests: the burst size, and requests per second.
+
+Exceeding the limit is a protocol violation, so this machine sends at most half as many.
+"""
 HOP_TIMEOUT_SECONDS = 4.0
-"""Timeout of a request, for each connection that it travels over."""
+"""Timeout of a request per hop. A request that a friend forwards has two hops."""
 _MAX_BUCKETS = 4096
 _DECLINE_MESSAGES = {
     m.ReachState.UNAVAILABLE: "the other machine is not connected there, or declines",
@@ -45,7 +48,7 @@ class RateLimit:
         self._buckets: LRUCache[Hashable, TokenBucket] = LRUCache(_MAX_BUCKETS)
 
     def take(self, key: Hashable) -> None:
-        """Count one use; raises Declined if it is one too many."""
+        """Take one token from the bucket of `key`. Raise `Declined` if the bucket is empty."""
         now = self._clock()
         bucket = self._buckets.setdefault(key, TokenBucket(self._burst, self._rate, now))
         if not bucket.try_consume(1, now):
@@ -60,12 +63,16 @@ class RequestLimiter:
         self._receive_limit = RateLimit(REQUEST_BURST, REQUEST_RATE, clock)
 
     async def ask(self, connection: Connection, request: Request) -> m.Arranged:
-        """Make a request within this side's budget; raises Declined."""
+        """Send a request, and return the reply that grants it.
+
+        Raise `Declined` if this machine's own rate limit is reached, or if the peer does not grant the
+        request.
+        """
         self._send_limit.take(connection.peer.device)
         return await request_or_raise(connection, request)
 
     def count_incoming(self, connection: Connection) -> None:
-        """Count a request of a peer; raises ChannelError if it is one too many."""
+        """Count a request from a peer. Raise ChannelError if the peer exceeds its rate limit."""
         try:
             self._receive_limit.take(connection.peer.device)
         except Declined:

@@ -1,4 +1,4 @@
-"""NAT traversal service, which joins this package's parts and passes peers' messages and changes to them."""
+"""NAT traversal service. It creates the parts of this package, and routes messages and events to them."""
 
 from __future__ import annotations
 
@@ -36,23 +36,35 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 
 _MIN_INTERVAL_SECONDS = 0.1
-"""Time for which changes are gathered, so that a flood of them costs no more than a few."""
+"""Shortest time between two rounds of the main loop, so that a flood of changes is handled in one round."""
 _STRANGER_BURST, _STRANGER_RATE = 16, 0.1
-"""Rate limit on an untrusted device's messages that are handled at once. Others wait for the next round."""
+"""Rate limit on how often an untrusted device's messages wake the main loop: burst size, and per second.
+
+Messages beyond the limit are handled in the loop's next round.
+"""
 _MAX_INTERVAL_SECONDS = 30.0
-"""Longest time between rounds. Some changes, such as an invitation's expiry, come without an event."""
+"""Longest time between two rounds of the main loop.
+
+Some changes, such as an invitation's expiry, come without an event.
+"""
 
 
 @dataclass(slots=True)
 class _SentMessages:
-    """The messages that were last sent to a peer. A peer that got none assumes empty ones."""
+    """The `Seek` and `Present` messages that were last sent to a peer.
+
+    Both start out empty, which is what a peer assumes until it receives one.
+    """
 
     messages: tuple[m.Seek, m.Present] = field(default=(m.Seek(), m.Present()))
     is_sending: bool = False
 
 
 class Reach:
-    """NAT traversal service, which gets this machine introduced to friends and introduces them in turn."""
+    """NAT traversal service, in which common friends help machines behind routers to connect.
+
+    This machine asks friends for such introductions, and also introduces its own friends to each other.
+    """
 
     def __init__(
         self,
@@ -89,7 +101,7 @@ class Reach:
         network.open_socket = lambda connection: tasks.begin(socket_opener.open_for_blocks(connection))
 
     async def run(self) -> None:
-        """Keep peers informed and meet friends, as long as the daemon runs."""
+        """Send peers updates on who is online, and start due connection attempts, until the daemon stops."""
         await self.memory.load()
         self._colleagues.dial_saved_colleagues()
         await self.friends.read_invitations()
@@ -174,7 +186,7 @@ class Reach:
         self._wake.set()
 
     async def on_network_changed(self) -> None:
-        """Forget what was learned about the previous network, and try all meetings again."""
+        """Forget what was learned about the previous network, and retry all connections through friends."""
         self.addresses.was_dialled = False
         self.memory.forget_punches()
         await self.addresses.read_interfaces()

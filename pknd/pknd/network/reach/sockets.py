@@ -13,11 +13,13 @@ from pkn_system import system
 CONNECT_TIMEOUT_SECONDS = 3.5
 """Timeout of a connection attempt. The system resends a lost first packet after one and three seconds."""
 CALLER_PUNCH_SCHEDULE = (0.0, 0.3, 0.6, 0.9, 1.2)
+"""Seconds from the start at which the calling side tries hole punching."""
 CALLEE_PUNCH_SCHEDULE = (0.0, 0.32, 0.58, 0.95, 1.15)
-"""Seconds from the start at which each side tries to punch.
+"""Seconds from the start at which the called side tries hole punching.
 
-Routers that answer with a reset pass only packets that cross on the way. The two sides agree on the moment
-only roughly, so the called side varies it.
+Some routers answer an unexpected packet with a reset. Punching then works only if the two sides' packets
+cross on the way. The two sides agree on the start only roughly, so these times vary around the caller's
+times.
 """
 
 
@@ -36,9 +38,9 @@ async def connect(
 
 
 async def send_ticket(connection: socket.socket, ticket: bytes) -> socket.socket:
-    """Send a ticket as a connection's first bytes. Close the socket, and return a duplicate to go on with.
+    """Send a ticket (a one-time token) as the first bytes on a socket.
 
-    Raises OSError.
+    Close that socket object, and return a duplicate for the caller to use. Raises OSError.
     """
     with connection:
         await asyncio.get_running_loop().sock_sendall(connection, TICKET_PREFIX + ticket)
@@ -51,9 +53,10 @@ def reserve_port() -> socket.socket:
 
 
 async def punch(source: Endpoint, target: Endpoint, schedule: tuple[float, ...]) -> socket.socket:
-    """Connect to a peer that connects to us at the same moment; raises OSError.
+    """Connect by TCP hole punching to a peer that connects to us at the same moment. Raises OSError.
 
-    Each router takes the other side's first packet for the answer to the one that it has just let out.
+    Each router has just let out a packet from its own side. So the router mistakes the other side's first
+    packet for the reply, and lets that packet in.
     """
     loop = asyncio.get_running_loop()
     started_at = loop.time()

@@ -1,4 +1,7 @@
-"""Exchange of the changes and keys of circles with several admins (SPEC, Several admins, Messages)."""
+"""Exchange of a team's member changes and keys with peers (SPEC, Several admins, Messages).
+
+A team is a circle with several admins.
+"""
 
 from __future__ import annotations
 
@@ -46,23 +49,27 @@ from pknd.storage.store.social.disputes import people_refusing_changes, set_refu
 from pknd.storage.store.social.teams import team_of
 
 _MAX_ANSWER_BYTES = MAX_CHANGES * 1024
-"""Size limit of one answer. A usual change has 450 bytes."""
+"""Size limit of a peer's whole answer to a request for member changes. A typical change has 450 bytes."""
 _ENTRY_OVERHEAD_BYTES = 128
-"""Bytes counted for each message, block and key, so that the number of tiny ones is bounded too."""
+"""Overhead that each message, block and key adds to the counted size of an answer.
+
+The size limit thereby also bounds the number of tiny entries.
+"""
 _PULL_TIMEOUT_SECONDS = 60.0
 _COMPARE_TIMEOUT_SECONDS = 5.0
-"""Time that a command waits for the connected members."""
+"""Time that a command waits for connected members to exchange a team's changes."""
 _RETRY_SECONDS = 5.0
 _RESYNC_SECONDS = 3600.0
-"""Time between comparisons of members who stay connected, so that they are never behind."""
+"""Interval at which a team's changes are offered again to members who stay connected, so that none lags."""
 _GATHER_SECONDS = 0.05
 
 
 class ChangeExchange:
     """Exchange of teams' member changes and keys with peers.
 
-    It notifies peers when there is more for them, pulls when notified, and writes the changes that are then
-    due.
+    This machine notifies a peer when it has new changes or keys for that peer. When a peer notifies this
+    machine, it pulls the peer's changes. Afterwards it writes any automatic changes that have become due,
+    such as a new key.
     """
 
     def __init__(self, env: Environment, people: People, network: Network) -> None:
@@ -71,7 +78,10 @@ class ChangeExchange:
         self._network = network
         self._pull_locks: WeakKeyDictionary[Connection, asyncio.Lock] = WeakKeyDictionary()
         self._stranger_slots = asyncio.Semaphore(2)
-        """Limit on pulls from strangers. An answer waits in memory until its last change shows membership."""
+        """Limit on concurrent pulls from strangers, which bounds memory use.
+
+        A whole answer is held in memory, since only its last change may show who is a member.
+        """
         self._upkeep_due = env.store.changes.wakeup(Topic.PEOPLE)
         self._tasks = Tasks(None)
         self._disputed_teams: frozenset[str] = frozenset()
@@ -110,7 +120,7 @@ class ChangeExchange:
             env.store.changes.notify(Topic.PEOPLE)
 
     async def write_due_changes(self) -> None:
-        """Write the changes and rosters that are due."""
+        """Write the pending automatic updates of the user's teams, such as new keys and member lists."""
         env = self._env
         view = self._people.view
         if view.stale_members and await env.store.read(partial(automatic_removals, env=env)):
@@ -126,14 +136,14 @@ class ChangeExchange:
 
     @asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
-        """Notify a peer of new changes while the block runs."""
+        """Notify a peer of new member changes for the duration of an `async with` block."""
         async with asyncio.TaskGroup() as tasks:
             notifier = tasks.create_task(self._keep_notifying(connection))
             yield
             notifier.cancel()
 
     async def compare(self, circle: str) -> set[AuthorId]:
-        """Exchange a team's changes with its connected members, and return those with whom it succeeded."""
+        """Exchange a team's changes with its connected members. Return the members with whom that worked."""
         team = self._people.view.teams.get(circle)
         compared_members = set()
 
@@ -173,9 +183,9 @@ class ChangeExchange:
         yield m.Changes(member=full_reply.member)
 
     async def pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> bool:
-        """Fetch and store a peer's changes and keys of a team.
+        """Fetch a team's member changes and keys from a peer, and store them.
 
-        Return whether this counts as a comparison with a member.
+        Return whether the peer's answer proves that this machine's member list is up to date.
 
         Raises:
             ConnectionClosed, TimeoutError.
@@ -253,7 +263,10 @@ class ChangeExchange:
                 await wakeup.wait(timeout, debounce=_GATHER_SECONDS)
 
     def _describe_offer(self, team: Team, person: AuthorId) -> object:
-        """Return a value that changes whenever a person would get more of a team, or None for nothing."""
+        """Summarise which of a team's changes and keys `person` may get. Return None if they may get none.
+
+        The caller compares this value with the previous value, to tell when to notify the person again.
+        """
         if person == self._env.keys.author:
             return team.log.heads, len(team.epochs)
         if self._people.view.is_shut_out(team.id, person):

@@ -1,4 +1,8 @@
-"""Push of future-dated records that add or remove a device. They are valid, but no comparison finds them."""
+"""Pushing to peers the records that add or remove a device and are dated in the future.
+
+Such records are valid. But ordinary sync compares only records up to the present, and so would never send
+them.
+"""
 
 from __future__ import annotations
 

@@ -32,11 +32,14 @@ from pknd.storage.store.social.teams import (
 )
 
 _MAX_GRANTS_PER_BUNDLE = 16
-"""Limit on the grants that are tried for one bundle. It is enough for 2,048 devices."""
+"""Limit on an author's grants (encrypted circle keys) that are tried when a bundle file is imported.
+
+That many grants are enough for 2,048 devices.
+"""
 
 
 class GrantExchange:
-    """Service that chooses the grants to send to a peer, and stores the grants that peers send."""
+    """Service that chooses grants (encrypted circle keys) for peers, and stores the grants they send."""
 
     def __init__(
         self, env: Environment, people: People, caps: Callable[[AuthorId], Caps | None] = lambda author: None
@@ -52,12 +55,16 @@ class GrantExchange:
         has_proven: Callable[[bytes], bool] = lambda tag: False,
         sent_tags: set[bytes] | None = None,
     ) -> Sequence[bytes]:
-        """Return the blocks of the grants to send to a peer.
+        """Return the encoded grants (encrypted circle keys) to send to a peer.
 
-        These are the grants of all own circles that the peer's author is in, renewed for a new device. They
-        also include the keys of named circles that the peer has not proven, whoever owns the circle.
+        The result has the grants of each circle that the user owns and the peer's author is in. These grants
+        are renewed first if the peer's device is new.
 
-        `sent_tags` collects the tags of the past keys that need no repeating on this connection.
+        The result also has keys of named circles, whoever owns them, unless the peer has proven that it has
+        the key.
+
+        `sent_tags` has the ids of past keys that need not be sent again on this connection. This method adds
+        to it.
         """
         view = self._people.view
         author = connection.peer.author
@@ -109,7 +116,11 @@ class GrantExchange:
         )
 
     async def _ensure_grants(self, circle: str, device: DeviceId) -> Sequence[Record]:
-        """Return an own circle's latest grants if they include a device. Admit members first if needed."""
+        """Return the latest grants (encrypted keys) of a circle that the user owns, if they cover `device`.
+
+        If they do not, first grant the current key to the members' devices. Return [] if `device` is still
+        not covered.
+        """
 
         def read_grants(db: sqlite3.Connection) -> list[Record]:
             epoch = read_current_key(db, me, circle)
@@ -126,13 +137,19 @@ class GrantExchange:
         return grants
 
     async def receive(self, blocks: Sequence[bytes], connection: Connection) -> bool:
-        """Open and store a peer's grants. Return whether a key, a member or a removal was new."""
+        """Decrypt and store the grants (circle keys) that a peer sent.
+
+        Return whether they brought a new key, a new member or a new removal.
+        """
         # In the order of the messages: removals stand before the keys.
         async with self._receive_lock:
             return await self._store_grants(blocks, connection)
 
     async def open_stored(self, author: AuthorId) -> bool:
-        """Open an author's grants that came in a bundle. Return whether a key was new."""
+        """Decrypt an author's stored grants (circle keys), which came in an imported bundle file.
+
+        Return whether a key was new.
+        """
         now = self._env.now()
         device_key = self._env.keys.device_key
 
@@ -232,7 +249,10 @@ def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *
 def _store_removals(
     db: sqlite3.Connection, records: Sequence[Record], known_people: frozenset[AuthorId], *, now: int
 ) -> bool:
-    """Store the device retractions of `known_people` and of circles' members. Return whether any was new."""
+    """Store the device removals among `records`, if their author is in `known_people` or in a circle.
+
+    Return whether any removal was new.
+    """
     removals = [record for record in records if isinstance(record.body, DeviceRetraction)]
     if removals:
         known_people |= circle_people(db)
@@ -242,5 +262,8 @@ def _store_removals(
 
 
 def is_about_named_circle(record: Record) -> bool:
-    """Tell whether a record of a `grants` message is about a named circle."""
+    """Tell whether a record in a `grants` message may concern a named circle, such as a team.
+
+    False only for a plain grant, which has no roster and names no owner, as for the circle of trusted people.
+    """
     return not isinstance(record.body, Grant) or record.body.owner is not None or ROSTER_FIELD in record.extra

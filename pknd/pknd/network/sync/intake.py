@@ -50,32 +50,37 @@ from pknd.storage.store.rows import select_in
 _PEOPLE_KINDS = frozenset({"profile", "device", "grant", DEPARTURE})
 
 SEALED_FOR_OTHERS = "sealed for others"
+"""Reason for refusing an encrypted record whose key this device lacks."""
 NO_ROOM = "beyond their author's share of the disk"
+"""Reason for refusing a record whose author has used up their share of the disk."""
 NOT_WANTED = "not wanted"
-"""Reason for refusing a record by somebody beyond the horizon."""
+"""Reason for refusing a record whose author is blocked, or outside the people whose records are kept."""
 
 
 @dataclass(slots=True)
 class IngestResult:
-    """The outcome of ingesting a batch of records.
-
-    `added` has the new records as they were sent, standing records first. `known` has the ids of records that
-    were stored already. `unknown_device_blocks` has the blocks signed by devices that are not known yet.
-
-    `fault` is set if a block is no valid record, and the others are still stored. `retracted_count` counts
-    retracted public items, which need no refusal.
-    """
+    """The outcome of checking and storing a batch of received records."""
 
     added: list[Record] = field(default_factory=list)
+    """The new records as they were sent. Standing records (profiles, devices and the like) come first."""
     unsealed: list[Record] = field(default_factory=list)
-    """The records of `added`, with each sealed record replaced by the record inside it."""
+    """The records of `added`, with each encrypted record replaced by the decrypted record inside it."""
     known: list[Cid] = field(default_factory=list)
+    """The ids of the records that were stored already."""
     refused: dict[str, list[Cid]] = field(default_factory=dict)
+    """The ids of the refused records, by the reason for the refusal."""
     retractions: list[bytes] = field(default_factory=list)
+    """The encoded public retractions of those received records that had already been retracted."""
     unknown_device_blocks: list[bytes] = field(default_factory=list)
+    """The encoded records that were signed by devices that are not known yet."""
     people_changed: bool = False
     fault: ChannelError | None = None
+    """The sender's protocol error, if a block was not a valid record. The other records are still stored."""
     retracted_count: int = 0
+    """The number of received public items that had already been retracted.
+
+    These items are not listed in `refused`.
+    """
     authors_over_cap: set[AuthorId] = field(default_factory=set)
     """Authors of records that were refused for `NO_ROOM`."""
 
@@ -85,17 +90,19 @@ class IngestResult:
 
 @value_class
 class CheckedBatch:
-    """A checked batch, not yet stored. `arrivals` passed the check, and `result` reports on the others."""
+    """A batch of received records that is checked, but not yet stored."""
 
     arrivals: Sequence[IncomingRecord]
+    """The records that passed the check."""
     result: IngestResult
+    """The outcome for the records that were refused, invalid or already stored."""
 
 
 class Intake:
     """Pipeline that checks received records and stores them within their authors' quotas.
 
-    `epochs` returns the keys by circle tag, and `near` the authors within the horizon. `quota` returns how
-    much of an author's records is kept.
+    `epochs` returns the circles' keys by their ids. `near` returns the people in the user's trust network.
+    `quota` returns how much of an author's records is kept.
     """
 
     def __init__(
@@ -137,7 +144,11 @@ class Intake:
         is_wanted: Callable[[AuthorId], bool],
         may_deliver: Callable[[bytes, Record], bool],
     ) -> CheckedBatch:
-        """Find the wanted and valid records, and store nothing. `may_deliver` judges sealed records."""
+        """Find the wanted and valid records, and store nothing.
+
+        `may_deliver` decides whether an encrypted record is accepted, given its key's id and the decrypted
+        record.
+        """
         result = IngestResult()
         passed: list[IncomingRecord] = []
         for arrival in await asyncio.to_thread(self._decode_and_verify, blocks, is_wanted, result):
@@ -156,9 +167,10 @@ class Intake:
     def _decode_and_verify(
         self, blocks: Sequence[bytes], is_wanted: Callable[[AuthorId], bool], result: IngestResult
     ) -> list[IncomingRecord]:
-        """Decode and verify the new blocks, and return the valid records in the order of storing.
+        """Decode and verify the new blocks, and return the valid records in the order for storing.
 
-        All steps run in one thread, since a single new record would otherwise mostly wait for its turn.
+        All steps run in one thread. With a thread for each step, a single new record would spend most of its
+        time waiting.
         """
         # Large batches that decode side by side end together, and leave the other core idle until then.
         with self._decode_lock if len(blocks) >= MIN_PROCESS_BATCH else nullcontext():
@@ -257,7 +269,7 @@ def _decode_blocks(
     is_wanted: Callable[[AuthorId], bool],
     result: IngestResult,
 ) -> Iterator[IncomingRecord]:
-    """Decode records, and open those whose key this device has. No signature is verified yet."""
+    """Decode records, and decrypt those whose key this device has. No signature is verified yet."""
     for block in blocks:
         try:
             record = decode_record(block)
@@ -278,9 +290,10 @@ def _outer_and_inner(arrival: IncomingRecord) -> tuple[Record, ...]:
 
 
 def _is_valid(arrival: IncomingRecord, verdicts: Sequence[Sequence[bool]], result: IngestResult) -> bool:
-    """Tell whether a record can be stored, given the verdicts on its outer and inner signatures.
+    """Tell whether a received record can be stored, given the results of its signature checks.
 
-    The reason for a rejection is noted in `result`.
+    `verdicts` has the results for the record itself, and then for the decrypted record inside it, if any. The
+    reason for a rejection is noted in `result`.
     """
     try:
         for record, valid in zip(_outer_and_inner(arrival), verdicts, strict=True):
@@ -300,24 +313,24 @@ def _is_valid(arrival: IncomingRecord, verdicts: Sequence[Sequence[bool]], resul
 
 
 def _storage_order(record: Record) -> tuple[bool, bool, int]:
-    """Return the sort key for storing a record.
+    """Return the sort key that orders records for storing.
 
-    Records by the author key come first, since they say which devices count. The other standing records
-    follow.
+    Records signed with the author's identity key come first, since they say which devices are valid. Next
+    come the other standing records, such as profiles and vouches.
     """
     return bytes(record.by) != bytes(record.author), not record.is_standing, record.time
 
 
 def _bad_record_error(error: Exception) -> ChannelError:
-    """Build the error that blames the sender for an invalid record.
+    """Build the error that blames the sending peer for an invalid record.
 
-    The batch's other records may be anybody's, and are kept.
+    The other records of the batch are kept, since they may have any author.
     """
     return ChannelError(CloseCode.BAD_RECORD, f"a record that is not valid: {error}")
 
 
 def _filter_new_blocks(db: sqlite3.Connection, blocks: Sequence[bytes], result: IngestResult) -> list[bytes]:
-    """Return the blocks that are not stored yet. A few reads spare many signature checks."""
+    """Return the blocks that are not stored yet. This cheap lookup avoids many signature checks."""
     ids = [dag_cbor_cid(block) for block in blocks]
     stored_ids = {cid for (cid,) in select_in(db, "SELECT id FROM record WHERE id IN", ids)}
     result.known += [cid for cid in ids if cid in stored_ids]
@@ -325,9 +338,10 @@ def _filter_new_blocks(db: sqlite3.Connection, blocks: Sequence[bytes], result: 
 
 
 def may_deliver(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> bool:
-    """Tell whether a record that is sealed under the epoch `tag` is accepted from a peer.
+    """Tell whether to accept from `peer` a record that was encrypted with the circle key `tag`.
 
-    A named circle's key alone does not allow that, since removed members keep old keys.
+    For a named circle the peer must be a present member. Having the key is not enough, since removed members
+    keep old keys.
     """
     audience = inner.audience or ""
     if peer == view.me:

@@ -1,4 +1,7 @@
-"""Retractions for former members of a named circle, who compare none of its records (SPEC, Circles)."""
+"""Sending of a named circle's retractions to its former members (SPEC, Circles).
+
+Former members no longer sync the circle's records, and so would not learn that an item was deleted.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +27,20 @@ from pknd.storage.store.social.circles import Epoch
 from pknd.storage.store.store import Store
 
 MAX_RETRACTIONS = 20_000
-"""Only the newest are sent. Nothing tells which the peer has, so each connection carries them again."""
+"""Limit on the retractions sent to a former member. Only the newest are sent.
+
+This machine cannot tell which retractions the peer already has, so it sends them again on each connection.
+"""
 _SEND_INTERVAL_SECONDS = 0.25
 """Delay between two messages, which keeps them within the peer's rate limit."""
 
 
 async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callable[[bytes], bool]) -> None:
-    """Send the retractions under keys that the peer once got and does not prove, while it is connected."""
+    """Send a peer the retractions of circles that it has left, for as long as the peer is connected.
+
+    These are the retractions encrypted with a key that the peer once received, but has not proven on this
+    connection.
+    """
     author = peer.connection.peer.author
     sent_ids: set[Cid] = set()
     await peer.proofs_received.wait()
@@ -46,7 +56,7 @@ async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callab
 
 
 def sealed_blocks(blocks: Sequence[bytes]) -> list[bytes]:
-    """Return the sealed records' blocks of a `grants` message, or none if it has an invalid block."""
+    """Return the encrypted records among the blocks of a `grants` message, or [] if any block is invalid."""
     try:
         return [block for block in blocks if isinstance(decode_record(block).body, Sealed)]
     except (RecordError, BadEncoding):

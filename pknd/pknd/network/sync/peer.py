@@ -16,9 +16,15 @@ from pknd.network.channel.connection import Connection
 from pknd.network.sync.store_reads import BlockFilter
 
 MAX_QUEUED_MESSAGES = 1024
-"""Queue limit for a slow peer. Further pushes are dropped, and a comparison makes up for them."""
+"""Limit on the messages queued for a slow peer.
+
+Beyond the limit, pushed records are dropped. The peer gets them at a later sync comparison.
+"""
 PROOFS_TIMEOUT_SECONDS = 2.0
-"""Wait for a new peer's first want. pknd sends it at once; a program that only reads blocks may send none."""
+"""Time to wait for a new peer's first `Want` message, which lists the authors that the peer subscribes to.
+
+pknd sends that message at once. A program that only downloads blocks may never send it.
+"""
 
 
 class SyncPeer:
@@ -31,18 +37,25 @@ class SyncPeer:
         self.connection_id = connection_id
         self.connection = connection
         self.in_step = asyncio.Event()
+        """Set once this machine has caught up with the peer's records."""
         self.started = asyncio.Event()
         self.sent_key_tags: set[bytes] = set()
         self.proofs_received = asyncio.Event()
-        """Set by the peer's first want, which follows the proofs of its circles."""
+        """Set when the peer's first `Want` (subscription) message arrives.
+
+        By then the peer has sent its proofs of the circle keys that it has.
+        """
         self.retractions_due = Wakeup()
-        """Set when a named circle has new records that this peer does not get."""
+        """Set when a named circle has new records that ordinary sync does not send to this peer.
+
+        The peer may be a former member, who must still get any retractions among them.
+        """
         self.devices_due = Wakeup()
-        """Set when the peer may lack further future-dated `device` records or removals."""
+        """Set when the peer may lack future-dated records that add or remove a device."""
         self.records_in = 0
         self.records_out = 0
         self.room_freed = asyncio.Event()
-        """Set when something may have made room for further messages of the peer."""
+        """Set when the backlog of received work has shrunk, so that reading from the peer may resume."""
         self._send_queue: deque[Send | Close] = deque()
         self._queue_filled = asyncio.Event()
         self._request_numbers = itertools.count(1)
@@ -50,7 +63,10 @@ class SyncPeer:
         self._tasks: asyncio.TaskGroup | None = None
 
     def enqueue(self, effect: Send | Close) -> bool:
-        """Queue a message or a close. Return False if it was droppable and the queue is full."""
+        """Queue a message, or the closing of the connection.
+
+        Return False, and queue nothing, if the queue is full and the message may be dropped.
+        """
         if isinstance(effect, Send) and effect.droppable and len(self._send_queue) >= MAX_QUEUED_MESSAGES:
             return False
         self._send_queue.append(effect)
@@ -79,7 +95,10 @@ class SyncPeer:
             self.proofs_received.set()
 
     def spawn(self, work: Coroutine[None, None, None]) -> None:
-        """Run a coroutine as a task that ends with the connection. It is discarded unless `run` is active."""
+        """Run a coroutine as a task that ends with the connection.
+
+        The coroutine is discarded if `run` is not running.
+        """
         if self._tasks is None:
             work.close()
         else:
@@ -88,7 +107,10 @@ class SyncPeer:
     async def stream_replies(
         self, start_request: Callable[[int], None], block_filter: BlockFilter
     ) -> AsyncIterator[m.Records]:
-        """Yield the replies to a request of the peer. `start_request` is called with the request's number."""
+        """Yield this machine's replies to one of the peer's requests for records.
+
+        The request gets a number, and `start_request` is called with that number to begin the work.
+        """
         request_number = next(self._request_numbers)
         replies: asyncio.Queue[m.Records] = asyncio.Queue()
         self._open_requests[request_number] = replies, block_filter

@@ -1,4 +1,8 @@
-"""Each author's share of the disk, and a pause for those who exceed a cap (SPEC, Trust)."""
+"""Each author's share of the disk (SPEC, Trust).
+
+Above a quota, an author's oldest records are deleted. Above a cap, the author's new records are refused, and
+syncing of that author pauses.
+"""
 
 from __future__ import annotations
 
@@ -29,17 +33,24 @@ from pknd.storage.store.records.lead_quota import LeadQuota
 from pknd.storage.store.records.retention import lift_floors
 
 MAX_STRANGERS = 1024
-"""Limit on remembered strangers. With more of them, a stranger's share would be too small to be useful.
+"""Limit on remembered strangers. With more, each stranger's share of the disk would be uselessly small.
 
-The stranger who was seen longest ago is forgotten first, as are their records when room is needed.
+The stranger who was seen longest ago is forgotten first. That stranger's records are also deleted first when
+room is needed.
 """
 PAUSE_MS = 3_600_000
-"""Length of an author's pause. After it, one comparison brings what fits, such as the removal of a thief."""
+"""Time for which an author's records are not requested after the author exceeded a cap.
+
+After the pause, one sync fetches the records that fit, such as the removal of a stolen device.
+"""
 STRANGER_PAUSE_MS = 24 * PAUSE_MS
 
 
 class RecentStrangers:
-    """Strangers who share the room for strangers' records. Bounded, since anybody can make new keys."""
+    """The strangers who share the disk space that is set aside for strangers' records.
+
+    Their number is limited, since anybody can make new keys.
+    """
 
     def __init__(self) -> None:
         self._authors: LRUCache[AuthorId, None] = LRUCache(MAX_STRANGERS)
@@ -57,10 +68,12 @@ class RecentStrangers:
 
 
 class DiskShares:
-    """Each author's quota and caps on disk space, computed from the current view of people.
+    """Each author's limits on disk space, computed from the current view of people.
 
-    An author who exceeds a cap is paused, so their records are not requested. Records that were merely
-    dropped would be fetched after each comparison, and thousands of refusals close a connection.
+    Above a quota, an author's oldest records are deleted. Above a cap, the author's new records are refused.
+
+    An author who exceeds a cap is also paused: their records are no longer requested. Without the pause,
+    every sync would fetch the refused records again, and thousands of refusals close a connection.
     """
 
     def __init__(self, people: CurrentView, max_disk: Callable[[], int], now: Callable[[], int]) -> None:
@@ -69,7 +82,10 @@ class DiskShares:
         self._max_disk = max_disk
         self._now = now
         self._pauses: FIFOCache[AuthorId, tuple[int, object]] = FIFOCache(MAX_STRANGERS)
-        """The start of each pause, and the circumstances whose change ends it."""
+        """For each paused author, when the pause began, and the value of `_pause_conditions` at that time.
+
+        The pause ends early if that value changes.
+        """
 
     def quota(self, author: AuthorId) -> Quota | None:
         """Return how much of an author's newest records is kept, or None if they have no separate quota."""
@@ -90,17 +106,20 @@ class DiskShares:
         return circle_quota(self._people.view, self._max_disk())
 
     def has_gained_room(self, db: sqlite3.Connection) -> bool:
-        """Tell whether there is room again for records that were cut off in a circle."""
+        """Tell whether there is room again for colleagues' old records that were deleted to save space."""
         return bool(self.circle_quota().liftable_authors(db, self._people.view.all_time_colleagues))
 
     def lift_floors(self, db: sqlite3.Connection) -> None:
-        """Remove the floors of the authors who have room again, so that their older records are kept."""
+        """Keep the older records of authors again, if there is now room for them.
+
+        This removes each such author's floor, the point in time before which no records are kept.
+        """
         view = self._people.view
         lift_floors(db, self.quota, excluded=view.all_time_colleagues.union(view.leads))
         self.circle_quota().lift_floors(db, view.all_time_colleagues)
 
     def caps(self, author: AuthorId) -> Caps | None:
-        """Return the caps of an author; None for the user."""
+        """Return the sizes above which an author's new records are refused, or None for the user."""
         view = self._people.view
         max_disk = self._max_disk()
         if author == view.me:

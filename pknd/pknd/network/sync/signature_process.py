@@ -1,11 +1,11 @@
-"""A process that verifies signatures. The daemon speaks to it over its pipes.
+"""A child process that verifies signatures. The daemon talks to the process through pipes.
 
-After each verification a thread has to get the GIL back, and waits for it behind all other threads. While
-batches were decoded and written at the same time, a second CPU therefore did next to nothing. A separate
-process needs no shared lock, and one message for hundreds of signatures.
+A thread would be too slow. After each verification a thread has to take the GIL again, and waits behind all
+other threads. So a second CPU stays almost idle while other threads decode and write records. A separate
+process shares no lock, and one message carries hundreds of signatures.
 
-A request has for each signature the key (32 bytes), the signature (64), the message's length (4) and the
-message. The reply is one byte a signature, 1 where it is valid.
+For each signature, a request has the key (32 bytes), the signature (64), the message's length (4) and the
+message. The reply has one byte for each signature, which is 1 if the signature is valid.
 """
 
 from __future__ import annotations

@@ -14,17 +14,24 @@ from pknd.base.worker import Worker, WorkerFailed
 from pknd.network.sync import signature_process
 
 MIN_PROCESS_BATCH = 64
-"""Fewest signatures that use or start the process. Fewer are verified faster than they are handed over."""
+"""Smallest batch of signatures that is sent to the separate process, or that starts the process.
+
+Verifying a smaller batch takes less time than sending it.
+"""
 TIMEOUT_SECONDS = 5.0
-"""Timeout for the process's answer. A stopped or starved process delays no batch for longer."""
+"""Timeout for the process's answer, so that a stopped or overloaded process cannot hold up a batch."""
 IDLE_SECONDS = 20.0
-"""An idle process ends after this. It is also the least time between two starts, in case each one fails."""
+"""Time after which an idle verifying process ends.
+
+It is also the minimum time between two starts of the process, in case every start fails.
+"""
 
 
 class SignatureVerifier:
     """Thread-safe verifier of signatures, which hands large batches to a separate process.
 
-    With one CPU, or without a process, the calling thread verifies them. `clock` returns monotonic seconds.
+    The calling thread verifies a batch itself if the machine has one CPU, or the process is not running.
+    `clock` returns monotonic seconds.
     """
 
     def __init__(

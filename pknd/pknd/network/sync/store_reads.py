@@ -21,19 +21,31 @@ from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.teams import known_circle
 
 FULL_SCAN_THRESHOLD = 1000
-"""Number of authors, times scopes, above which one scan of all sums costs less than a query for each."""
+"""Number of queries above which one scan of the whole checksum table is cheaper.
+
+Without the scan, each pair of an author and a scope (public, or one circle key) needs a query.
+"""
 
 BlockFilter = Callable[[sqlite3.Connection, Cid, list[bytes]], list[bytes]]
-"""Function that adjusts the blocks sent for a full id. Search adds forwarded hits, and withholds copies."""
+"""Function that adjusts the encoded records sent to a peer that asked for one record by its full id.
+
+The search service uses it to add a search hit that this machine forwarded, and to hold back cached copies of
+other people's items.
+"""
 
 
 def facts_of(record: Record) -> RecordFacts:
+    """Extract the facts that are needed to pass a record on to other peers."""
     scope = record.body.tag if isinstance(record.body, Sealed | Grant) else PUBLIC_SCOPE
     return RecordFacts(record.id, record.author, scope, record.time, record.is_standing, record.block)
 
 
 def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRead:
-    """Read the rows of sums that a connection compares, with the version of the snapshot."""
+    """Read the table of checksums that this machine compares with a peer, and the table's version.
+
+    Each row has the count and the checksum of one author's records in one period and one scope (public, or
+    one circle key).
+    """
     version = feed.version_of(db)
     table: dict[Key, tuple[int, bytes]] = {}
     uneven_authors: set[AuthorId] = set()
@@ -62,7 +74,7 @@ def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRe
 
 
 def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> dict[Key, list[Cid]]:
-    """Read the record ids of each of `rows`, newest first."""
+    """Read the ids of the records that each of these checksum rows covers, newest first."""
     authors = {query.pair.hash(author): author for author in query.authors}
     ids_by_row: dict[Key, list[Cid]] = {}
     for scope, author_hash, period in rows:
@@ -78,7 +90,7 @@ def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> d
 def read_records(
     db: sqlite3.Connection, request: ReadRecords, peer: AuthorId, block_filter: BlockFilter
 ) -> tuple[list[bytes], list[Cid]]:
-    """Return the requested blocks, and the full ids that are missing.
+    """Return the encoded records that a peer requested, and the ids of those that are missing.
 
     A record that the peer may not see is reported as missing, like one that is not stored.
     """
@@ -102,7 +114,10 @@ def read_records(
 
 
 def locate_records(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowName]:
-    """Return the comparison row of each record that is stored and may be sent to peers."""
+    """Map each record to the checksum row that covers it in a sync comparison.
+
+    Records that are not stored, or are never sent to peers, are left out.
+    """
     row_names: dict[Cid, RowName] = {}
     for cid in ids:
         row = db.execute("SELECT scope, author, period FROM record WHERE id = ? AND wire", (cid,)).fetchone()
@@ -119,7 +134,7 @@ def known_short_ids(db: sqlite3.Connection, author: AuthorId, short_ids: Sequenc
 def _stored_sums(
     db: sqlite3.Connection, authors: Collection[AuthorId], query: RowsQuery
 ) -> Iterator[tuple[bytes, AuthorId, int, int, bytes]]:
-    """Yield the stored sums of authors, in the scopes that the query asks for."""
+    """Yield the stored checksum rows of `authors`, in the scopes (public, or circle keys) of the query."""
     columns = "SELECT scope, author, period, count, value FROM period_sum"
     if len(authors) * (1 + len(query.open_scopes)) > FULL_SCAN_THRESHOLD:
         for row in db.execute(columns):
@@ -143,10 +158,14 @@ def _subtract_refused(
 def _recognised_to_withhold(
     db: sqlite3.Connection, sealed_ids: Sequence[Cid], peer: AuthorId, proven_tags: Collection[bytes]
 ) -> set[Cid]:
-    """Find the records of recognised words in named circles of which the peer has yet to prove a key.
+    """Find those of `sealed_ids` that hold recognised text and must not be sent to the peer yet.
 
-    Such a peer may not know of a removal, and would pass words under an older key on to the removed person.
-    The keys are read with the words, since the connections learn of a change later.
+    Recognised text comes from OCR or transcription. It is held back while the peer has not proven all the
+    keys of the named circle that it should have. Such a peer may not know of a member's removal. It would
+    then pass text that is encrypted with an older key on to the removed person.
+
+    The circle's keys are read from the database together with the text, since the connections learn of a new
+    key only later.
     """
 
     def lacks_key(audience: str) -> bool:
@@ -170,7 +189,10 @@ def _recognised_to_withhold(
 def _sendable_block(
     db: sqlite3.Connection, cid: Cid, wire_record: WireRecord | None, scopes: Collection[bytes]
 ) -> bytes | None:
-    """Return a record's block, or its retraction's, if a peer with `scopes` may have it."""
+    """Return the encoded record, or its retraction if the record was retracted.
+
+    Return None unless the result lies in one of `scopes`, which say what the peer may read.
+    """
     if wire_record is None:
         retraction_id = retraction_of(db, cid)
         wire_record = get_wire_record(db, retraction_id) if retraction_id is not None else None

@@ -40,10 +40,12 @@ def grant_admin_rights(db: sqlite3.Connection, view: PeopleView) -> None:
 def find_former_admin_updates(
     db: sqlite3.Connection, view: PeopleView
 ) -> list[tuple[str, AuthorId, bytes, set[Cid]]]:
-    """Find the former admins for whom the database must update which records still count as an admin's.
+    """Find the former admins whose stored admin rights are out of date.
 
-    Return tuples of (circle id, person, hash of the admins' lists of the person's valid records,
-    ids of the records that still count).
+    When a person stops being an admin, another admin lists the person's records that stay valid. Only those
+    records still count as signed by an admin.
+
+    Return tuples of (circle id, person, hash of those lists, ids of the records that still count).
     """
     known_admins = stored_admins(db)
     updates = []
@@ -73,7 +75,8 @@ def find_former_admin_updates(
 def update_former_admins(db: sqlite3.Connection, view: PeopleView) -> bool:
     """Store which records of former admins still count as signed by an admin.
 
-    Return True if an erasure does not count, so that the erased records must be fetched again.
+    Return True if an erasure by a former admin has become invalid. The erased records must then be fetched
+    again.
     """
     needs_refetch = [apply_admin(db, *update) for update in find_former_admin_updates(db, view)]
     return any(needs_refetch)
@@ -82,11 +85,13 @@ def update_former_admins(db: sqlite3.Connection, view: PeopleView) -> bool:
 def authorised_departures(
     db: sqlite3.Connection, circle: AnyCircle, departures: Sequence[Record]
 ) -> list[Record]:
-    """Keep only those `departures` that their signer had the right to write.
+    """Filter `departures` down to those whose signers had the right to write them.
 
-    A departure is an admin's list of the records of a removed person that stay valid. One signed by a
-    former admin is dropped if the list written at that admin's own removal omits it. Its date is ignored,
-    or a removed admin could backdate a departure and so undo any other.
+    A departure is an admin's list of a removed person's records that stay valid.
+
+    If the signer has since been removed too, the departure must itself be on the signer's list of valid
+    records. The departure's date plays no part. Otherwise a removed admin could backdate a departure, and so
+    undo any other departure.
     """
     if all(departure.author in circle.admins for departure in departures):
         return list(departures)
@@ -100,9 +105,9 @@ def authorised_departures(
 
 
 def _read_valid_departures(db: sqlite3.Connection, circle: AnyCircle) -> dict[AuthorId, list[DeparturePart]]:
-    """Map each removed or demoted person to their departures: admins' lists of their still valid records.
+    """Map each removed or demoted person to their departures, the lists of their records that stay valid.
 
-    A list counts only if it was signed as an admin, so a demoted admin cannot validate their own records.
+    A list counts only if its signer had admin rights, so a demoted admin cannot validate their own records.
     """
     rows = db.execute(
         "SELECT sealed.id, record.block FROM record"

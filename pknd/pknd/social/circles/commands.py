@@ -150,9 +150,9 @@ class CircleCommands:
         return set() if records is None else await self.announce_change(circle.id, records)
 
     async def roster_date_warnings(self, circle: str) -> list[str]:
-        """Return warnings about members who may refuse a new roster because of its date.
+        """Return warnings about members who may refuse a new roster (member list) because of its date.
 
-        A team gets none, since dates decide nothing in its log.
+        Return [] for a team with several admins, since its log of member changes does not depend on dates.
         """
         view = self._people.view
         if circle in view.teams:

@@ -1,6 +1,6 @@
-"""Tracking of the user's removals of members that no other member is known to have received.
+"""Tracking of unconfirmed removals: the user removed a member, but no other member is known to have heard.
 
-A mailbox's storage could hide these removals.
+This matters for a team with a mailbox, since whoever controls the storage could hide such a removal.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ from pknd.storage.store.social.teams import team_of
 
 
 def unconfirmed_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[Cid, AuthorId]:
-    """Map the user's unconfirmed removals from a team or section to the people removed.
+    """Find the user's removals from a team or section that no other member is known to have received.
 
-    Only removals made since the team first had a mailbox count.
+    Map the id of each such change to the person removed. Only removals made since the team first had a
+    mailbox count.
     """
     parent_team = team_of(db, team.followed_team_id) if team.followed_team_id else team
     if parent_team is None or not parent_team.mailbox_hint or me not in team.people or len(team.people) == 1:

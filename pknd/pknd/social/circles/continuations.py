@@ -69,9 +69,10 @@ def continue_circle(
 
 
 def _readmission_act(old: AnyCircle, person: AuthorId, name: str) -> Add:
-    """Build the change that adds a person again. They may read earlier items only if they could before.
+    """Build the change that adds a person to a circle again after a takeover.
 
-    A reader stays a reader. An admin becomes a plain member.
+    The person may read earlier items only if they could before. A reader stays a reader. An admin becomes a
+    plain member.
     """
     if not isinstance(old, Team):
         return Add(person, name, past=person == old.owner)
@@ -158,9 +159,10 @@ def find_invited_variant(
 
 
 def needs_consent(db: sqlite3.Connection, me: AuthorId, circle: str) -> bool:
-    """Tell whether the user must confirm before accepting a person as the new admin who took over a circle.
+    """Tell whether the user must confirm before accepting another person's takeover of a circle.
 
-    True if this machine knows the circle or the user has other machines, as a member list may be replaced.
+    Confirmation is needed whenever an existing member list might be replaced. That is so if this machine
+    knows the circle, or if the user has other machines, which might know it.
     """
     return known_circle(db, circle) is not None or len(devices_of(db, me)) > 1
 
@@ -199,8 +201,9 @@ def continuation_to_join(
     """Find the version of a circle that `pkn circle join REF` switches to, or None for an ordinary join.
 
     A circle gets another version, with its own member list, when a member takes it over as new admin.
-    `will_confirm` means that the user will be asked to confirm, so a name that also fits the current version
-    may switch.
+
+    `will_confirm` means that the user will be asked to confirm the switch. Only then may a name of the form
+    `OWNER/NAME` that fits the current version too select another version without an open offer.
     """
     offer = find_offer(db, view, ref)
     current_matches = _match_current_circles(view, ref)

@@ -96,9 +96,15 @@ def write_departure(
 ) -> list[Record]:
     """Write a departure: the list of `person`'s records that stay valid after their removal or demotion.
 
-    The list includes records that are hidden so far. Unless `strict`, unlisted records dated before now
-    stay valid too. `is_admin` means that the person was an admin until now. `is_reader` means that they
-    were a reader: their hidden records then stay hidden, and `strict` is implied.
+    The list includes the person's records that were hidden until now, so those become visible.
+
+    If `strict`, only the listed records stay valid. Otherwise unlisted records dated before now stay valid
+    too.
+
+    `is_admin` means that the person was an admin until now.
+
+    `is_reader` means that the person had the reader role. Their hidden records then stay hidden, and `strict`
+    is implied.
     """
     now = env.now()
     ids = _listable_record_ids(db, circle, person, is_admin=is_admin, include_withheld=not is_reader)
@@ -157,8 +163,8 @@ def _listable_record_ids(
 ) -> list[Cid]:
     """List the ids of the encrypted records of `person` that may stay valid after removal or demotion.
 
-    Include hidden records if `include_withheld`. Skip those that lack a needed admin permission, unless
-    `is_admin`.
+    Records that are now hidden are listed only if `include_withheld`. Records that do what only an admin may
+    do, but lack that right, are listed only if `is_admin`.
     """
     rows = db.execute(
         "SELECT outside.id, iif(?, NULL, record.block), ? OR record.understood, record.kind, record.item"
@@ -177,9 +183,10 @@ def _listable_record_ids(
 
 
 def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
-    """Return the time up to which this machine keeps no records of a person, or None without such a limit.
+    """Return the time up to which this machine has dropped a person's records to save space, or None.
 
-    This machine cannot list those records, so a departure's floor must cover them.
+    This machine cannot put those records on a departure (the list of records that stay valid). So the
+    departure's cutoff time must be late enough to keep them valid.
     """
     floor = floor_of(db, person)
     return None if floor is None else floor.time

@@ -77,7 +77,7 @@ def describe_circle(
 
 
 def with_presence(db: sqlite3.Connection, circle: Circle, online: frozenset[AuthorId]) -> Circle:
-    """Copy a circle's description, marking online members and adding when the others were last heard."""
+    """Copy a circle's description, marking each member as online or adding when they were last heard from."""
     heard_times = last_heard_times(db)
 
     def add_presence(member: CircleMember) -> CircleMember:

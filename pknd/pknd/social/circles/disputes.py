@@ -1,6 +1,7 @@
-"""Handling of a team's admins who removed each other at the same time.
+"""Handling of disputes, in which a team's admins removed each other at the same time.
 
-It alerts the user, and lets a removed admin withdraw their own removals that the members refused.
+This module alerts the user to a dispute. If the members refused a removal that the user made, it also lets
+the user withdraw that removal.
 """
 
 from __future__ import annotations
@@ -33,9 +34,9 @@ _MAX_LISTED_NAMES = 5
 
 
 def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[tuple[Change, Remove]]:
-    """List the user's attempts to remove people from a team that the other members refused.
+    """List the removals of team members that the user made, but that the other members refused.
 
-    Members refuse such a removal if they learned first that the user had been removed.
+    Members refuse such a removal if they have already learned that the user was removed.
     """
     # The other party of a dispute refuses in any case.
     is_refused = any(
@@ -58,7 +59,7 @@ def find_refusing_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Te
 
 
 def withdrawal_prompt(view: PeopleView, team: Team) -> str:
-    """Build the prompt that asks the user to withdraw their removal of people, which the team refused."""
+    """Build the prompt that asks the user to withdraw the removals that the team's members refused."""
     people = _format_people(
         view, team, (act.person for _, act in find_forgettable_removals(team.log, view.me))
     )
@@ -71,7 +72,7 @@ def withdrawal_prompt(view: PeopleView, team: Team) -> str:
 
 
 def withdraw_refused_removals(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
-    """Undo the user's attempts to remove people from a team and its sections, if the members refused them.
+    """Undo the user's removals of people that the other members refused, in a team and in its sections.
 
     This machine's member list can then match the other members' lists again.
     """

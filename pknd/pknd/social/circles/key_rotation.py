@@ -18,7 +18,7 @@ from pknd.storage.store.social.own_settings import undo_void_settings
 from pknd.storage.store.social.teams import owned_roster_circles
 
 MAX_DEVICE_REMOVALS = 5
-"""Limit on the key rotations that one other person's removed devices cause within `REMOVAL_WINDOW_MS`."""
+"""Limit on how many of another person's device removals cause a key rotation within `REMOVAL_WINDOW_MS`."""
 REMOVAL_WINDOW_MS = 30 * 24 * 3_600_000
 
 

@@ -14,7 +14,10 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.teams import known_circle
 
 Membership = RosterMembership | TeamMembership
-"""Operations on one circle's members. Both classes have the same methods; `TeamMembership` documents them."""
+"""Operations on the members of either kind of circle.
+
+The two classes in this union have the same methods, which `TeamMembership` documents.
+"""
 
 
 def membership(circle: AnyCircle) -> Membership:
@@ -31,8 +34,8 @@ def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membershi
 def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> EpochKey | None:
     """Read the key that encrypts the user's new records in the circle with the id `audience`.
 
-    Return None if the user is not a member, or if the circle needs a new key.
-    Also return None for a section (a subgroup of a team) until it removes people who are not in the team.
+    Return None if the user is not a member, or if the circle needs a new key. Also return None if the circle
+    is a section (a subgroup of a team) that still lists people who are not in the team.
     """
     if audience not in view.circles:
         return None

@@ -48,7 +48,7 @@ _UNCONFIRMED_REQUEST = CircleRequest()
 
 
 class ParticipationCommands(CircleCommands):
-    """The circle commands that need no admin."""
+    """The circle commands that the user can run without being an admin."""
 
     async def continue_circle(self, ref: str, request: CircleRequest) -> Circle:
         """Make the user the admin of a circle whose admins are gone. A former member may do this too."""
@@ -205,7 +205,8 @@ class ParticipationCommands(CircleCommands):
     async def _prepare_to_leave(self, circle: AnyCircle, *, yes: bool) -> None:
         """Raise DomainError if the user may not leave a circle now. `yes` skips requests for confirmation.
 
-        If the user is an admin, first give members time to copy the user's items that only this machine has.
+        Some of the user's items may exist only on this machine. If the user is an admin, wait a while for
+        other members to copy those items.
         """
         store = self._env.store
         reached = await self._sync_members(circle.id)

@@ -9,7 +9,7 @@ from pknd.storage.store.records.circle_quota import CircleQuota
 def circle_quota(view: PeopleView, max_disk: int) -> CircleQuota:
     """Build the limit on the disk space that other people's records in the user's circles may take.
 
-    `max_disk` is the user's setting for pkn's total disk use, in bytes.
+    `max_disk` is the user's setting for the disk space of all other people's items, in bytes.
     """
     # The user's former contacts (`view.former_contacts`) do not count among the authors.
     circles = [

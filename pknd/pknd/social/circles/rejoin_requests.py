@@ -61,8 +61,8 @@ def rejoin_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
 def _removal_marker(circle: AnyCircle, person: AuthorId) -> bytes:
     """Return a value that identifies a person's latest removal from a circle.
 
-    It is saved with their request to rejoin. If any admin removes them again, the value changes, and that
-    ends the request.
+    The value is saved with the person's request to rejoin. If an admin removes the person again, the value
+    changes, and the saved request no longer counts.
     """
     if isinstance(circle, Team):
         return circle.root + b"removals %d" % len(circle.log.removals(person))

@@ -178,9 +178,10 @@ def _describe_role_change(
 def _describe_section_roles(
     view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed_ids: set[str]
 ) -> Iterator[str]:
-    """Yield messages about the role of `person` in the sections of a team, after they got `role` in the team.
+    """Yield messages about the roles that `person` has in a team's sections, after a role change in the team.
 
-    Name the sections where the role changed too (`changed_ids`), and those where they keep a higher role.
+    `role` is the person's new role in the team. `changed_ids` are the sections in which the role changed too.
+    The messages name those sections, and the sections in which the person keeps a higher role.
     """
     name = view.join_names([person])
     for section in view.sections_of(team.id):

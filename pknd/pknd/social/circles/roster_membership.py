@@ -40,10 +40,14 @@ from pknd.storage.store.social.invitations import SavedInvitation, saved_invitat
 
 @value_class
 class RosterMembership:
-    """Member operations for a circle with one owner. Only the owner stores its invitations."""
+    """Member operations for a circle with one owner.
+
+    The circle's invitations are stored only on the owner's machine.
+    """
 
     circle: NamedCircle
     removes_blocked: ClassVar[bool] = True
+    """True, since blocking a person also removes them from a circle with one owner."""
 
     def check_admin(self, view: PeopleView) -> None:
         name = self.circle.name

@@ -46,7 +46,7 @@ from pknd.storage.store.social.people import claimed_names, device_block, opinio
 from pknd.storage.store.social.teams import owned_roster_circles
 
 MAX_CIRCLES = 256
-"""Limit on stored circles. Above it, only trusted people can add the user to another circle."""
+"""Limit on stored circles. Once it is reached, only trusted people can add the user to another circle."""
 _NAMES_FIELD_BYTES = 64
 """Space reserved in a roster for encoding the field `names`."""
 
@@ -65,10 +65,13 @@ def write_roster(
 ) -> list[Record]:
     """Sign a new member list for the user's circle `name`. Return the records to send.
 
-    The circle's keys are numbered, and `members` maps each person to the oldest key that they may have.
-    No one gets keys below `min_key_number`. `new_key` forces a new key. `names` sets members' names.
-    People in `barred` count as removed now, even if they were already out.
-    If `strict`, the records of removed people stay valid only if this machine already has them.
+    The circle's keys are numbered. `members` maps each person to the number of the oldest key that the person
+    may have. Nobody gets a key whose number is below `min_key_number`. `new_key` forces a new key.
+
+    `names` sets members' names.
+
+    People in `barred` count as removed now, even if they had already left. If `strict`, a removed person's
+    record stays valid only if this machine already has that record.
     """
     me = env.keys.author
     circle = named_circle(me, name)
@@ -182,9 +185,10 @@ def farewell_records(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
 
 
 def grant_to_new_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
-    """Sign a circle's member list again, so that members' new devices with an older pkn get the circle's key.
+    """Sign a circle's member list again, which also encrypts the circle's key for the members' new devices.
 
-    `audience` is the circle's id. Return the records to send.
+    A new device needs this if it runs an older pkn. `audience` is the circle's id. Return the records to
+    send.
     """
     circle = owned_roster_circles(db, env.keys.author).get(audience)
     stored_roster = None if circle is None else get_record(db, circle.last.id)
@@ -288,9 +292,10 @@ def ingest_rosters(
 
 
 def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
-    """Find the stored member lists made with circles' earlier keys. Map each list's id to its key's id.
+    """Find the stored member lists that were encrypted with a key that their circle has since replaced.
 
-    The caller can skip these lists when a peer sends them again.
+    Return a map from the id of each list to the id of its key. The caller can skip these lists when a peer
+    sends them again.
     """
     past_epochs = {(epoch.circle, epoch.key.tag) for epoch in epochs(db)}
     past_epochs -= {(name, circle.last.tag) for name, circle in rostered_circles(db).items()}
@@ -313,7 +318,10 @@ def key_grants_for_device(
 
 
 def _owner_grant_blocks(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> Iterator[bytes]:
-    """Yield the owner's latest grants of a key, encoded, each after the record of its signing device."""
+    """Yield the encoded records in which a circle's owner last gave out the key with the id `tag`.
+
+    Each of these grants is preceded by the record that registers the device which signed the grant.
+    """
     for grant in latest_grants(db, owner, tag):
         if (block := device_block(db, grant.by)) is not None:
             yield block

@@ -26,7 +26,7 @@ from pknd.storage.store.social.teams import known_circle
 
 
 def managed_circle(db: sqlite3.Connection, me: AuthorId, audience: str) -> AnyCircle | None:
-    """Find a circle whose members the user may change."""
+    """Load the circle with the id `audience`. Return None unless the user may change its members."""
     circle = known_circle(db, audience)
     return circle if circle is not None and _is_admin(db, me, circle) else None
 
@@ -53,7 +53,7 @@ def admit_guest(
 ) -> MembershipDecision:
     """Add an invited guest to a circle if the invitation is valid. The guest may read earlier items.
 
-    `allow_expired` lets an invitation count that has merely expired.
+    If `allow_expired`, also accept an invitation that has expired but is otherwise valid.
     """
     me = env.keys.author
     circle = known_circle(db, audience)

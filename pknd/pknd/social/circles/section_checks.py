@@ -129,7 +129,10 @@ def stale_member_alerts(view: PeopleView) -> list[Alert]:
 def describe_other_memberships(
     old_view: PeopleView, view: PeopleView, circle: AnyCircle, people: Collection[AuthorId]
 ) -> Iterator[str]:
-    """Yield messages that say which sections removed people lose, and which circles they are still in."""
+    """Yield messages about the other memberships of `people`, who were just removed from `circle`.
+
+    The messages name the sections that these people have left too, and the circles that they are still in.
+    """
     left_sections = [
         section for section in old_view.sections_of(circle.id) if not section.people.isdisjoint(people)
     ]

@@ -42,7 +42,7 @@ def write_section(
 
 
 def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> list[Team]:
-    """List the sections that the user is an admin of, in one team or in all."""
+    """List the sections that the user is an admin of. If `team` is given, list only sections of that team."""
     return [
         section
         for section in teams(db).values()
@@ -54,7 +54,7 @@ def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> l
 
 
 def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: AuthorId) -> list[Team]:
-    """List the team's sections in which both the user and `person` are admins, to demote `person` there."""
+    """List the sections of a team in which the user can demote `person`: those where both are admins."""
     return [section for section in managed_sections(db, me, team) if person in section.admins]
 
 
@@ -85,7 +85,10 @@ def remove_stale_members(db: Connection, env: Environment) -> list[Record]:
 def remove_from_sections(
     db: Connection, env: Environment, team: str, people: Sequence[AuthorId], *, strict: bool
 ) -> list[Record]:
-    """Remove `people` from a team's sections that the user is an admin of. Return the records to send."""
+    """Remove `people` from each section of a team in which the user is an admin.
+
+    Return the records to send.
+    """
     return [
         record
         for section in managed_sections(db, env.keys.author, team)

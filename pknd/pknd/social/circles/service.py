@@ -51,7 +51,7 @@ _NOT_CONNECTED_WARNING = "no member is connected; they learn of it when this com
 
 
 class CircleService(SectionCommands, ParticipationCommands):
-    """Service with the `pkn circle` commands. It adds the admins' commands to those that it inherits."""
+    """Service with all `pkn circle` commands. It defines the commands for admins, and inherits the rest."""
 
     async def create(self, name: str, request: CircleRequest) -> Circle:
         """Create a circle with the user as its owner."""
@@ -255,7 +255,10 @@ class CircleService(SectionCommands, ParticipationCommands):
         return with_warnings(await self.circle(ref), *warnings, *await self.roster_date_warnings(circle.id))
 
     async def accept_withheld(self, ref: str, request: CircleRequest) -> Circle:
-        """Accept the hidden changes of the named former members or readers, so that all members see them."""
+        """Accept the hidden changes of the people whom the request names, so that all members see them.
+
+        Each of these people must be a former member, or have the reader role.
+        """
         env = self._env
         view = self._people.view
         circle = find_managed_circle(view, ref)

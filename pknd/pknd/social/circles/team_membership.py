@@ -38,7 +38,10 @@ MembershipDecision = tuple[JoinState, list[Record] | None]
 
 @value_class
 class TeamMembership:
-    """Member operations for a circle with several admins. Changes return the records to send to peers."""
+    """Member operations for a circle with several admins.
+
+    The methods that change the members return the records to send to peers.
+    """
 
     team: Team
     removes_blocked: ClassVar[bool] = False
@@ -185,9 +188,10 @@ class TeamMembership:
     def invitation_state(
         self, db: Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> JoinState | None:
-        """Decide whether a guest may join with the invitation whose public key is `key`, made by any admin.
+        """Decide whether a guest may join with an invitation, which any admin may have made.
 
-        `saved` is the invitation if this machine made it. Return None if the team's log does not have it.
+        `key` is the invitation's public key. `saved` is the stored invitation if this machine made it, and
+        otherwise None. Return None if the invitation is not in the team's log.
         """
         if key not in self.team.links:
             return None  # It is not in the team's log.
@@ -290,9 +294,10 @@ def invitation_to_link(saved: SavedInvitation) -> Link:
 
 
 def removal_rule_text(strict: bool) -> str:
-    """Return the message that explains which work of people removed from a circle stays visible.
+    """Return the message that explains how much of a removed person's work stays visible in the circle.
 
-    If `strict`, only work already on this machine stays. Otherwise all that they wrote until now stays.
+    If `strict`, only the work that is already on this machine stays. Otherwise all that the person wrote
+    until now stays.
     """
     if strict:
         return (

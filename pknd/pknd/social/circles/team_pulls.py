@@ -46,7 +46,7 @@ _MAX_TAKEOVER_OFFERS = 16
 
 
 class Sender(Protocol):
-    """The source of a team's changes: a connected peer, or the signer of a mailbox's letter."""
+    """The source of a team's changes: a connected peer, or the signer of a membership file in a mailbox."""
 
     @property
     def author(self) -> AuthorId: ...
@@ -56,26 +56,27 @@ class Sender(Protocol):
 
 @value_class
 class PullReply:
-    """A peer's verified reply to a team sync: member changes with their signers' devices, and keys."""
+    """A peer's verified reply to a request for a team's member changes and keys."""
 
     circle: str
     changes: Mapping[Change, bytes]
+    """The member changes, each with the encoded record of the device that signed it."""
     secrets: Mapping[Cid, bytes]
+    """The team's decrypted keys, each under the id of the change that introduced the key."""
     is_member: bool
+    """Whether the peer counts the user as a member of the team."""
 
 
 @value_class
 class PullResult:
-    """The result of syncing a team's member list and keys from a peer.
-
-    `has_new_data` is True if changes or keys arrived. `is_up_to_date` is True if the list is now known to be
-    current.
-    """
+    """The result of syncing a team's member list and keys from a peer."""
 
     has_new_data: bool = False
+    """True if new changes or keys arrived."""
     is_up_to_date: bool = False
+    """True if this machine's member list is now known to be current."""
     has_refusals: bool = False
-    """True if the peer sent outdated removals that would have removed an admin, and they were refused."""
+    """True if this machine refused some of the peer's changes: outdated removals that would oust an admin."""
 
 
 def answer_pull(
@@ -83,7 +84,8 @@ def answer_pull(
 ) -> m.Changes:
     """Answer a peer's sync request with the team's member changes that the peer lacks and may read.
 
-    Add the keys that it may have, if `with_keys` or if it is the user's own device. Strangers get nothing.
+    If `with_keys`, add the team's keys that the peer may have. The user's own devices always get the keys.
+    Strangers get nothing.
     """
     team = team_of(db, pull.circle)
     is_own = peer.author == env.keys.author
@@ -116,7 +118,9 @@ def ingest_pull_reply(
     """Store the member changes and keys that a peer sent for a circle.
 
     `is_requested` means that the user asked for this circle, so the limit on stored circles does not apply.
-    `baseline_log` is an earlier log to check the changes against, for replies that count as simultaneous.
+
+    If `baseline_log` is given, the changes are checked against that earlier log instead of the stored log.
+    The caller passes the same log for several replies that must be judged as if they had arrived together.
     """
     me = env.keys.author
     now = env.now()
@@ -183,9 +187,12 @@ def ingest_pull_reply(
 def people_to_notify(db: sqlite3.Connection, env: Environment, team: Team) -> tuple[bool, set[AuthorId]]:
     """Find the people whom this machine must still inform after the user was removed from a team.
 
-    Return (is_disputed, people). `is_disputed` is True if the user is out because admins recently made
-    conflicting removals. `people` then has all members, since they may have seen only one of the removals.
-    It also has those whom the user recently added while being removed, who may wrongly think they are in.
+    Return (is_disputed, people). `is_disputed` is True if the user was removed in a recent conflict between
+    admins' removals. In that case `people` has all members, since each may have seen only one of the
+    removals.
+
+    `people` always has anybody whom the user recently added without knowing of the user's own removal. Such a
+    person may wrongly believe that they are a member.
     """
     me = env.keys.author
     log = team.log
@@ -240,8 +247,10 @@ def _is_removed_device(db: sqlite3.Connection, log: ChangeLog, peer: Sender) -> 
 def _can_store_offer(db: sqlite3.Connection, log: ChangeLog, followed_root: bytes) -> bool:
     """Tell whether to store `log`, the member changes of a person who offers to be a circle's new admin.
 
-    If the circle is known, the person must be or have been a member. The offers must fit the size limits.
-    `followed_root` identifies the log that the user now uses, which does not count towards the limits.
+    If the circle is known, that person must be a present or former member. All stored offers for the circle
+    together must also fit the size limits.
+
+    `followed_root` identifies the log that the user now uses. That log does not count towards the limits.
     """
     circle = known_circle(db, log.circle)
     founder = log.changes[0].author

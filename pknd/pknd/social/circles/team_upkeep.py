@@ -72,11 +72,14 @@ def save_device_loss(
 def find_intruders(
     db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> set[AuthorId]:
-    """Find the people whom a thief may have added to a team or made admins, using the user's lost `device`.
+    """Find the people whom a thief may have added to a team, or made admins, with the user's lost `device`.
 
-    A change is suspect if it is dated after `time`, or arrived after `received` (both in ms since 1970).
-    `now` is when the device was removed, and replaces either limit that is None. An arrival after `now`
-    counts only if `time` equals `received` and this machine already had the team then.
+    A change by that device is suspect if it is dated after `time`, or if it arrived here after `received`.
+    `now` is when the device was removed. It stands in for `time` or `received` if that is None. All three are
+    in ms since 1970.
+
+    Normally only an arrival up to `now` makes a change suspect. A later arrival does too if `time` equals
+    `received`, and this machine already had the team at that time.
     """
     arrivals = change_arrival_times(db, team.id)
     # A thief can backdate changes. A device that had the circle at the time of the loss goes by arrival
@@ -115,9 +118,10 @@ def run_upkeep(db: sqlite3.Connection, env: Environment, circle: str) -> list[Re
 
 
 def _pending_upkeep_acts(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:
-    """List the automatic changes that the user still has to write as a team's admin.
+    """List the automatic changes that the user still has to write to a team's log as an admin.
 
-    They repeat changes that only rosters have, finalise the loss of the user's devices, and remove intruders.
+    Some copy into the log the changes that exist only in old-format member lists. Others mark the loss of one
+    of the user's devices as final, and remove the people whom a thief added with that device.
     """
     if me not in team.admins:
         return []

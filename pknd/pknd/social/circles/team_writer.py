@@ -41,7 +41,10 @@ from pknd.storage.store.social.people import claimed_names, device_block
 from pknd.storage.store.social.teams import add_changes, add_secret, team_of
 
 MAX_LOST_DEVICES = 32
-"""Limit on one person's removed devices that force a new key. More are likely meant to flood the log."""
+"""Limit on how many of one person's removed devices are logged, each of which forces a new team key.
+
+Further removals are probably an attempt to flood the log.
+"""
 
 
 class TeamWriter:

@@ -139,7 +139,10 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
 
 
 def _member_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Alert]:
-    """Yield an admin's alerts about blocked members, and about people whose addition became void."""
+    """Yield an admin's alerts about blocked people who are still members, and about people who dropped out.
+
+    A person drops out if the admin or device that added the person was removed meanwhile.
+    """
     for code, people, text in (
         ("circle-blocked", view.blocked & circle.people, f"blocked people read {name} until you remove them"),
         (
@@ -169,9 +172,10 @@ def _all_withheld_work(db: sqlite3.Connection, view: PeopleView, circle: str) ->
 def unread_mailbox_work(
     db: sqlite3.Connection, view: PeopleView, circle: str, mailbox: int = 0
 ) -> list[Contribution]:
-    """List the changes that former members left in the mailbox with this number, or by default in all.
+    """List the changes that former members left in a circle's mailbox, and that no admin has accepted yet.
 
-    The store gets these changes only once an admin accepts them.
+    `mailbox` is the number of one mailbox, or 0 for all mailboxes. The changes enter the store only once an
+    admin accepts them.
     """
     contributions = {}
     people = view.former_members(circle) - view.blocked

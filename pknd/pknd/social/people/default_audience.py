@@ -1,6 +1,7 @@
-"""Settings as users type and see them, with a circle's name in `default_audience`.
+"""Settings as users type and see them, with a circle's name as the value of `default_audience`.
 
-The settings file has the circle's id instead, so that another circle of that name never takes its place.
+The settings file stores the circle's id instead. So another circle with the same name can never become the
+default audience by accident.
 """
 
 from __future__ import annotations

@@ -51,7 +51,7 @@ class PeerSync(Protocol):
 
 
 class TeamSync(Protocol):
-    """The methods of the service that syncs circles' member changes, as a device removal needs them."""
+    """The methods that a device removal needs from the service that syncs teams' member changes."""
 
     async def compare(self, circle: str) -> set[AuthorId]: ...
 
@@ -71,12 +71,14 @@ class DeviceRemoval:
         self._team_sync = team_sync
 
     async def remove_device(self, ref: str, request: RemoveDeviceRequest) -> RemovedDevice:
-        """Revoke a device's key, and replace the circle keys that it knows.
+        """Revoke a device's key, and replace the circle keys that the device knows.
 
-        If the device is already removed, add its newly found records to the list of those that stay valid.
+        A removal lists the device's records that stay valid. If the device is already removed, add the
+        records that were found since to that list.
 
         Raises:
-            DomainError: no such device, this one, missing or wrong words, or records are still arriving.
+            DomainError: there is no such device, `ref` names this device, the recovery words are missing or
+                wrong, or records are still arriving.
         """
         env = self._env
         own_devices = (await self._devices.devices()).devices
@@ -150,7 +152,8 @@ class DeviceRemoval:
     async def _check_caught_up(self, target: OwnDevice) -> None:
         """Raise DomainError if some of the user's records may not have arrived here yet.
 
-        Friends delete the removed device's records that this machine cannot list.
+        A removal lists the device's records that stay valid, and friends delete all its other records. So any
+        record that this machine lacks would be lost.
         """
         view = self._people.view
         if missing := await self._env.store.read(lambda db: unrecovered_circles(db, view.me)):
@@ -203,9 +206,10 @@ class DeviceRemoval:
 
 
 def _find_roster_intruders(db: sqlite3.Connection, void_ids: Collection[Cid]) -> dict[str, set[AuthorId]]:
-    """Map circle ids to the people whom the rosters in `void_ids` added.
+    """Find the people whom a thief added to circles, and return them by circle id.
 
-    Later rosters may have copied these people.
+    `void_ids` are the lost device's invalid records, which include the rosters (member lists) that added
+    these people. Discarding those rosters is not enough, since later rosters may have copied their members.
     """
     members: dict[str, set[AuthorId]] = defaultdict(set)
     added: dict[str, set[AuthorId]] = defaultdict(set)

@@ -50,7 +50,10 @@ class Devices:
         ]
 
     async def save_default_name(self) -> None:
-        """Store this device's name if it has none yet, so that a backup knows it on another host."""
+        """Store the host's name as this device's name, if the device has none yet.
+
+        A backup then still has the name when it is restored on another host.
+        """
         await self._env.store.write(lambda db: name_if_unnamed(db, self._env.keys.device))
 
     async def rename_device(self, ref: str, name: str) -> OwnDevice:
@@ -130,7 +133,10 @@ def find_device(devices: Sequence[OwnDevice], ref: str) -> OwnDevice:
 
 
 def name_if_unnamed(db: sqlite3.Connection, device: DeviceId, preferred_name: str | None = None) -> None:
-    """Give a device its first name, by default this host's, with a number if another device has it."""
+    """Give a device a name if it has none: `preferred_name`, or by default the host's name.
+
+    If another device already has that name, append a number.
+    """
     names = device_names(db)
     if device not in names:
         name = (

@@ -1,4 +1,8 @@
-"""Items from before two people trust each other: some become readable, and some become news."""
+"""Items that already exist when the user starts to trust a person.
+
+The user's earlier items for `trusted` become readable to that person. The person's newest items become news
+for the user.
+"""
 
 from __future__ import annotations
 
@@ -46,9 +50,10 @@ def trust_end_time(db: sqlite3.Connection, author: AuthorId) -> int:
 
 
 def queue_newest_as_news(db: sqlite3.Connection, author: AuthorId, *, after: int, now: int) -> None:
-    """Queue a person's newest items as news, as if they had just arrived. Times are in ms.
+    """Queue a person's newest items as news, as if the items had just arrived.
 
-    Items from before `after` were news already, while the person was trusted.
+    `after` is when the user last stopped trusting the person, or 0. Older items are skipped, because they
+    were already news while that earlier trust lasted. Times are in ms.
     """
     newest = list_items(db, ItemFilter(author=author, since=after or None, now=now), limit=INITIAL_NEWS_ITEMS)
     queue_arrivals(db, [stored.rowid for stored in reversed(newest)])

@@ -22,13 +22,15 @@ from pknd.storage.store.social.recovery import begin_recovery, own_recovery_reco
 
 
 def write_founding_records(db: sqlite3.Connection, env: Environment, name: str | None) -> list[Record]:
-    """Write the `device` record and the profile if they are missing or the name has changed.
+    """Write the `device` record and the profile if missing, and a new profile if the name has changed.
 
-    A home whose keys are older than its database recovers its name, and all else, from friends. Any other
-    home without a name asks the user for one later. Return the records that were written.
+    Return the records that were written.
+
+    If the home's keys are older than its database, the name and all other data are recovered from friends.
+    Any other home without a name asks the user for a name later.
 
     Raises:
-        DomainError: the device must be joined but the author's secret is not here.
+        DomainError: the `device` record must be signed, but the author's secret key is not on this machine.
     """
     written: list[Record] = []
     keys = env.keys

@@ -1,6 +1,8 @@
-"""Repair of the user's rosters, departures and other records about people that are dated over a day ahead.
+"""Repair of the user's records about people, if a wrong clock dated them over a day ahead.
 
-Each copy names its original in `replaces`, which then counts nowhere (SPEC, Records, Corrected times).
+Examples are rosters (a circle's member lists) and departures (records that a member has left). Each such
+record is replaced by a copy with a correct time. The copy names the original in `replaces`, and the original
+then has no effect anywhere (SPEC, Records, Corrected times).
 """
 
 from __future__ import annotations
@@ -45,7 +47,10 @@ _FUTURE_RECORDS_SQL = (
 
 
 def future_dated_kinds(db: sqlite3.Connection, env: Environment, now: int) -> list[str]:
-    """List the kinds that `redate_kind` can repair at `now`, in the order in which peers need them."""
+    """List the kinds of records that are future-dated at `now` and that `redate_kind` can repair.
+
+    The kinds are in the order in which peers need their records.
+    """
     keys = env.keys
     latest = now + REFUSED_AHEAD_MS
     device_kinds = ["device"] if keys.author_key and has_joined_after(db, keys.device, latest) else []
@@ -56,6 +61,7 @@ def future_dated_kinds(db: sqlite3.Connection, env: Environment, now: int) -> li
 
 
 def has_joined_after(db: sqlite3.Connection, device: DeviceId, time: int) -> bool:
+    """Tell whether the `device` record, which binds a device to its author, is dated after `time`."""
     record_id = device_record_id(db, device)
     return record_id is not None and (time_of(db, record_id) or 0) > time
 
@@ -119,9 +125,9 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
 
 
 class _TimeCorrector:
-    """Mapping of timestamps after `latest` to new ones just after `start`.
+    """Mapping of timestamps that lie after `latest` to new timestamps just after `start`.
 
-    Equal times stay equal, since they connect the parts of one act.
+    Equal timestamps stay equal, because an equal time is what shows that several parts belong to one action.
     """
 
     def __init__(self, start: int, latest: int) -> None:
@@ -139,9 +145,10 @@ class _TimeCorrector:
         )
 
     def correct_membership(self, roster: Roster, known_until: int) -> Membership:
-        """Return a roster's join and leave times, corrected.
+        """Return the times at which a roster's members joined and left, with future times corrected.
 
-        Each join gets its earliest possible time, so that another device's removal outranks it.
+        A future-dated joining gets the earliest possible time. So if another device has removed that member,
+        the removal is later and wins.
         """
         left = {person_mark: self.correct_time(time) for person_mark, time in roster.membership.left.items()}
         self._leave_times |= {(roster.circle, person_mark): time for person_mark, time in left.items()}
@@ -156,7 +163,10 @@ class _TimeCorrector:
 def _previous_roster_time(
     db: sqlite3.Connection, original: StoredRecord, roster: Roster, well_dated_rosters: Sequence[Roster]
 ) -> int:
-    """Return the time of the circle's last correctly dated roster stored before `original`, or 0."""
+    """Return the time of the same circle's previous roster (member list), or 0 if there is none.
+
+    The previous roster is the last correctly dated one that was stored before `original`.
+    """
     grants = (
         get_record(db, other.id) for other in reversed(well_dated_rosters) if other.circle == roster.circle
     )
@@ -181,9 +191,10 @@ def _reseal_roster(db: sqlite3.Connection, env: Environment, roster: Roster, mem
 
 
 def _failed_removals(db: sqlite3.Connection, circle: NamedCircle, after_row: int) -> frozenset[AuthorId]:
-    """Find the members whom a release up to 0.6 failed to remove.
+    """Find the members whom pkn 0.6 or earlier failed to remove from a circle.
 
-    That release's store refused the roster, and kept the departure under a key that no roster names.
+    The store of those releases refused the new roster (member list), but kept the member's departure record.
+    Such a departure is recognised by its encryption key, which no stored roster names.
     """
     rows = db.execute(
         "SELECT scope, block FROM record WHERE kind = ? AND author = ? AND audience = ? AND rowid > ?"

@@ -1,7 +1,8 @@
-"""Repair of the user's records that a wrong clock dated over a day ahead, which peers refuse.
+"""Repair of the user's records that a wrong clock dated over a day ahead. Peers refuse such records.
 
-A new edit alone would not do. Peers would lack its base, and a future-dated move would outrank all later
-ones. So this device signs each record again with the present time, and deletes the original.
+A new edit alone would not repair an item. Peers would lack the version that the edit is based on, and a
+future-dated move would win over all later moves. So this device signs each record again with the present
+time, and deletes the original.
 """
 
 from __future__ import annotations
@@ -59,14 +60,15 @@ _OWN_RECORDS_SQL = f"author = :me AND +kind IN ({_KINDS_SQL}) AND understood AND
 class IneffectiveCopy(Exception):
     """Error raised when a redated copy of a record would have no effect.
 
-    The transaction must end, or each try would leave further copies.
+    The transaction must be rolled back. If it were committed, each retry would leave further useless copies.
     """
 
 
 def future_dated_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid | None]:
-    """List the items with a record by this device that is dated too far after `now` for peers.
+    """List the items that have a future-dated record signed by this device.
 
-    None in the list stands for folders.
+    A record is future-dated if its time is so far after `now` that peers refuse it. An entry None stands for
+    the records about folders, which belong to no item.
     """
     rows = db.execute(
         f"SELECT item FROM record INDEXED BY record_author WHERE {_OWN_RECORDS_SQL} AND time > :latest"  # noqa: S608
@@ -97,7 +99,9 @@ def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> l
     """Replace an item's future-dated records with copies, oldest first. Return the records to send.
 
     Raises:
-        IneffectiveCopy. RecordError, BadEncoding: a copy would be too large.
+        IneffectiveCopy: a copy would have no effect.
+        RecordError,
+        BadEncoding: a copy would be too large.
     """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item IS :item AND {_OWN_RECORDS_SQL} ORDER BY rowid",  # noqa: S608
@@ -132,7 +136,10 @@ def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> l
 
 
 def _depends_on_copied(record: Record, copied_ids: Collection[Cid]) -> bool:
-    """Tell whether a correctly dated record must be copied too, because the other copies would undo it."""
+    """Tell whether a correctly dated record needs a redated copy too.
+
+    That is so if the copies of the records in `copied_ids` would undo this record's effect.
+    """
     if record.kind == PLACE:
         return bool(copied_ids)
     if record.kind == HIDDEN:
@@ -143,7 +150,10 @@ def _depends_on_copied(record: Record, copied_ids: Collection[Cid]) -> bool:
 
 
 class CopyWriter:
-    """Writer of redated copies of records, with increasing times and the same keys as their originals."""
+    """Writer of redated copies of records.
+
+    The copies get increasing times. Each copy is encrypted with the same keys as its original.
+    """
 
     def __init__(self, db: sqlite3.Connection, env: Environment) -> None:
         self._db = db
@@ -189,7 +199,10 @@ class CopyWriter:
 
 
 def _build_copy(old: Record, copy_ids: Mapping[Cid, Cid]) -> Record:
-    """Build the unsigned fields of a record's copy, replacing the ids of originals with their copies' ids."""
+    """Build an unsigned copy of a record, as a template for `CopyWriter.write`.
+
+    Where the record refers to an original in `copy_ids`, the copy refers to that original's copy instead.
+    """
 
     def map_ids(ids: Sequence[Cid]) -> tuple[Cid, ...]:
         return tuple(copy_ids.get(cid, cid) for cid in ids)

@@ -23,7 +23,7 @@ from pknd.storage.store.settings import STARTED_WITHOUT_NAME
 
 
 class RecordWriter(Protocol):
-    """The part of the publisher that profiles and vouches need."""
+    """The methods of the publisher that are needed to write profile records and vouch records."""
 
     async def write_public(
         self,

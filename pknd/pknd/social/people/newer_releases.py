@@ -1,6 +1,7 @@
-"""Alert about newer releases of pkn that friends, colleagues or the user's devices say they run.
+"""Alert that a newer release of pkn exists.
 
-Nothing is fetched.
+The devices of friends, colleagues and the user report which release they run. Nothing is fetched from
+elsewhere.
 """
 
 from __future__ import annotations
@@ -43,9 +44,10 @@ class NewerReleases:
         return [Alert(NEWER_RELEASE, f"{holder} has pkn {newest}, newer than {VERSION} here; {advice}")]
 
     async def dismiss(self) -> None:
-        """Stop alerting about the releases that are known now.
+        """Stop alerting about the newer releases that are known now.
 
-        Only these exact releases are skipped, so that a false high number hides no real release.
+        Only these exact releases are skipped, not all lower ones. So a peer that reports a false, very high
+        number cannot silence the alert about a real release.
         """
         if releases := sorted(await self._read_releases(), key=release_numbers):
             await self._config.set("skip_releases", ", ".join(releases[-_MAX_SKIPPED_RELEASES:]))

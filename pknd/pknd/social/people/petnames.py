@@ -1,4 +1,4 @@
-"""Validation of petnames, the user's own names for people, and defaults for those who have none."""
+"""Petnames (the user's own nicknames for people): their validation, and default petnames."""
 
 from __future__ import annotations
 
@@ -17,10 +17,11 @@ _RESERVED_NAMES = ("me", "self", "you")
 
 
 def validate_petname(petname: str | None) -> str | None:
-    """Return the petname on one line with single spaces, or None for None.
+    """Return the petname on one line with single spaces. Return None if `petname` is None.
 
     Raises:
-        DomainError: it cannot be told from something else that one may type.
+        DomainError: the petname is not a short line of text, is a word for the user such as "me", or looks
+            like a key.
     """
     if petname is None:
         return None
@@ -37,7 +38,11 @@ def validate_petname(petname: str | None) -> str | None:
 
 
 def available_petnames(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorId, str]:
-    """Map trusted people without a petname to the name that they claim, if it means no other person."""
+    """Propose a default petname for each trusted person who has no petname.
+
+    The proposal is the name in the person's own profile. A person is left out if that name is no valid
+    petname, or already refers to somebody else.
+    """
     petnames: dict[AuthorId, str] = {}
     used_names: set[str] = set()
     for author in sorted(view.trusted):
@@ -56,7 +61,10 @@ def available_petnames(db: sqlite3.Connection, view: PeopleView) -> dict[AuthorI
 
 
 def assign_default_petnames(db: sqlite3.Connection, view: PeopleView, *, now: int) -> None:
-    """Store the available claimed names as petnames, which stay if a person later claims another name."""
+    """Store the default petnames that `available_petnames` proposes.
+
+    A stored petname stays the same if the person later changes the name in their profile.
+    """
     stored_opinions = opinions(db)
     for author, name in available_petnames(db, view).items():
         # Another device may have changed the opinion since the view was read.

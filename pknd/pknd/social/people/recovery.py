@@ -1,4 +1,4 @@
-"""Recovery of the user's own state from the records that friends kept."""
+"""Recovery of the user's keys and trust from the encrypted recovery records that friends have kept."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from pknd.storage.keys.secrets import end_recovery, is_recovering
 from pknd.storage.store.social.recovery import mark_rollback_detected, recovery_progress, restore_state
 
 NEWER_STATE_WAIT_MS = 24 * 3_600_000
-"""Time for which the author's secret stays on disk after a state was restored.
+"""Time for which the author's secret key stays on disk after the user's keys and trust were restored.
 
-Friends who were offline may have a newer state than the first to arrive, and only that secret opens it.
+A friend who was offline may still bring newer recovery records, and only the secret key can decrypt those.
 """
 
 
@@ -42,7 +42,10 @@ class Recovery:
         await self.delete_secret_if_due()
 
     async def on_records_received(self, records: Iterable[Record]) -> bool:
-        """Apply the user's recovery records among those from a peer. Tell whether keys or trust came back."""
+        """Apply any of the user's own recovery records that a peer has just sent among `records`.
+
+        Return whether keys or trust were restored.
+        """
         keys = self._env.keys
         own_records = [record for record in records if record.kind == KIND and record.author == keys.author]
         if not own_records:

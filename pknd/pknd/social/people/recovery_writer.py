@@ -1,7 +1,8 @@
-"""Writer of recovery records: the user's own state, sealed for their own keys, for friends to keep.
+"""Writer of recovery records, which friends keep for the user.
 
-A record follows a few seconds after a change or a publication. So a reader of these records cannot tell a
-change of trust from a publication.
+A recovery record holds the user's state (keys, trust and petnames), encrypted so that only the user can read
+it. One is written a few seconds after the state changes. One is sometimes also written after a publication,
+as a decoy. So a person who sees a new recovery record cannot tell whether the user's trust has changed.
 """
 
 from __future__ import annotations
@@ -36,18 +37,19 @@ DEBOUNCE_S = 1.0
 """Time within which several changes are combined into one recovery record."""
 MAX_WAIT_S = 3600.0
 BACKOFF_FACTOR = 1.3
-"""Factor by which the wait grows with each recovery record of the last day.
+"""Factor by which the delay before a recovery record grows, for each one written in the last day.
 
-So ten trusted friends are saved within minutes, and a loop that trusts thousands writes some fifty records a
-day.
+If the user trusts ten friends in a row, that is saved within minutes. A script that trusts thousands of
+people causes only some fifty records a day.
 """
 _MAX_BACKOFF_EXPONENT = 64
 DECOY_PROBABILITY = 1 / 8
 """Probability that a publication triggers a recovery record although the state has not changed."""
 WAIT_FOR_FRIENDS_MS = 7 * 24 * 3_600_000
-"""Time for which a recovering home writes no recovery records, unless friends return its last state.
+"""Time for which a home under recovery waits for friends to return the user's last state.
 
-An empty state would otherwise replace that state.
+The home writes no recovery records while it waits. Such records would hold an empty state, and would replace
+the real state that the friends keep.
 """
 _DAY_MS = 24 * 3_600_000
 
@@ -61,7 +63,10 @@ class RecoveryWriter:
         self._wakeup = env.store.changes.wakeup(Topic.PEOPLE)
         self._wakeup.set()
         self._published_scopes: set[bytes] = set()
-        """Scopes of the records that were published since the last check."""
+        """Scopes of the records that were published since the last check.
+
+        A scope says who may get a record: it is the tag of the record's encryption key, or the public scope.
+        """
 
     def on_published(self, records: Sequence[Record]) -> None:
         """Remember the scopes of newly published records, and wake the writer."""
@@ -78,7 +83,10 @@ class RecoveryWriter:
             await self._write_if_due(force=force)
 
     async def _write_if_due(self, *, force: bool) -> None:
-        """Write and announce a changed state after its delay. `force` writes an unchanged one too."""
+        """If the user's state has changed, wait until it is due, then write and announce recovery records.
+
+        With `force`, do so even if the state has not changed.
+        """
         delay_s = await self._env.store.read(lambda db: self._seconds_until_due(db, force))
         if delay_s is None:
             return
@@ -118,7 +126,10 @@ class RecoveryWriter:
         return float(min(BACKOFF_FACTOR ** min(recent_records, _MAX_BACKOFF_EXPONENT), MAX_WAIT_S))
 
     def _write_state(self, db: sqlite3.Connection) -> list[Record]:
-        """Write the state, and retract earlier series that are no longer needed."""
+        """Write the user's state as recovery records, and return all records that were written.
+
+        Recovery records are grouped in series. Earlier series that are no longer needed are retracted.
+        """
         env = self._env
         me = self._env.keys.author
         state = own_state(db, me)
@@ -157,7 +168,11 @@ class RecoveryWriter:
             yield self._env.random_bytes(KEY_BYTES)
 
     async def _has_shared_scope(self, scopes: set[bytes]) -> bool:
-        """Tell whether anything was published for others. Times of private notes stay private."""
+        """Tell whether any of the scopes is readable by other people.
+
+        Only such publications may trigger a decoy record, so that nobody learns when private notes were
+        written.
+        """
 
         def check_scopes(db: sqlite3.Connection) -> bool:
             circles = [epoch.circle for tag in scopes if (epoch := epoch_of(db, tag)) is not None]

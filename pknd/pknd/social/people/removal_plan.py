@@ -47,7 +47,10 @@ class Cutoff:
 
 @dataclass(slots=True)
 class RecordTally:
-    """Count of the records whose kinds are shown to the user, with the last few that arrived."""
+    """A count of records, with the last few that arrived, for showing to the user.
+
+    Only records of a kind in `_SHOWN_KINDS` are counted.
+    """
 
     count: int = 0
     last: deque[SignedRecord] = field(default_factory=lambda: deque(maxlen=_MAX_SHOWN_RECORDS))
@@ -61,27 +64,26 @@ class RecordTally:
 
 @dataclass(slots=True)
 class RemovalPlan:
-    """A removed device's records, sorted into those that stay valid and those that are deleted.
-
-    `valid_ids` are the ids that the removal must list, without those of earlier removals. `late_arrivals`
-    counts the `deleted` records that are dated before the loss. `missing_contents` counts the current items
-    among the `kept` whose content is not on this machine.
-    """
+    """A removed device's records, sorted into those that stay valid and those that are deleted."""
 
     cutoff: Cutoff
     valid_ids: set[Cid] = field(default_factory=set)
+    """Ids that the removal must list as still valid. Ids that an earlier removal lists are left out."""
     void_ids: set[Cid] = field(default_factory=set)
+    """Ids of the records that become invalid and are deleted."""
     kept: RecordTally = field(default_factory=RecordTally)
     deleted: RecordTally = field(default_factory=RecordTally)
     late_arrivals: int = 0
+    """Number of `deleted` records that are dated before the device was lost, but arrived too late."""
     missing_contents: int = 0
+    """Number of current items among the `kept` records whose content is not on this machine."""
 
 
 def choose_cutoff(request: RemoveDeviceRequest, *, this_device_added: int) -> Cutoff:
     """Choose the limits on date and arrival time for a removed device's records.
 
-    A thief can backdate records, but cannot make them arrive earlier. That helps only if this device was
-    added before the loss.
+    A thief who has the lost device can backdate records, but cannot make them arrive here earlier. Arrival
+    times are such evidence only if this device was added before the other device was lost.
     """
     since = request.since
     by_arrival = since is not None and this_device_added < since and not request.by_date

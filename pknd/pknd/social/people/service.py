@@ -85,25 +85,34 @@ class People:
         self._publisher: RecordWriter | None = None
         self.online: Callable[[], frozenset[AuthorId]] = frozenset
         self._refresh_lock = asyncio.Lock()
-        """Keeps an older view from replacing a newer one."""
+        """Lock that makes refreshes take turns, so that an older view cannot replace a newer view."""
         self.changed = Listeners[[]](lambda: env.store.changes.notify(Topic.PEOPLE))
-        """Listeners that must finish before a change of trust, names or circles is confirmed."""
+        """Listeners for changes of trust, names or circles. A command returns only after they have run."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
     def set_dependencies(self, publisher: RecordWriter, *, online: Callable[[], frozenset[AuthorId]]) -> None:
-        """Set the dependencies that themselves need this service. The daemon calls this once."""
+        """Set the dependencies that cannot be passed to the constructor, because they need this service.
+
+        The daemon calls this method once.
+        """
         self._publisher = publisher
         self.online = online
 
     @property
     def give_leads(self) -> bool | None:
-        """The setting `give_leads`. It is off while sharing is paused, as the partners may be out of date."""
+        """The setting `give_leads`: whether the user names their friends to friends and close colleagues.
+
+        The value is False while sharing is paused after a restore, because the restored list of those
+        recipients (the partners) may be out of date.
+        """
         return False if self._env.store.pause.is_active else self._give_leads()
 
     async def refresh(self) -> None:
-        """Rebuild the view from the store, after the user's changes or when vouches or profiles arrived.
+        """Rebuild the view from the store.
 
-        First rotate the keys that a removed device knows, and repair conflicting member lists.
+        Call this after the user has changed something, and when vouches or profiles have arrived. Before the
+        view is rebuilt, keys that a removed device knows are rotated, and conflicting member lists are
+        repaired.
         """
         me = self._env.keys.author
         max_disk = self._max_disk()
@@ -140,7 +149,11 @@ class People:
             await self._env.store.write(lambda db: set_near_authors(db, view.trust_network))
 
     async def _hide_leads(self, view: PeopleView) -> PeopleView:
-        """Mark new leads in the store before sync wants them, so that their records are never listed."""
+        """Mark the view's new leads (friends of friends or colleagues) as hidden in the store.
+
+        This must happen before sync requests the leads' records, so that those records never appear in a
+        list. Return the view to use. If the disk is full, that view lacks the new leads.
+        """
         store = self._env.store
         known = view.known_people | view.blocked
         if any(await store.read(lambda db: plan_lead_hiding(db, view.leads, known))):
@@ -157,7 +170,7 @@ class People:
         return view
 
     async def _record_member_changes(self) -> None:
-        """Record for the news which people have joined or left a circle."""
+        """Record which people have joined or left a circle, so that the news can report it."""
 
         def find_changes(db: sqlite3.Connection) -> list[MembershipChange]:
             return find_member_changes(db, self.view.me, self.view.circles.values(), self._env.now())
@@ -204,7 +217,7 @@ class People:
         petname: str | None,
         in_transaction: Callable[[sqlite3.Connection], None] | None = None,
     ) -> Person:
-        """Trust a person. Without `petname`, they keep the petname that they have.
+        """Trust a person. If `petname` is None, the person keeps their present petname.
 
         `in_transaction` is called in the transaction that stores the trust.
         """
@@ -324,8 +337,8 @@ class People:
     ) -> bool:
         """Run `write_change`, and withdraw the user's vouch for `author` in the same transaction.
 
-        Return whether there was a vouch. Others would otherwise go on counting the person at distance 2 for
-        the user's sake, although the user no longer trusts them.
+        Return whether there was a vouch. If the vouch stayed, the user's friends would go on counting
+        `author` as a friend of a friend, although the user no longer trusts `author`.
         """
         me = self._env.keys.author
         if self._publisher is None or author not in self.view.vouches.get(me, frozenset()):
@@ -341,8 +354,8 @@ class People:
     async def grant_current_key(self, circle: str = TRUSTED) -> None:
         """Give a circle's current key to all devices that its members have now.
 
-        An epoch begins if there is none, so that a new member gets the keys of earlier items at once, and
-        learns that the user trusts them.
+        If the circle has no current key, one is created. So a new member gets the keys of earlier items at
+        once, and learns that the user trusts them.
         """
         env = self._env
         members = self.view.readers(circle)
@@ -361,16 +374,17 @@ class People:
     def may_get_key(self, circle: str, reader: AuthorId) -> bool:
         """Tell whether a reader may get a circle's key now.
 
-        While sharing is paused after a restore, the readers of the restored state must wait.
+        Sharing is paused after a restore, since the restored data may list readers whom the user has removed.
+        During the pause, a reader gets a key only if an action of the user has allowed it.
         """
         return reader == self.view.me or not self._env.store.pause.is_blocked(
             _key_permission_id(circle, reader)
         )
 
     async def release_keys(self, records: Sequence[Record]) -> None:
-        """Let the current readers of `records` get their keys although sharing is paused.
+        """Let the current readers of `records` get the keys for these records, although sharing is paused.
 
-        The user has just written for these readers.
+        That is safe because the user has just written the records for these readers.
         """
         store = self._env.store
         tags = set(map(scope_of, records))
@@ -380,7 +394,7 @@ class People:
         await self.release_circle_keys(circles)
 
     async def release_circle_keys(self, circles: Iterable[str]) -> None:
-        """Let the current readers of `circles` get their keys although sharing is paused."""
+        """Let the current readers of `circles` get the circles' keys, although sharing is paused."""
         store = self._env.store
         view = self.view
         if await store.pause.allow(
@@ -389,7 +403,10 @@ class People:
             await self.changed.notify()
 
     async def on_circles_changed(self, grants: Sequence[Record]) -> None:
-        """Refresh the view after a circle's members or the user's choices changed, and send out `grants`."""
+        """Refresh the view after a circle's members changed, or the user joined or left a circle.
+
+        Also send `grants`, the records that give a circle's key to its members.
+        """
         await self.refresh()
         if grants and self._publisher is not None:
             self._publisher.announce_stored(grants)
@@ -414,7 +431,7 @@ class People:
 
 
 def _key_permission_id(circle: str, reader: AuthorId) -> str:
-    """Return the name under which a sharing pause stores that `reader` may get a circle's key."""
+    """Return the name of the action "give this circle's key to `reader`", for `SharingPause.allow`."""
     return f"key {circle} {reader.hex()}"
 
 

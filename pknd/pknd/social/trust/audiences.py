@@ -20,7 +20,10 @@ _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
 _MIN_KEY_CHARS = 8
 _OWNER_KEY_CHARS = 14
 _OTHER_OWNER = "(other)"
-"""Placeholder owner for a team that the user is not in, if its name would match one of their teams."""
+"""Placeholder for `OWNER` in the label `OWNER/NAME` of a team that the user is not in.
+
+It is used when the bare name could be mistaken for one of the user's own teams, or for a reserved word.
+"""
 _AUDIENCE_HINT = "use trusted, public, private, a team or a person"
 
 
@@ -30,10 +33,13 @@ def _width(audience: str) -> int:
 
 
 def widens_audience(old: str, new: str, people: PeopleView | None = None) -> bool:
-    """Tell whether changing an audience from `old` to `new` can add readers. All such checks use this.
+    """Tell whether changing an audience from `old` to `new` can add readers.
 
-    Without `people`, the answer ignores who is in a circle. With it, a circle of trusted people is part
-    of `trusted`, and a person is part of each audience that they belong to.
+    Every check for added readers uses this function.
+
+    Without `people`, only the audiences are compared, not their members. With `people`, two more changes
+    count as adding no readers. The first is from `trusted` to a circle whose members are all trusted. The
+    second is from an audience to one person who is already among its readers.
     """
     if new in (old, PRIVATE) or old == PUBLIC:
         return False
@@ -44,7 +50,11 @@ def widens_audience(old: str, new: str, people: PeopleView | None = None) -> boo
 
 
 def clamp_audience(audience: str, allowed: Collection[str]) -> str:
-    """Return `audience` if one of the `allowed` audiences contains it, or else the widest allowed one."""
+    """Limit an audience to what is allowed.
+
+    Return `audience` itself if it is no wider than one of the `allowed` audiences. If it is wider than each,
+    return the widest allowed audience.
+    """
     if all(widens_audience(limit, audience) for limit in allowed):
         return max(sorted(allowed), key=_width, default=PRIVATE)
     return audience
@@ -74,10 +84,10 @@ def describe_audience(view: PeopleView, audience: str) -> str:
 
 
 def choose_audience(requested: str | None, in_text: str | None, default: str) -> str:
-    """Choose an item's audience from the request, the item's own text, and the default.
+    """Choose an item's audience from the requested one, the one named in the item's text, and the default.
 
-    The narrower of request and text wins. If they are different but equally wide, the item is private.
-    Raises DomainError for an unknown audience.
+    If both the request and the text name an audience, the narrower audience wins. If the two differ but are
+    equally wide, the item is private. Raises DomainError for an unknown audience.
     """
     for name, code in ((requested, ErrorCode.BAD_REQUEST), (in_text, ErrorCode.NOT_CAPTURED)):
         if name is not None and not _is_audience(name):
@@ -133,7 +143,7 @@ def find_audience(view: PeopleView, typed: str, *, match_members: bool = True) -
 
 
 def find_member(view: PeopleView, typed: str) -> AuthorId | None:
-    """Find a person by their name in a circle. Raises DomainError if several have it."""
+    """Find a person by the name that they have in a circle. Raises DomainError if the name is ambiguous."""
     matches = view.member_names.find_people(typed)
     if len(matches) > 1:
         raise DomainError(
@@ -213,7 +223,10 @@ def audience_label(view: PeopleView, audience: str) -> str:
 
 
 def person_label(view: PeopleView, person: AuthorId) -> str:
-    """Return a person's name if it is unambiguous as an audience, and otherwise their key."""
+    """Return the text that the user can type to choose a person as an audience.
+
+    The text is the person's name, or the person's key if the name would not select exactly that person.
+    """
     name = view.name(person)[0]
     try:
         return name if find_audience(view, name) == circle_of_one(person) else did_key(person)

@@ -19,7 +19,10 @@ from pknd.storage.store.social.teams import known_circle, teams
 
 
 def earlier_keys(db: sqlite3.Connection, record: Record, *, except_tag: bytes) -> list[EpochKey]:
-    """List the keys under which former readers got the item that `record` deletes, except `except_tag`."""
+    """List the encryption keys under which an item was sent to its readers, including former readers.
+
+    The item is the one that `record` deletes. The key whose tag (id) is `except_tag` is left out.
+    """
     if record.audience in (None, PRIVATE):
         return []
     epochs = (
@@ -32,9 +35,9 @@ def earlier_keys(db: sqlite3.Connection, record: Record, *, except_tag: bytes) -
 
 
 def key_holders(db: sqlite3.Connection, only_person: AuthorId | None = None) -> dict[bytes, set[AuthorId]]:
-    """Map the tag of each circle key to everyone who was ever entitled to that key.
+    """Map the tag (id) of each circle key to everyone who was ever entitled to that key.
 
-    Pass `only_person` if just one person matters, which is faster.
+    If just one person matters, pass `only_person` to make the lookup faster.
     """
     all_rosters = rosters(db)
     circles = rostered_circles(db)
@@ -57,7 +60,10 @@ def key_holders(db: sqlite3.Connection, only_person: AuthorId | None = None) -> 
 def former_readers(
     db: sqlite3.Connection, view: PeopleView, items: Collection[tuple[Cid, str | None]]
 ) -> dict[AuthorId, bool]:
-    """Find the people who can no longer read `items`. Map each to whether a retraction reaches them."""
+    """Find the people who could once read `items` but no longer can.
+
+    Map each person to whether a retraction by the user would still reach that person.
+    """
     tags_by_audience: dict[str, dict[bytes, int]] = defaultdict(dict)
     for item, audience in items:
         if audience is not None and audience != PRIVATE:
@@ -83,7 +89,10 @@ def former_readers(
 def _ever_trusted_people(
     db: sqlite3.Connection, me: AuthorId, tags: Collection[bytes], *, since: int
 ) -> set[AuthorId]:
-    """Find the people to whom any device of the user gave these `trusted` keys, or a later one."""
+    """Find the people who got certain keys of the audience `trusted` from any of the user's devices.
+
+    The keys are those with the given `tags`, and those created at or after `since`.
+    """
     later_tags = db.execute(
         "SELECT tag FROM epoch WHERE author = ? AND circle = ? AND made >= ?", (me, TRUSTED, since)
     )
@@ -97,7 +106,7 @@ def _ever_trusted_people(
 
 
 def _key_first_uses(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[bytes, int]:
-    """Find the tags of the keys that encrypt an item or remark, each with the time of its first use."""
+    """Map the tag (id) of each key that encrypts an item or remark to the time of that key's first use."""
     return dict(
         db.execute(
             "SELECT scope, min(time) FROM record WHERE inner IN"

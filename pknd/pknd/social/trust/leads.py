@@ -1,4 +1,8 @@
-"""Choice of the user's partners, who name their friends to each other as leads (SPEC, Leads)."""
+"""Choice of the user's partners, and of the friends whom the user names to them (SPEC, Leads).
+
+Partners are friends and close colleagues who tell each other who their friends are. A person who is named in
+this way is a lead.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,10 @@ from pknd.storage.store.social.leads import lead_lists, leads_left_out_by_quota,
 
 
 def partners_of(view: PeopleView) -> frozenset[AuthorId]:
-    """Find the user's friends, and the writers of the small teams that get the user's searches."""
+    """Find the user's partners, the people with whom the user exchanges lists of friends.
+
+    All friends are partners. So are the writers of each small team that gets the user's searches.
+    """
     people = set(view.trusted)
     for team in view.circles.values():
         members = view.members(team.id)
@@ -27,7 +34,10 @@ def partners_of(view: PeopleView) -> frozenset[AuthorId]:
 
 
 def gives_leads(view: PeopleView, give_leads: bool | None) -> bool | None:
-    """Tell whether the user names their friends to partners. None means that the user is yet to be asked."""
+    """Tell whether the user lets partners (friends and close colleagues) know who the user's friends are.
+
+    None means that the user has not been asked yet.
+    """
     if give_leads is None and view.leads_by_default:
         return True
     return give_leads
@@ -36,12 +46,19 @@ def gives_leads(view: PeopleView, give_leads: bool | None) -> bool | None:
 def friends_given_as_leads(
     db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
 ) -> tuple[AuthorId, ...]:
-    """List the friends whom the user names as leads: those with a public item, or none if that is off."""
+    """List the friends whom the user names to partners (friends and close colleagues).
+
+    These are the friends who have a public item. The list is empty unless `gives_leads` is true.
+    """
     return people_with_public_items(db, view.trusted) if gives_leads(view, give_leads) else ()
 
 
 def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None, now: int) -> PeopleView:
-    """Return a copy of a view with the partners and their leads. `give_leads` is the user's setting."""
+    """Return a copy of a view with `partners` and `leads` filled in.
+
+    Partners are friends and close colleagues. Leads are the friends whom those partners have named.
+    `give_leads` is the user's setting of that name.
+    """
     partner_ids = partners_of(view)
     valid_lists = (
         lead_list

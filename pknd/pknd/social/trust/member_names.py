@@ -34,9 +34,10 @@ class MemberNames:
 
 
 def index_member_names(circles: Collection[AnyCircle], used_names: Collection[str]) -> MemberNames:
-    """Index the members' names. A name in `used_names` works only as `CIRCLE/NAME`.
+    """Build the index of the names that people have in `circles`.
 
-    Members win over former members of the same name.
+    A name in `used_names` already means somebody, so a member of that name is found only as `CIRCLE/NAME`. If
+    a present and a former member have the same name, the name means the present member.
     """
     current: dict[str, set[AuthorId]] = {}
     former: dict[str, set[AuthorId]] = {}
@@ -71,12 +72,12 @@ def index_member_names(circles: Collection[AnyCircle], used_names: Collection[st
 
 
 def name_with_key(name: str, person: AuthorId) -> str:
-    """Append the start of a person's key to their name, to tell them from their namesakes."""
+    """Append the start of a person's key to a name, to distinguish people who have the same name."""
     return f"{name} ({did_key(person)[8:20]})"
 
 
 def unused_name(circle: AnyCircle, requested_name: str) -> str:
-    """Return a newcomer's name, with a number appended if a present or former member has it."""
+    """Return a new member's name, with a number appended if a present or former member has that name."""
     name = member_name(requested_name)
     used = {*map(normalise_name, circle.names.values())}
     if normalise_name(name) not in used:

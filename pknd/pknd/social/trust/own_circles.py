@@ -27,7 +27,10 @@ PUBLIC = "public"
 
 
 def read_current_key(db: sqlite3.Connection, author: AuthorId, circle: str) -> EpochKey | None:
-    """Read an audience's current key; None if it has none yet, or a reader was removed since."""
+    """Read an audience's current key.
+
+    Return None if the audience has no key yet, or if its last key was retired because a reader was removed.
+    """
     epochs = epochs_of(db, author, circle)
     return epochs[0].key if epochs and epochs[0].current else None
 
@@ -35,7 +38,10 @@ def read_current_key(db: sqlite3.Connection, author: AuthorId, circle: str) -> E
 def ensure_current_key(
     db: sqlite3.Connection, env: Environment, circle: str, members: Collection[AuthorId]
 ) -> tuple[EpochKey, list[Record]]:
-    """Return an audience's current key, creating it if needed, and any grants written for it."""
+    """Return an audience's current key, and create the key if there is none.
+
+    Also return the grants (records that give the key to the members) that were written for a new key.
+    """
     current_key = read_current_key(db, env.keys.author, circle)
     if current_key is not None:
         return current_key, []
@@ -53,9 +59,10 @@ def begin_epoch(db: sqlite3.Connection, env: Environment, circle: str) -> EpochK
 def write_grants(
     db: sqlite3.Connection, env: Environment, circle: str, members: Collection[AuthorId]
 ) -> list[Record]:
-    """Give an audience's current key to all devices of its members, and return the grants.
+    """Give an audience's current key to all devices of its members. Return the grant records.
 
-    An audience that never had a key gets none. An outdated key is replaced first. Earlier keys are included.
+    Nothing is written for an audience that never had a key. If the last key was retired, a new key is created
+    first. The grants also carry the audience's earlier keys.
     """
     epochs = epochs_of(db, env.keys.author, circle)
     if not epochs:

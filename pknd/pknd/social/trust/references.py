@@ -1,4 +1,7 @@
-"""Lookup of a person by petname, name in a circle, or a prefix of their key or of a device's key."""
+"""Lookup of a person by what the user types.
+
+The text may be a petname, a name in a circle, or the beginning of the person's key or of a device's key.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +28,19 @@ _SELF_NAMES = ("me", "self")
 # A typed key has 8 characters or more. A person's name with a number at its end is no key.
 _BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
 _DEVICE_KEY = re.compile(r"[0-9a-f]{12,64}")
-"""A device's key, or at least the prefix that `pkn peers` shows. A key could be made to match less."""
+"""Pattern for a device's key, or for a prefix at least as long as the one that `pkn peers` shows.
+
+A shorter prefix is refused, because an attacker could generate a key that matches it.
+"""
 _MAX_KEY_PREFIX_CHARS = 55
 """Text up to this length is only a prefix of a key. A whole did:key has 56 or 57 characters."""
 
 
 def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorId:
-    """Resolve a typed name or key to a person. A name that a person only claims gives suggestions, no match.
+    """Resolve a typed name or key to a person.
+
+    The name in a person's own profile is an unverified claim, and never matches. The error suggests such
+    people instead.
 
     Raises:
         DomainError: the text is unknown, ambiguous, too short for a key, or only a claimed name.
@@ -96,7 +105,8 @@ def find_author(
 ) -> AuthorId:
     """Resolve a typed name or key to a person, for use in a filter.
 
-    A filter grants no access, so a name that a person only claims matches too, including those in `names`.
+    A filter grants no access. So, unlike in `find_person`, the unverified name in a person's own profile
+    matches too. `names` has further such names, besides those in the view.
     """
     try:
         return find_person(db, view, typed)

@@ -35,7 +35,10 @@ from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, o
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
 _NEW_MEMBER_SEEK_MS = 30 * 24 * 3_600_000
-"""Time for which an admin's device tries to reach people whom they added to a section. Covers a holiday."""
+"""Time for which an admin's device tries to reach a person whom the admin added to a section.
+
+The time is long enough to outlast that person's holiday.
+"""
 
 
 @dataclass(frozen=True)
@@ -44,19 +47,25 @@ class PeopleView:
 
     me: AuthorId
     opinions: Mapping[AuthorId, Opinion]
+    """For each person, whether the user trusts or blocks them, and their petname."""
     names: Mapping[AuthorId, str]
+    """The name in each person's own profile. Nobody has verified these names."""
     distances: Mapping[AuthorId, int]
     vouches: Mapping[AuthorId, frozenset[AuthorId]]
     quotas: Mapping[AuthorId, Quota]
     weights: Mapping[AuthorId, float]
+    """Each person's weight in the trust graph: 1 if trusted, and less if only vouched for."""
     doubted_authors: frozenset[AuthorId] = frozenset()
-    """Authors whose summaries of their texts (sketches) are not trusted in searches."""
+    """Authors whose sketches (compact lists of a text's words) searches ignore, because one was false."""
     introducers: Mapping[AuthorId, AuthorId] = field(default_factory=dict)
-    """For each person who is not trusted directly, the trusted person who connects the user to them."""
+    """For each person in the trust network, the trusted person whose vouches lead to that person.
+
+    A trusted person maps to themselves.
+    """
     circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """The named circles that the user is in, by circle id."""
     joinable_circles: Mapping[str, AnyCircle] = field(default_factory=dict)
-    """Circles that the user could join: those they left, or were added to by an untrusted person."""
+    """Circles that the user could join: the user has left them, or was added by an untrusted person."""
     removed_devices: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
     """Devices that their owners have revoked."""
     joined_circle_ids: frozenset[str] = frozenset()
@@ -65,33 +74,47 @@ class PeopleView:
     """The local names (petnames) that the user typed for people, as opposed to automatic ones."""
     member_names: MemberNames = field(default_factory=MemberNames)
     former_contacts: frozenset[AuthorId] = frozenset()
-    """People who were once trusted or in a circle with the user, and are not blocked. Their items stay."""
-    teams: Mapping[str, Team] = field(default_factory=dict)
-    """The circles that have a change log and so can have several admins, even if the user has left.
+    """People who were once trusted or in a circle with the user, and are not blocked.
 
-    Sections come last, so that peers hear of a team's changes before those of its sections.
+    Their items stay on this machine.
+    """
+    teams: Mapping[str, Team] = field(default_factory=dict)
+    """The circles that have a change log, and so can have several admins.
+
+    Circles that the user has left are included. Sections (restricted parts of a team) come last, so that
+    peers hear of a team's changes before the changes of its sections.
     """
     stale_members: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
-    """The people whom a section still lists although they are not in its team, by section id."""
+    """By section id, the people whom the section still lists although they are not in its parent team."""
     new_section_members: frozenset[AuthorId] = frozenset()
-    """The people whom the user recently added to a section. They cannot look for it until notified."""
+    """The people whom the user recently added to a section (a restricted part of a team).
+
+    These people cannot ask for the section until they are told that it exists.
+    """
     left_circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """The circles that the user took part in, and has left or was removed from."""
     past_shared_circles: Mapping[AuthorId, tuple[str, ...]] = field(default_factory=dict)
-    """For each person, the names of the `left_circles` that they shared with the user."""
+    """For each person, the names of the `left_circles` that the person and the user were both in."""
     queried_teams: Mapping[str, bool] = field(default_factory=dict)
-    """For each team id, whether the user's queries go there. A team is absent until the user decides."""
+    """By team id, whether the user's search queries are sent to that team.
+
+    A team has no entry until the user has decided.
+    """
     introduction_teams: frozenset[str] = frozenset()
-    """Ids of the teams of two that were created by introducing two people."""
+    """Ids of the teams that were created as a team of two, when two people were introduced to each other."""
     claims: Mapping[AuthorId, Claims] = field(default_factory=dict)
-    """Each author's claims, from which `names` and `vouches` are derived. The next view reuses them."""
+    """Cache of each author's profile name and vouches, from which `names` and `vouches` are derived.
+
+    The next view reuses this cache.
+    """
     max_disk: int | None = None
     """The disk space in bytes that `quotas` divide among the authors."""
     partners: Partners = field(default_factory=Partners)
+    """The friends and close colleagues with whom the user exchanges lists of friends, and those lists."""
     leads: Mapping[AuthorId, tuple[AuthorId, ...]] = field(default_factory=dict)
-    """The friends of partners who are otherwise strangers, each with the partners who named them."""
+    """The strangers whom `partners` have named as their friends. Each maps to the partners who did so."""
     leads_by_default: bool = False
-    """True if the user names their friends to partners unless the setting forbids it."""
+    """Whether an unset `give_leads` setting means yes, so that `partners` are told the user's friends."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -104,7 +127,7 @@ class PeopleView:
         return None if opinion is None else opinion.petname
 
     def name(self, author: AuthorId) -> tuple[str, bool]:
-        """Return a person's display name, and whether it is only their own unverified claim."""
+        """Return a person's display name, and whether that name is only the person's own unverified claim."""
         petname = self.petname(author)
         if petname is not None:
             return petname, False
@@ -137,7 +160,10 @@ class PeopleView:
         )
 
     def readers(self, audience: str) -> frozenset[AuthorId]:
-        """Return the other people who can read items for an audience. Not for `public`."""
+        """Return the people, apart from the user, who can read an audience's items.
+
+        Do not call this for the audience `public`.
+        """
         if audience == TRUSTED:
             return self.trusted
         if audience in self.circles:
@@ -146,21 +172,25 @@ class PeopleView:
         return frozenset() if member is None else frozenset({member}) - {self.me}
 
     def members(self, circle: str) -> frozenset[AuthorId]:
-        """Return a circle's members with the user, but without `stale_members`.
+        """Return a circle's members, including the user.
 
-        The set is empty if the user is not in the circle.
+        `stale_members` are left out. The set is empty if the user is not in the circle.
         """
         people = self.circles[circle].people if circle in self.circles else frozenset()
         return people - self.stale_members[circle] if circle in self.stale_members else people
 
     def is_shut_out(self, circle: str, person: AuthorId) -> bool:
-        """Tell whether the user and `person` must not share a section, since either is out of its team."""
+        """Tell whether the user must not exchange a section's records with `person`.
+
+        That is so if the section still lists the user or `person`, although that one is no longer in the
+        parent team.
+        """
         return person != self.me and not self.stale_members.get(circle, frozenset()).isdisjoint(
             (person, self.me)
         )
 
     def sections_of(self, team: str) -> list[AnyCircle]:
-        """List the sections of a team that the user is in."""
+        """List those of a team's sections (restricted parts) of which the user is a member."""
         return [circle for circle in self.circles.values() if followed_team(circle) == team]
 
     @cached_property
@@ -214,14 +244,15 @@ class PeopleView:
         )
 
     def circles_left_by(self, author: AuthorId | None) -> tuple[str, ...]:
-        """List the names of the user's circles that another person is no longer in."""
+        """List the names of the user's circles in which `author` is a former member."""
         return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.former))
 
     @cached_property
     def teams_of_two(self) -> Mapping[str, AuthorId | None]:
         """Map the id of each team of two to the other person, or to None until that person joins.
 
-        With a third member or a section, or after the other has left, it is an ordinary team.
+        A team no longer counts as a team of two once it has a third member or a section, or the other person
+        has left.
         """
         pairs = {}
         for team in self.introduction_teams & self.circles.keys():
@@ -249,7 +280,10 @@ class PeopleView:
 
     @cached_property
     def queried_colleagues(self) -> frozenset[AuthorId]:
-        """The colleagues who get the user's queries. Readers are often guests, and get none."""
+        """The colleagues who get the user's search queries.
+
+        Members with the reader role get no queries, since they are often guests.
+        """
         teams = (
             team
             for team in self.circles.values()
@@ -283,7 +317,11 @@ class CurrentView(Protocol):
 def read_view(
     db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int, earlier: PeopleView | None = None
 ) -> PeopleView:
-    """Build a `PeopleView` from the store. Reuse the trust graph of the `earlier` view if it is unchanged."""
+    """Build a `PeopleView` from the store.
+
+    If the trust graph has not changed since the `earlier` view, the values computed from that graph are
+    reused.
+    """
     stored_opinions = opinions(db)
     trusted = {author for author, opinion in stored_opinions.items() if opinion.trust == Trust.TRUSTED}
     blocked = {author for author, opinion in stored_opinions.items() if opinion.trust == Trust.BLOCKED}
@@ -349,9 +387,10 @@ def read_view(
 
 
 def is_participant(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
-    """Tell whether the user takes part in a circle: they joined it, or trust the admin who added them.
+    """Tell whether the user takes part in a circle, and is not merely listed as a member.
 
-    A member of a team also takes part in the sections that its admins pick them for.
+    The user takes part if they joined the circle, or trust the admin who added them. The user also takes part
+    in a section of their team if an admin of the team added them to that section.
     """
     if _has_consented(db, me, circle):
         return True

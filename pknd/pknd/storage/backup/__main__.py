@@ -1,6 +1,7 @@
-"""`python -m pknd.storage.backup`: program behind `pkn backup`, `pkn restore` and nightly backups.
+"""`python -m pknd.storage.backup`: the program behind `pkn backup`, `pkn restore` and nightly backups.
 
-Prints one JSON object a line: progress, and last the result or the error. A secret comes on standard input.
+The program prints one JSON object per line: first progress events, then the result or the error. It reads
+recovery words or a passphrase from standard input.
 """
 
 from __future__ import annotations
@@ -82,7 +83,10 @@ def main() -> int:
 
 
 def _words_unseen_field(home: Home) -> dict[str, bool]:
-    """Return the result's field that warns if only recovery words that were never shown open the backups."""
+    """Return the field `words_unseen` for the printed result.
+
+    The field is true if the backups have no passphrase and the user has never seen the recovery words.
+    """
     return {"words_unseen": bool(locked_backup_alerts(home.folder, home.keys))}
 
 
@@ -104,7 +108,10 @@ def _restore(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
 
 
 def _set_passphrase(home: Home) -> bool:
-    """Set the backup passphrase from standard input, or remove it if empty. Return whether one is set."""
+    """Read a new backup passphrase from standard input and set it. Empty input removes the passphrase.
+
+    Return whether a passphrase is now set.
+    """
     if read_author_id(home.keys) is None:
         raise DomainError(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)

@@ -16,7 +16,11 @@ from pknd.storage.store.pause import Rollback
 
 INCOMPLETE_SUFFIX = ".incomplete"
 _MISSING_LIST_FILE = "backup-lacks.json"
-"""This is a file because backups run in another process, and only the daemon writes to the database."""
+"""Name of the file that lists what the last backup lacks.
+
+The list is not in the database, because backups run in another process and only the daemon writes to the
+database.
+"""
 _MAX_LISTED_NAMES = 3
 
 
@@ -25,7 +29,11 @@ def incomplete_backup_path(path: Path) -> Path:
 
 
 def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback | None, *, now: int) -> bool:
-    """Tell whether a file is a backup of another identity, or from a period that a rollback has undone."""
+    """Tell whether a backup file may hold data that the present home lacks.
+
+    That is so for a backup of another identity. It is also so for a backup that was made in the period whose
+    changes the last rollback (a restore or repair) undid.
+    """
     if not path.is_file():
         return False
     try:
@@ -38,7 +46,7 @@ def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback
 
 
 def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[str]) -> None:
-    """Save the names of the contents that the last backup lacks, for the status to show."""
+    """Save the names of the items whose content the last backup lacks, so that the status can show them."""
     list_file = home / _MISSING_LIST_FILE
     if not missing_names:
         list_file.unlink(missing_ok=True)
@@ -48,7 +56,7 @@ def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[st
 
 
 def incomplete_backup_alerts(home: Path) -> list[Alert]:
-    """Return an alert if the last backup lacks contents. This blocks."""
+    """Return an alert if the last backup lacks the content of some items. This does blocking file I/O."""
     try:
         summary = json.loads((home / _MISSING_LIST_FILE).read_bytes())
     except FileNotFoundError:

@@ -1,4 +1,7 @@
-"""Creation of a backup: a database snapshot, the keys, the settings, and the contents of own items."""
+"""Creation of a backup.
+
+A backup has a snapshot of the database, the keys, the settings, and the contents of the user's own items.
+"""
 
 from __future__ import annotations
 
@@ -44,24 +47,24 @@ from pknd.storage.store.social.people import device_block
 Progress = Callable[[int, int, str], None]
 """Callback that gets the bytes done, the total bytes (0 if unknown), and the name of the current step."""
 _PLACE_IN_ROW = 0
+"""Value of the column `block.place` for a block that is stored inside the database."""
 _PLACE_OWN_FILE = 2
+"""Value of the column `block.place` for a block that is read from the user's original file."""
 
 
 @value_class
 class BackupReport:
-    """Summary of a new backup.
-
-    `lost` counts own contents that are no longer on this machine because their files changed. `lacking` names
-    the current items whose content is not in the backup. `earlier` is the path of an earlier backup that was
-    kept instead of being replaced.
-    """
+    """Summary of a new backup."""
 
     file: str
     bytes: int
     items: int
     lost: int
+    """Number of the user's contents that are no longer on this machine, because their files changed."""
     lacking: tuple[str, ...] = ()
+    """Names of the current items whose content is not in the backup."""
     earlier: str | None = None
+    """Path of an earlier backup that was kept instead of being replaced."""
 
 
 def make_backup(
@@ -74,14 +77,15 @@ def make_backup(
     progress: Progress,
     mark_incomplete: bool = False,
 ) -> BackupReport:
-    """Write a backup, verify it by reading it back, and only then move it to `target`. The daemon may run.
+    """Write a backup, verify it by reading it back, and only then move it to `target`.
 
-    A backup that lacks contents gets ".incomplete" in its name if `target` exists, or always with
-    `mark_incomplete`.
+    The daemon may be running meanwhile. After any error, an earlier file at `target` is still there.
+
+    If the backup lacks some contents and `target` exists, the backup gets ".incomplete" in its name. With
+    `mark_incomplete`, it gets that name even if `target` does not exist.
 
     Raises:
         DomainError: there is nothing to back up, or the database is damaged. OSError, sqlite3.Error.
-            What was at `target` is still there.
     """
     author = read_author_id(home.keys)
     device_key = read_device_key(home.keys)
@@ -183,7 +187,10 @@ def _write_archive(
     with_files: bool,
     progress: Progress,
 ) -> set[int]:
-    """Write keys, settings, database and own blocks. Return the rows of records whose contents are lost."""
+    """Write the keys, the settings, the database and the blocks of the user's items to the archive.
+
+    Return the rowids of the records for which a block could not be read.
+    """
     blocks = _own_blocks(db, author, with_files=with_files)
     database_size = os.fstat(copy.fileno()).st_size
     total = database_size + sum(size for _, size in blocks)
@@ -216,9 +223,10 @@ def _write_archive(
 
 
 def _name_missing_items(db: sqlite3.Connection, author: AuthorId, lost_rows: set[int]) -> tuple[str, ...]:
-    """List the current own items whose content is missing, by source path or else by title.
+    """List the user's current items whose content is missing from the backup.
 
-    A content that is on another machine of the user and never was on this one does not count.
+    An item is named by the path that it was imported from, or else by its title. An item is not listed if its
+    content is on another of the user's machines and never was on this machine.
     """
     rows = db.execute(
         "SELECT record.rowid, record.block, payload.complete, source.path FROM record"
@@ -260,7 +268,7 @@ def _add_to_archive(archive: tarfile.TarFile, name: str, content: bytes) -> None
 
 
 def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -> list[tuple[Cid, int]]:
-    """List (CID, size) of the blocks of own items, except the blocks stored inside the database."""
+    """List (CID, size) for the blocks of the user's items, except the blocks stored inside the database."""
     # The command may read a database that an earlier program wrote.
     kept_blocks_sql = "UNION SELECT cid FROM kept_block" if has_kept_tables(db) else ""
     rows = db.execute(

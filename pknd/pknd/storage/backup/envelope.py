@@ -49,17 +49,16 @@ class BackupDamaged(DomainError):
 
 @value_class
 class Header:
-    """The unencrypted header of a backup file.
-
-    `key_boxes` hold the stream's key, encrypted for the author and, if there is a `salt`, for a passphrase.
-    """
+    """The unencrypted header of a backup file."""
 
     author: AuthorId
     time: int
     key_boxes: tuple[bytes, ...]
+    """Encrypted copies of the stream's key: one for the author, and one for the passphrase if any."""
     salt: bytes | None
+    """The salt for deriving a key from the passphrase, or None if the backup has no passphrase."""
     encoded: bytes
-    """The header's bytes. Each frame is authenticated together with their digest."""
+    """The header's bytes. Their digest is authenticated with each frame, which protects the header."""
 
     def decrypt_stream_key(self, reader: Ed25519Key) -> bytes | None:
         """Return the stream's key, or None if `reader` opens none of the key boxes."""
@@ -126,7 +125,7 @@ class EncryptingWriter(io.RawIOBase):
         return count
 
     def finish(self) -> None:
-        """End the stream: a file without its end is refused."""
+        """Write the stream's final frame. A backup without that frame is refused as cut short."""
         self._write_frame(bytes(self._buffer), _TAG_FINAL)
         self._buffer.clear()
 
@@ -191,7 +190,7 @@ def read_header(file: IO[bytes]) -> Header:
     """Read a backup's header, and leave the file at the start of the encrypted stream.
 
     Raises:
-        BackupDamaged: it is no backup, or not whole.
+        BackupDamaged: the file is not a backup, or its header is changed or cut short.
     """
     if file.read(len(MAGIC)) != MAGIC:
         raise BackupDamaged("it is not a backup of pkn, or a newer version made it")

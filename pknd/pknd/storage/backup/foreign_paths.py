@@ -20,14 +20,16 @@ _PATH_COLUMNS = (
     ("own_file", "path", "1"),
     ("setting", "value", "key GLOB 'left-item:*'"),
 )
-"""The stored paths, as table, column, and the SQL condition that selects the rows."""
+"""The places where the database stores file paths, as (table, column, SQL condition for the rows)."""
 
 
 def convert_foreign_paths(home: Home) -> tuple[str, ...]:
-    """Convert stored file paths to this system's form, so that imports recognise the files as moved.
+    """Convert another operating system's file paths in a restored home to this system's form.
 
-    Followed folders and a backup folder of the other system cannot exist here. They are dropped, and their
-    paths are returned.
+    A later import then recognises the files as moved.
+
+    The other system's followed folders (folders that pkn publishes by itself) and backup folder cannot exist
+    here. Those folders are removed from the home's setup, and their paths are returned.
     """
     with closing(sqlite3.connect(home.database)) as db, db:
         db.execute("PRAGMA secure_delete = ON")

@@ -21,9 +21,12 @@ from pknd.storage.store.settings import NIGHTLY_BACKUP
 BACKUP_HOUR = 3
 """Local time at which a night's backup is due."""
 CHECK_INTERVAL_SECONDS = 300.0
-"""Time between checks of the clock, which may be changed, or stand still while the machine sleeps."""
+"""Time between checks whether a backup is due.
+
+One long timer would not do: the clock may be changed, and timers stop while the machine sleeps.
+"""
 RETRY_SECONDS = 900.0
-"""Delay before a failed backup is tried again. Its drive may be connected by then."""
+"""Delay before a failed backup is tried again. A missing backup drive may be connected by then."""
 
 
 class NightlyBackups:
@@ -35,7 +38,10 @@ class NightlyBackups:
         self._problem: DomainError | None = None
 
     async def state(self) -> NightlyBackup | None:
-        """Return when the last backup was made and what prevents the next; None without a folder."""
+        """Return the time of the last backup, and any problem that prevents the next backup.
+
+        Return None if no backup folder is set.
+        """
         folder = self._config.config.backup_folder
         if folder is None:
             return None
@@ -44,9 +50,11 @@ class NightlyBackups:
         return NightlyBackup(folder, last_backup_time, self._problem.line() if self._problem else None)
 
     async def alerts(self) -> list[Alert]:
-        """Return alerts for an incomplete last backup (also a manual one), a failure, or unseen words.
+        """Return the alerts about backups.
 
-        Unseen recovery words matter if nothing else opens the backups.
+        One alert says that the last backup, nightly or manual, is incomplete. One says that the nightly
+        backup failed. One says that only the recovery words open the backups, and that the user has never
+        seen those words.
         """
         alerts = await asyncio.to_thread(incomplete_backup_alerts, self._env.home)
         if (error := self._problem) is not None:
@@ -61,7 +69,7 @@ class NightlyBackups:
             await changed.wait(CHECK_INTERVAL_SECONDS if self._problem is None else RETRY_SECONDS)
 
     async def _back_up_if_due(self) -> DomainError | None:
-        """Make a backup if one is due; return what prevented it."""
+        """Make a backup if one is due. Return the error if the backup failed, and None in all other cases."""
         state = await self.state()
         now = self._env.now()
         if state is None or (state.made is not None and last_due_time(now) <= state.made <= now):

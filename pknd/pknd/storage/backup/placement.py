@@ -1,7 +1,7 @@
-"""Replacement of a home by a restored one. A crash at any moment loses neither.
+"""Replacement of a home by a restored home. A crash at any moment loses neither of the two homes.
 
-The complete new home is in one folder before anything is moved. That folder's name records the progress, and
-the next start or restore does the remaining steps.
+The complete new home is in one folder before anything is moved. That folder's name records the progress.
+After a crash, the next start or restore does the remaining steps.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ UNPACKING_FOLDER = "restoring"
 SCRATCH_PREFIX = "restoring-"
 """Prefix of the folders in which a running daemon prepares a restore. They may hold keys."""
 _STAGED_PREFIX = "restored-"
-"""Prefix of a completely unpacked home. The timestamp after it also names the old home's folder."""
+"""Prefix of the folder of a staged home, which is completely unpacked and waits to be installed.
+
+A timestamp follows the prefix. The folder that receives the old home gets the same timestamp.
+"""
 _INSTALLING_FOLDER = "restored"
 """The new home's folder once the old home's files have been moved aside."""
 _OLD_HOME_PREFIX = "before-restore-"
@@ -47,7 +50,10 @@ def install_restored_home(home: Path, *, now: int) -> Path | None:
 
 
 def stage_restored_home(home: Path, restored_home: Path, *, now: int) -> Path:
-    """Mark an unpacked home for `finish_restore` to install. Return the folder that will get the old home."""
+    """Stage an unpacked home: rename its folder, so that `finish_restore` will install it.
+
+    Return the folder into which the old home will be moved.
+    """
     timestamp = datetime.fromtimestamp(now / 1000, UTC).strftime("%Y%m%dT%H%M%S")
     while (home / f"{_OLD_HOME_PREFIX}{timestamp}").exists():
         timestamp += "+"
@@ -62,7 +68,10 @@ def has_staged_home(home: Path) -> bool:
 
 
 def finish_restore(home: Path) -> None:
-    """Install a staged home, also after an interruption, and delete incompletely unpacked ones."""
+    """Install a staged (completely unpacked) home, or finish an installation that was interrupted.
+
+    Also delete the folders of homes that were only partly unpacked.
+    """
     if (home / UNPACKING_FOLDER).exists():
         shutil.rmtree(home / UNPACKING_FOLDER)
     for scratch in home.glob(f"{SCRATCH_PREFIX}*"):

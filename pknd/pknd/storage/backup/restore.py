@@ -44,8 +44,12 @@ from pknd.storage.store.sources.kept_back import copy_kept_back
 from pknd.storage.store.sources.source_files import copy_retraction_marks
 
 _PLACE_IN_FILE = 1
+"""Value of the column `block.place` for a block that is stored as a file of its own."""
 _MAX_PASSPHRASE_WORDS = RECOVERY_WORD_COUNT // 2
-"""A secret with more words is tried as recovery words first, so that an error can name the wrong word."""
+"""Most words that a typed secret may have to be taken for a passphrase straight away.
+
+A longer secret is tried as recovery words first, so that an error can name the mistyped word.
+"""
 
 
 class SecretNeeded(DomainError):
@@ -58,20 +62,22 @@ class SecretNeeded(DomainError):
 
 @value_class
 class RestoreReport:
-    """Summary of a restored backup.
-
-    `made` is the backup's time in ms since 1970. `aside` is the folder with the home's earlier contents.
-    """
+    """Summary of a restored backup."""
 
     made: int
+    """The time at which the backup was made, in ms since 1970."""
     items: int
     aside: str | None
+    """The folder into which the home's earlier contents were moved, if there were any."""
     trusted: tuple[str, ...]
     """Names of the people whom the user trusted when the backup was made."""
     newer: str | None
     """Path of a later but incomplete backup in the same folder."""
     dropped: tuple[str, ...]
-    """Followed folders and the backup folder that were dropped, as their paths are another system's."""
+    """Paths of the followed folders and the backup folder that were removed from the home's setup.
+
+    These paths belong to another operating system.
+    """
 
 
 def has_home_data(home: Home) -> bool:
@@ -85,8 +91,8 @@ def restore(
     """Restore a backup into a home whose daemon is not running. The caller holds the home's lock.
 
     Raises:
-        DomainError: the secret is missing or wrong, the backup damaged, or the home used and not `replace`.
-            Nothing was changed.
+        DomainError: the secret is missing or wrong, the backup is damaged, or the home has data and `replace`
+            is false. Nothing was changed.
     """
     finish_restore(home.folder)
     unpacked = home.folder / UNPACKING_FOLDER
@@ -110,7 +116,10 @@ def restore(
 def unpack_backup(
     home: Home, source: Path, unpacked: Path, *, secret: str, replace: bool, now: int, progress: Progress
 ) -> RestoreReport:
-    """Check a backup, and unpack it into a new folder. `home` is only read, so its daemon may run."""
+    """Check a backup, and unpack it into the new folder `unpacked`.
+
+    `home` is only read, so its daemon may be running.
+    """
     with open_regular(source) as file:
         size = os.fstat(file.fileno()).st_size
         header = read_header(file)
@@ -215,9 +224,10 @@ def _check_schema_version(folder: Path) -> None:
 
 
 def _adopt_changed_originals(folder: Path, header: Header) -> int:
-    """Store the blocks of the user's files that have changed or gone. Return the number of own items.
+    """Use the backup's blocks in place of the user's original files that have changed or disappeared.
 
-    Blocks of unchanged files are deleted, since those files are read in place.
+    The unpacked blocks of unchanged files are deleted, since pkn reads those files directly. Return the
+    number of the user's items.
     """
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
         db.execute("PRAGMA temp_store = MEMORY")
@@ -248,7 +258,10 @@ def _adopt_changed_originals(folder: Path, header: Header) -> int:
 
 
 def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
-    """Record the rollback, which pauses automatic sharing. Return the names of the trusted people."""
+    """Record in the restored database that it was rolled back, which pauses automatic sharing.
+
+    Return the names of the trusted people.
+    """
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
         save_rollback(db, Rollback(RESTORE, header.time, now))
         people = db.execute("SELECT petname, author FROM person WHERE trust = 'trusted' ORDER BY petname")
@@ -256,7 +269,11 @@ def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
 
 
 def _carry_over_retractions(home: Home, folder: Path, header: Header) -> None:
-    """Copy the old home's lists of retracted and kept-back files, or those files would look new."""
+    """Copy the old home's lists of files that must not be published into the restored database.
+
+    These are the files that the user retracted, and those that pkn kept back from sharing. Without the lists,
+    an import would take those files for new ones.
+    """
     # The old database may be missing, damaged or newer. The review warns of such files in any case.
     with (
         contextlib.suppress(sqlite3.DatabaseError),

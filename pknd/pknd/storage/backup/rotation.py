@@ -25,10 +25,12 @@ def add_backup(
 ) -> BackupReport:
     """Add a backup to a folder, and delete the oldest backups once the new one is verified.
 
-    The folder is never created, since it may be on a drive that is not connected.
+    The folder is never created, since it may be on a drive that is not connected. After any error, the
+    earlier backups are still there.
 
     Raises:
-        DomainError, sqlite3.Error: as `make_backup`, or the disk refused. Earlier backups are still there.
+        DomainError, sqlite3.Error: for the same reasons as in `make_backup`, or because the folder is missing
+            or cannot be written.
     """
     device_key = read_device_key(home.keys)
     if not folder.is_dir():

@@ -1,7 +1,7 @@
 """Settings of a stopped home: `python -m pknd.storage.config HOME list|get|set|unset [KEY [VALUE]]`.
 
-Only `pkn config` runs it. It prints one JSON document, the same that the control API would return. While it
-changes a setting it holds the home's lock, so that no daemon starts during the change.
+Only `pkn config` runs this program. The program prints one JSON document, the same that the control API would
+return. It holds the home's lock while it changes a setting, so that no daemon starts during the change.
 """
 
 from __future__ import annotations

@@ -31,14 +31,14 @@ OnChange = Callable[[Config], Awaitable[None]]
 class ConfigFile:
     """The settings of a home. The command line overrides the file, and the file overrides the defaults.
 
-    It implements the control API's `ConfigService`. Once the daemon has set `on_change`, it is called after
-    each change is on disk.
+    This class implements the control API's `ConfigService`.
     """
 
     def __init__(self, path: Path, command_line: Mapping[str, str]) -> None:
-        """
+        """Read the settings file at `path`, and apply the values from the command line.
+
         Raises:
-            DomainError: the file or the command line has a setting that cannot be.
+            DomainError: the file or the command line has an unknown setting or an invalid value.
         """
         self._path = path
         self._command_line = dict(command_line)
@@ -46,6 +46,7 @@ class ConfigFile:
         self._lock = asyncio.Lock()
         self.config = self._build_config()
         self.on_change: OnChange | None = None
+        """Callback that the daemon sets. It is called after each change of a setting is on disk."""
         self.computed_default: Callable[[str], str | None] = lambda key: None
         """Callback that returns the effective value of an unset setting, if another service knows it."""
 
@@ -57,10 +58,11 @@ class ConfigFile:
         return self._describe_setting(key)
 
     async def set(self, key: str, value: str) -> Setting:
-        """Write one setting to disk. From now on it overrides the command line's value.
+        """Write one setting to disk. From now on the new value overrides any value from the command line.
 
         Raises:
-            DomainError: there is no such setting, it cannot have this value, or the file was spoilt.
+            DomainError: there is no such setting, the value is invalid, or the settings file has become
+                invalid.
         """
         parsed = parse_value(key, value)
         changed = await self._change(key, parsed)
@@ -73,12 +75,15 @@ class ConfigFile:
         return tuple(await asyncio.to_thread(locked_backup_alerts, home.folder, home.keys))
 
     async def unset(self, key: str) -> Setting:
-        """Reset one setting to its default. It takes effect as with `set`."""
+        """Reset one setting to its default. As with `set`, any value from the command line stops applying."""
         require_setting_rule(key)
         return await self._change(key, None)
 
     def personal_settings(self) -> dict[str, str | None]:
-        """Return the file's values of the settings that all of a person's machines share; None if unset."""
+        """Return the settings that all of a person's machines share, with their values in the file.
+
+        A setting that the file does not have maps to None.
+        """
         file_values = self._file_values
         return {
             key: format_value(parse_value(key, file_values[key])) if key in file_values else None
@@ -112,7 +117,10 @@ class ConfigFile:
 
 
 def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
-    """Set one key of the file atomically, or remove it for None. Return the file's new settings."""
+    """Set one key in the settings file atomically, or remove the key if `value` is None.
+
+    Return the file's new settings.
+    """
     import tomlkit
 
     read_config_file(path)  # Refuses a file that was edited into something else, rather than writing over it.

@@ -18,7 +18,7 @@ def _number_rule(key: str, default: float, minimum: float, maximum: float, descr
 
 
 _MIN_FACTOR = 1e-6
-"""A factor of 0 would remove results instead of ranking them last."""
+"""Lowest allowed ranking factor. A factor of 0 would remove results instead of ranking them last."""
 _DEFAULTS = DEFAULT_WEIGHTS
 RANK_SETTINGS: dict[str, SettingRule] = {
     key: _number_rule(key, default, minimum, maximum, description)

@@ -11,14 +11,15 @@ from pkn_protocol.values import value_class
 
 @value_class
 class SettingRule:
-    """The parser, default and help texts of one setting.
-
-    `default` is parsed like a user's value. With `has_computed_default` it is only a description, and the
-    unset value is None.
-    """
+    """The parser, default and help texts of one setting."""
 
     parse: Callable[[str], Any]
     default: str
+    """The default as text, which is parsed like a value that the user typed.
+
+    If `has_computed_default` is true, this text only describes the default, and an unset setting has the
+    value None.
+    """
     allowed_values: str
     example: str
     description: str

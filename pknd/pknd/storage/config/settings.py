@@ -1,6 +1,6 @@
 """Settings of one home: `config.toml`, the values that each setting may have, and the defaults.
 
-`SETTINGS` is the whole list; docs/configuration.md is written from it.
+`SETTINGS` lists all settings. The page docs/configuration.md is generated from that list.
 """
 
 from __future__ import annotations
@@ -70,10 +70,12 @@ class BadValue(DomainError):
 
 @value_class
 class ListenAddress:
-    """Address to listen on: `host` is an IP address, or None for all interfaces; port 0 is any free one."""
+    """An address to listen on."""
 
     host: str | None
+    """An IP address, or None for all interfaces."""
     port: int
+    """The port number. 0 means any free port."""
 
     def __str__(self) -> str:
         host = "*" if self.host is None else f"[{self.host}]" if ":" in self.host else self.host
@@ -82,9 +84,10 @@ class ListenAddress:
 
 @value_class
 class Config:
-    """The settings in effect. With `name` None the profile keeps its name. `max_disk` is in bytes."""
+    """The settings in effect. `SETTINGS` describes what each one means."""
 
     name: str | None
+    """The name for the user's profile. None leaves the profile's name as it is."""
     listen: ListenAddress
     public_address: str | None
     mdns: bool
@@ -99,6 +102,7 @@ class Config:
     keep_metadata: bool
     lang: str
     max_disk: int | None
+    """The disk limit for other people's items, in bytes. If it is None, `disk_limit` computes one."""
     rank_distance_2: float
     rank_distance_3: float
     rank_stranger: float
@@ -144,7 +148,11 @@ class Config:
         )
 
     def disk_limit(self, home: Path) -> int:
-        """Return `max_disk` in bytes. If unset, it is a tenth of the home's volume, from 2 to 20 GiB."""
+        """Return the setting `max_disk` in bytes.
+
+        If the setting is unset, return a tenth of the size of the home's volume, but at least 2 GiB and at
+        most 20 GiB.
+        """
         if self.max_disk is not None:
             return self.max_disk
         return min(
@@ -547,7 +555,7 @@ def require_setting_rule(key: str) -> SettingRule:
     """Return the rule of a setting.
 
     Raises:
-        DomainError: there is no such setting; the hint names the nearest.
+        DomainError: there is no such setting. The error's hint suggests the most similar name.
     """
     rule = SETTINGS.get(key)
     if rule is None:
@@ -574,7 +582,7 @@ def parse_value(key: str, text: str) -> Any:
 
 
 def _without_password(key: str, text: str) -> str:
-    """Hide the password in a proxy's address, also in one that is mistyped."""
+    """Hide the password in the value of the setting `proxy`, even if the address is mistyped."""
     return re.sub(r"(?s)^(\w+://)?([^:]*):(?!//).*@", r"\1\2:***@", text) if key == "proxy" else text
 
 
@@ -603,10 +611,10 @@ def build_config(texts: Mapping[str, str]) -> Config:
 
 
 def read_config_file(path: Path) -> dict[str, str]:
-    """Read the settings in `config.toml` as text; none if there is no file.
+    """Read the settings in `config.toml`, with each value as text. A missing file has no settings.
 
     Raises:
-        BadConfig: it cannot be read, is not TOML, or has a key or value that does not exist.
+        BadConfig: the file cannot be read, is not TOML, or has an unknown key or an invalid value.
     """
     try:
         with path.open("rb") as file:

@@ -13,10 +13,11 @@ from pknd.storage.keys.words import seed_from_words
 
 
 def load_author_key(folder: Path, author: AuthorId, words: str | None) -> Ed25519Key:
-    """Derive the author's key from the recovery words, or read it from disk if none are given.
+    """Derive the author's key from the recovery words, or read the key from disk if `words` is None.
 
     Raises:
-        DomainError: the words are needed, wrong, or another person's.
+        DomainError: the key is not on disk and no words were given, or the words are invalid or another
+            person's.
     """
     seed = read_author_seed(folder) if words is None else seed_from_words(words)
     if seed is None:

@@ -1,4 +1,7 @@
-"""Passwords of mailboxes' servers, one private file each beside the keys. No backup or record has them."""
+"""Passwords for the servers of mailboxes (shared drives through which a team syncs).
+
+Each password is in its own private file in the keys folder. No backup and no record contains these passwords.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ from pknd.storage.keys.secrets import KeysUnusable, write_private
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """The user name and password for a mailbox's server. For S3 they are the access key's id and secret."""
+    """The user name and password for a mailbox's server.
+
+    For S3, `user` is the id of the access key, and `password` is its secret.
+    """
 
     user: str
     password: str = field(repr=False)

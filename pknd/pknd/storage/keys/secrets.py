@@ -44,11 +44,12 @@ class KeysUnusable(DomainError):
 
 @value_class
 class Keys:
-    """The author's id and this machine's keys. `author_key` is None once its secret was removed from here."""
+    """The author's id and this machine's keys."""
 
     author: AuthorId
     device_key: Ed25519Key
     author_key: Ed25519Key | None
+    """The author's secret key, or None once that key was removed from this machine."""
 
     @property
     def device(self) -> DeviceId:
@@ -58,14 +59,14 @@ class Keys:
 def open_keys(
     folder: Path, *, random_bytes: Callable[[int], bytes], in_use: bool = False
 ) -> tuple[Keys, bool]:
-    """Load the keys in `folder`, or create them if there are none. Also return whether they are new.
+    """Load the keys in `folder`, or create keys if there are none. Also return whether the keys are new.
 
-    `in_use` means that the home already has records. No keys are created then, since their owner would be a
-    stranger to all those records.
+    `in_use` means that the home already has records. No keys are created in that case, because new keys would
+    be a new identity that owns none of those records.
 
     Raises:
-        KeysUnusable: a file is unreadable, damaged, readable by others, or one of the pair is missing; or all
-            of a home in use.
+        KeysUnusable: a key file is unreadable, damaged or readable by others. Or the device key is missing
+            beside the author's key. Or the home is in use and the author's key is missing.
     """
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     secret, public, device = (
@@ -113,14 +114,16 @@ def recover_keys(
     owner: bytes | None = None,
     new_key: bool = False,
 ) -> None:
-    """Write the author's secret from the 24 recovery words into a home. Create a device key if it has none.
+    """Write the author's secret key, which was decoded from the 24 recovery words, into a home.
 
-    `in_use` means that the home has a database, and `owner` is that database's owner, if known. Such a home
-    is refused unless its keys are missing, or its device is to get a `new_key`. The secret stays on disk
+    A device key is created if the home has none, or if `new_key` is true. The author's secret stays on disk
     until `end_recovery`.
 
+    `in_use` means that the home has a database. `owner` is that database's owner, if known. A home in use is
+    accepted only if its keys are missing or `new_key` is true.
+
     Raises:
-        KeysUnusable: the home is in use, or another person's. Nothing was changed.
+        KeysUnusable: the home is in use, or belongs to another person. Nothing was changed.
     """
     public = Ed25519Key.from_seed(seed).public
     home_author = read_author_id(folder)
@@ -150,12 +153,18 @@ def recover_keys(
 
 
 def read_joining_seed(folder: Path) -> bytes | None:
-    """Read the device seed that an unanswered request to join has left, if any."""
+    """Read the key seed that `save_joining_seed` saved, or return None if there is none.
+
+    Such a seed is left when this device asked to become one of a person's devices and got no answer.
+    """
     return _read_key(folder / _JOINING_SEED_FILE) if (folder / _JOINING_SEED_FILE).exists() else None
 
 
 def save_joining_seed(folder: Path, seed: bytes | None) -> None:
-    """Save the seed of a device that asks to be admitted, or delete it if `seed` is None."""
+    """Save this device's new key seed while it asks to become one of a person's devices.
+
+    If `seed` is None, delete the saved seed.
+    """
     if seed is None:
         (folder / _JOINING_SEED_FILE).unlink(missing_ok=True)
         return
@@ -164,7 +173,10 @@ def save_joining_seed(folder: Path, seed: bytes | None) -> None:
 
 
 def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None:
-    """Make the saved seed this device's key. That step is last, so an interrupted join can be repeated."""
+    """Save the author's id and the device record, then make the saved seed this device's key.
+
+    The key is set last, so that joining the person's devices can be repeated after an interruption.
+    """
     _write_key(folder / _AUTHOR_PUBLIC_FILE, author)
     write_private(folder / _DEVICE_RECORD_FILE, device_record)
     system.rename(folder / _JOINING_SEED_FILE, folder / _DEVICE_SECRET_FILE)
@@ -172,14 +184,14 @@ def finish_joining(folder: Path, author: AuthorId, device_record: bytes) -> None
 
 
 def is_recovering(folder: Path) -> bool:
-    """Tell whether the secret came from recovery words, and the user's own state is not yet restored."""
+    """Tell whether a recovery is under way: `recover_keys` has run, and `end_recovery` has not yet."""
     return (folder / _RECOVERY_MARKER_FILE).exists()
 
 
 def end_recovery(folder: Path) -> None:
-    """End a recovery once the user's own state is restored.
+    """End a recovery once the user's keys and trust are restored.
 
-    The author's secret is deleted from the disk again, since its words are on paper.
+    The author's secret key is deleted from the disk again, since the user has the recovery words on paper.
     """
     if (folder / _AUTHOR_SECRET_FILE).exists():
         remove_author_secret(folder)

@@ -19,7 +19,10 @@ from pknd.base.errors import DomainError
 from pknd.storage.keys.secrets import has_backup_passphrase, read_author_seed
 
 _WORDS_SHOWN_FILE = "words-shown"
-"""Marker file in the home: the user has seen the recovery words, without which a backup is useless."""
+"""Name of a file in the home that exists once the user has seen the recovery words.
+
+This matters because a backup is useless without those words.
+"""
 # 6 words are 66 bits, too many to find another key with the same words by brute force.
 FINGERPRINT_WORD_COUNT = 6
 RECOVERY_WORD_COUNT = 24
@@ -103,8 +106,8 @@ def _word_at(index: int) -> str:
 def fingerprint(author: AuthorId) -> str:
     """Return six words that two people compare to confirm that they mean the same key (SPEC, Identity).
 
-    The words are the first 66 bits of BLAKE2b-256 of the key with the personalisation
-    `pkn fingerprint1`, 11 bits a word, most significant first.
+    The key is hashed by BLAKE2b-256 with the personalisation `pkn fingerprint1`. The first 66 bits of the
+    hash give the words, 11 bits for each word, most significant first.
     """
     digest = blake2b(author, digest_size=32, person=_PERSONALISATION).digest()
     number = int.from_bytes(digest, "big") >> (256 - FINGERPRINT_WORD_COUNT * _BITS_PER_WORD)
@@ -120,9 +123,9 @@ def mark_words_shown(home: Path) -> None:
 
 
 def mark_words_shown_if_typed(home: Path, secret: str, author: AuthorId | None) -> None:
-    """Mark the recovery words as shown if `secret` is the author's words, since the user then has them.
+    """Mark the recovery words as shown if the typed `secret` is the author's recovery words.
 
-    A passphrase or an invitation does not prove that.
+    A user who typed the words evidently has them. A typed passphrase or invitation is no such proof.
     """
     with suppress(DomainError):
         if Ed25519Key.from_seed(seed_from_words(secret)).public == author:
@@ -130,7 +133,10 @@ def mark_words_shown_if_typed(home: Path, secret: str, author: AuthorId | None) 
 
 
 def are_words_unseen(home: Path, keys: Path) -> bool:
-    """Tell whether the recovery words were never shown, so that this disk may have their only copy."""
+    """Tell whether the author's secret key is on this disk and its recovery words were never shown.
+
+    The disk may then hold the only copy of the key.
+    """
     return not (home / _WORDS_SHOWN_FILE).exists() and read_author_seed(keys) is not None
 
 

@@ -41,31 +41,39 @@ class Topic(IntEnum):
     REMOVALS = auto()
     """A record was deleted."""
     ERASURES = auto()
-    """Text was deleted. All caches of users' words are emptied before any waiter is woken."""
+    """Text was deleted. All caches that may hold users' texts are emptied before any waiter is woken."""
     MISSING_CONTENTS = auto()
     FLOORS = auto()
+    """A floor was set or removed. A floor is the point below which an author's records are not kept."""
     ARRIVALS = auto()
     """An item or comment that may be news."""
     NEWS = auto()
     UNINDEXED = auto()
     """A text or comment that the index has yet to read."""
     UNEMBEDDED = auto()
+    """A document waits for its embedding vectors, which search by meaning needs."""
     FILE_USES = auto()
-    """A scan or recording may have gained its first link, or lost its last."""
+    """The first link to a scan or recording may have appeared, or the last link may have gone."""
     UNDELIVERED = auto()
-    """A new record of the user that waits for a receipt."""
+    """The user has written a record whose receipt no peer has confirmed yet."""
     RECEIPTS = auto()
     FEEDS = auto()
     KEPT = auto()
-    """The user's erased words wait to be saved, or a new private item may duplicate a saved copy."""
+    """There may be work for the service that saves the user's own erased text as a private copy.
+
+    Either erased text waits to be saved, or a new private item may duplicate a copy that was already saved.
+    """
     NOTICES = auto()
-    """Another machine has moved an item that this one has edited."""
+    """Another machine has moved an item that was edited on this machine."""
     DRAFTS = auto()
-    """A draft has begun or ended, or has lost words by an erasure."""
+    """A draft was created or deleted, or an erasure has removed text from a draft."""
     CONVERSATIONS = auto()
-    """A record of a question's conversation may be new or deleted. `conversation_items` has its item."""
+    """A record in the conversation about a question may have been added or deleted.
+
+    `ChangeNotifier.conversation_items` has the id of the affected item.
+    """
     OWN_STATE = auto()
-    """A change of trust, keys, names or addresses, which the user's devices share."""
+    """A change in the state that the user's devices share: trust, keys, names or addresses."""
 
     # No table backs the following topics. The service that owns each one calls `notify`.
     PEOPLE = auto()
@@ -78,15 +86,19 @@ class Topic(IntEnum):
     WRITING = auto()
     """A person has opened or closed the editor of a circle's page."""
     EMBEDDED = auto()
-    """The model has given all documents their vectors."""
+    """The embedding model has computed the vectors of all documents."""
     PORT = auto()
     """The router has opened or closed the port."""
     SYNC = auto()
-    """Sync has taken a step, and may have caught up."""
+    """Synchronisation with peers has made progress, and may now be complete."""
 
 
 _RECORD_EFFECT_EVENTS = ("INSERT ON record", "UPDATE OF understood ON record")
-"""The trigger events at which a record takes effect. A withheld record does so after it is stored."""
+"""The SQL trigger events at which a record takes effect.
+
+Most records take effect when they are inserted. A withheld record, which waits for an admin to accept it,
+takes effect by a later update.
+"""
 _IS_ITEM_SQL = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
 _IS_NEAR_AUTHOR_SQL = "new.author IN (SELECT author FROM near)"
 _TRIGGERS: dict[Topic, tuple[str, ...]] = {
@@ -154,14 +166,20 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR_AUTHOR_SQL}",
     ),
 }
-"""The SQL trigger events of each topic. They set flags within the transaction, so a rollback undoes them."""
+"""The SQL trigger events of each topic.
+
+A trigger sets its topic's flag inside the transaction, so a rollback also resets the flag.
+"""
 _MISSING_CONTENT_EVENTS = (
     "INSERT ON payload WHEN NOT new.complete",
     "UPDATE OF complete ON payload WHEN NOT new.complete",
     "UPDATE OF head, shown ON record WHEN new.head AND new.shown AND NOT (old.head AND old.shown)"
     " AND (SELECT NOT complete FROM payload WHERE record = new.rowid)",
 )
-"""The trigger events after which a record's content may need fetching. A payload has its record's rowid."""
+"""The SQL trigger events after which a record's content may need fetching.
+
+A row of `payload` has the same rowid as its record, so `new.rowid` names the record in each of these events.
+"""
 _IN_CONVERSATION_SQL = (
     "{0}.item NOT NULL AND ({0}.kind IN ('question', 'comment', 'retraction', 'drop', 'place')"
     " OR ({0}.kind IN ('note', 'file') AND {0}.audience IS NOT 'private'"
@@ -172,11 +190,20 @@ _CONVERSATION_EVENTS = {
     f"DELETE ON record WHEN {_IN_CONVERSATION_SQL.format('old')}": "old.item",
     "INSERT ON moved": "new.old",
 }
-"""The trigger events that may change a conversation, each with the SQL for the affected item's id."""
+"""The SQL trigger events that may change a conversation (a question with its answers and comments).
+
+Each event maps to the SQL expression for the id of the affected item.
+"""
 MAX_CONVERSATION_ITEMS = 4096
-"""Length limit of the queue of changed items. A reader that finds it full has missed some."""
+"""Maximum length of the queue `ChangeNotifier.conversation_items`.
+
+A consumer that finds the queue full must assume that it has missed some items.
+"""
 RECLEAR_CACHES_SECONDS = 60.0
-"""Delay until caches are emptied again, since work may read words before an erasure and cache them after."""
+"""Delay after an erasure until the caches of text are emptied a second time.
+
+A task may have read a text just before the erasure, and put it into a cache just afterwards.
+"""
 
 
 class ChangeNotifier:
@@ -192,7 +219,10 @@ class ChangeNotifier:
         self._wakeups: dict[Topic, WeakSet[Wakeup]] = {topic: WeakSet() for topic in Topic}
         self._cache_clear_timer: asyncio.TimerHandle | None = None
         self.missing_content_rows: deque[int] = deque()
-        """Queue of the record rows that caused `Topic.MISSING_CONTENTS`. The fetcher empties it."""
+        """Queue of the rowids of the records that caused `Topic.MISSING_CONTENTS`.
+
+        The service that fetches contents empties this queue.
+        """
         connection.execute("CREATE TEMP TABLE missed (record INTEGER)")
         for number, write in enumerate(_MISSING_CONTENT_EVENTS):
             connection.execute(
@@ -200,7 +230,10 @@ class ChangeNotifier:
                 " BEGIN INSERT INTO missed VALUES (new.rowid); END"
             )
         self.conversation_items: deque[bytes] = deque(maxlen=MAX_CONVERSATION_ITEMS)
-        """Queue of the item ids that caused `Topic.CONVERSATIONS`. The relay empties it."""
+        """Queue of the item ids that caused `Topic.CONVERSATIONS`.
+
+        The relay, the service that forwards questions and their answers, empties this queue.
+        """
         connection.execute("CREATE TEMP TABLE touched (item BLOB)")
         for number, (write, item) in enumerate(_CONVERSATION_EVENTS.items()):
             connection.execute(
@@ -217,7 +250,10 @@ class ChangeNotifier:
                 )
 
     def wakeup(self, *topics: Topic) -> Wakeup:
-        """Return a `Wakeup` that each change of the topics sets, for as long as the caller references it."""
+        """Return a `Wakeup` that is set whenever one of the topics changes.
+
+        The subscription lasts only as long as the caller keeps a reference to the `Wakeup`.
+        """
         wakeup = Wakeup()
         for topic in topics:
             self._wakeups[topic].add(wakeup)
@@ -228,7 +264,7 @@ class ChangeNotifier:
         return sum(self._counts[topic] for topic in topics)
 
     def notify(self, topic: Topic) -> None:
-        """Wake the subscribers of a topic. An erasure first empties all caches of users' words."""
+        """Wake the subscribers of a topic. For `Topic.ERASURES`, first empty all caches of users' texts."""
         if topic is Topic.ERASURES:
             clear_text_caches()
             self.cancel_timer()
@@ -250,10 +286,10 @@ class ChangeNotifier:
         seconds: float,
         gather: float = 0,
     ) -> bool:
-        """Wait up to `seconds` for a condition, testing it now and after each change of the topics.
+        """Wait up to `seconds` for a condition. Return whether the condition became true in time.
 
-        Return whether it became true in time. `gather` is a delay after each change, so that a burst causes
-        one test.
+        The condition is tested at once, and again after each change of the topics. `gather` is a delay
+        between a change and the test, so that a burst of changes causes only one test.
         """
         wakeup = self.wakeup(*topics)
         loop = asyncio.get_running_loop()
@@ -277,6 +313,9 @@ class ChangeNotifier:
         self._unannounced.extend(topics + [Topic.COMMITS] * is_commit)
 
     def announce(self) -> None:
-        """Notify of the collected changes. This happens before the writes that caused them return."""
+        """Notify the subscribers of the changes that `collect` has found.
+
+        This runs before the writes that made the changes return to their callers.
+        """
         while self._unannounced:
             self.notify(self._unannounced.popleft())

@@ -26,25 +26,33 @@ class DraftStatus(IntEnum):
     """No other person has the draft."""
     SHARED = 1
     EARLIER = 2
-    """Another draft has taken its place. It stays on this machine."""
+    """Another draft has replaced this draft. The replaced draft stays on this machine."""
 
 
 @value_class
 class DraftRow:
-    """The stored metadata of a shared draft. Its clocks count the batches of edits from each editor tab."""
+    """The stored metadata of a shared draft.
+
+    Edits arrive in numbered batches from editor tabs. Each clock is a vector clock, which counts the batches
+    of each tab.
+    """
 
     number: int
     item: Cid
     versions: tuple[Cid, ...]
+    """The published versions from which the draft started."""
     status: DraftStatus
     time: int
     clock: Clock
     published_clock: Clock
-    """The batches that are in a version (even one erased since), or that the user has discarded."""
+    """The batches that were published in a version, or that the user has discarded.
+
+    A batch still counts as published if its version was erased later.
+    """
     own_clock: Clock
     """The batches that the user wrote."""
     survived_drops: int | None = None
-    """For a draft from release 0.4, the number of its page's drops (tombstones) that it has survived."""
+    """For a draft from release 0.4, how many of the page's drops (tombstones) the draft has survived."""
 
 
 def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow]:
@@ -76,7 +84,10 @@ def _split_ids(data: bytes) -> tuple[Cid, ...]:
 
 
 def read_step_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
-    """Rebuild a draft's tree of editing steps from its stored messages. Return None if its start is lost."""
+    """Rebuild a draft's tree of editing steps from its stored messages.
+
+    Return None if the draft's first message is lost.
+    """
     messages = []
     for (entry,) in db.execute("SELECT entry FROM live_entry WHERE draft = ? ORDER BY position", (number,)):
         # A repair copies entries unchecked.
@@ -92,7 +103,10 @@ def read_step_tree(db: sqlite3.Connection, number: int) -> StepTree | None:
 
 
 def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:
-    """Save a draft's row, append encoded messages, and return its number. Number 0 creates a new draft."""
+    """Save a draft's row, and append `entries` (encoded messages) to the draft. Return the draft's number.
+
+    A row with the number 0 creates a new draft.
+    """
     number = row.number
     values = (row.status, row.time, write_clock(row.clock), write_clock(row.own_clock))
     if not number:

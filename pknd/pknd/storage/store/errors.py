@@ -145,7 +145,10 @@ class ReadBackFailed(DomainError):
 
 
 def translate_error(error: BaseException, path: Path) -> BaseException:
-    """Return the typed error for a failure of the database at `path`, or the same error if there is none."""
+    """Convert a SQLite or system error about the database at `path` to one of the store's own errors.
+
+    Return `error` unchanged if none of the store's errors fits.
+    """
     if isinstance(error, OSError):
         return DiskFull(path) if error.errno in _DISK_FULL_ERRNOS else error
     if not isinstance(error, sqlite3.Error):

@@ -1,7 +1,8 @@
-"""The pause of automatic sharing after a rollback of the database.
+"""The pause of automatic sharing after a rollback, a return of the database to an earlier state.
 
-An earlier state may have folders, invitations and trust that the user has since given up. The rollback is
-recorded in the database itself, so a crash cannot separate the record from that state.
+The earlier state may have followed folders, invitations and trust that the user has since given up. The
+rollback is noted in the restored database itself. So no crash can leave the earlier state in place without
+that note.
 """
 
 from __future__ import annotations
@@ -18,21 +19,22 @@ RESTORE = "restore"
 REPAIR = "repair"
 RECOVERY = "recovery"
 COPY = "copy"
+"""Cause of a rollback: the database was replaced by an earlier copy of itself, for example by hand."""
 
 
 @value_class
 class Rollback:
-    """The last return to an earlier state. Changes between `as_of` and `time` (ms since 1970) may be lost.
-
-    `time` is 0 until the daemon has started. `reviewed` ends the pause. `allowed` names the actions that the
-    user has asked for during the pause.
-    """
+    """The last return of the database to an earlier state. Changes between `as_of` and `time` may be lost."""
 
     cause: str
     as_of: int = 0
+    """The time of the state that the database returned to, in ms since 1970. 0 means unknown."""
     time: int = 0
+    """The time of the rollback, in ms since 1970. If it is 0, the daemon sets it at its next start."""
     reviewed: bool = False
+    """Whether the user has reviewed the restored state, which ends the pause of sharing."""
     allowed: frozenset[str] = frozenset()
+    """Names of the actions that are exempt from the pause, because the user asked for them during it."""
 
 
 def last_rollback(db: sqlite3.Connection) -> Rollback | None:
@@ -72,20 +74,24 @@ class SharingPause:
             await self._changed.wait()
 
     async def load(self, now: int) -> None:
-        """Load the last rollback at the daemon's start, and give it the time `now` if it has none."""
+        """Load the last rollback when the daemon starts. If the rollback's `time` is 0, set it to `now`."""
         await self._update_rollback(lambda old: old and replace(old, time=old.time or now))
 
     async def on_unknown_own_record(self, time: int, *, now: int) -> None:
-        """Pause because the database lacks a record that this device signed at `time`.
+        """Start a pause, because a peer sent a record that this device signed but the database lacked.
 
-        Nothing changes if a known rollback explains the loss.
+        Such a record shows that the database was rolled back. `time` is when the record was signed. Nothing
+        changes if a known rollback already explains why the record was missing.
         """
         await self._update_rollback(
             lambda old: old if old and time <= old.time else Rollback(COPY, 0, max(time, now))
         )
 
     async def allow(self, *actions: str) -> bool:
-        """Exempt actions that the user has just asked for. Return whether any of them was blocked."""
+        """Exempt actions from the pause, because the user has just asked for them.
+
+        Return whether any of the actions was blocked until now.
+        """
         if not any(map(self.is_blocked, actions)):
             return False
         await self._update_rollback(lambda old: old and replace(old, allowed=old.allowed.union(actions)))

@@ -22,29 +22,36 @@ class DraftCause(StrEnum):
 
     TYPED = "typed"
     LATE = "late"
-    """The draft was a version that missed an erasure or a move."""
+    """The draft was made from a published edit that missed an erasure of its page, or the page's move."""
     DROPPED = "dropped"
     """Old versions were deleted, including those that the draft began with."""
     ERASED = "erased"
+    """Words were erased from the draft's page after the draft was begun."""
     MOVED = "moved"
+    """The draft's page was replaced by a new item, and the draft now belongs to the new item."""
     ORIGIN = "origin"
-    """The draft is a copy of a page that was since moved or erased, or had words erased."""
+    """The draft's text was copied from a page that was later moved or erased, or had words erased."""
     CLEANED = "cleaned"
     """The user erased words in the draft itself."""
     FILES = "files"
-    """The draft has the files of another draft whose page is gone."""
+    """The draft has taken over the files of another draft, because that other draft's page is gone."""
     MIXED = "mixed"
-    """The draft's page is gone, and without a base the user's words cannot be told from the page's."""
+    """The draft's page is gone, and the draft may mix the user's words with the page's words.
+
+    The two cannot be told apart, because the text that the draft began with is missing.
+    """
 
 
 @value_class
 class DraftBase:
-    """The versions that a draft began with. `content` is None if they were deleted before pkn saved it."""
+    """The versions of an item that a draft began with."""
 
     item: Cid
     versions: tuple[Cid, ...]
     level: int
+    """The erasure level, a number that tells which erasure of words these versions follow."""
     content: DraftContent | None
+    """The title, tags and text of the versions. None if the versions were deleted before pkn saved these."""
 
 
 @value_class
@@ -58,13 +65,23 @@ class PrivateDraft:
     time: int
     cause: DraftCause = DraftCause.TYPED
     late_versions: tuple[Cid, ...] = ()
-    """The user's late versions that the draft comes from. The Done and Discard buttons withdraw them."""
-    place: str = "edit"
-    """The draft's editor: "edit" or "suggest" for an item, or else the editor's address."""
-    fields: Mapping[str, str] = field(default_factory=dict)
-    """The other fields of the editor's form. `live` is the point reached in a shared draft.
+    """The user's late versions (edits that missed an erasure or a move) from which the draft was made.
 
-    `origin` is the `encode_base` text of the earlier version, or other page, that the text was copied from.
+    The editor's Done and Discard buttons withdraw these versions.
+    """
+    place: str = "edit"
+    """The editor in which the draft is written.
+
+    For an existing item the value is "edit" or "suggest". For a new text it is the editor's address, such as
+    "/write".
+    """
+    fields: Mapping[str, str] = field(default_factory=dict)
+    """The other fields of the editor's form, by name.
+
+    The field `live` tells up to which point this draft has the edits of a shared draft.
+
+    The field `origin` names the earlier version or the other page that the text was copied from. Its value is
+    written by `encode_base`.
     """
     stamp: str = ""
     """The browser tab that saved the draft last, and the number of that save."""
@@ -168,9 +185,10 @@ def delete_private_draft(db: sqlite3.Connection, draft_id: str) -> None:
 
 
 def erase_words_in_draft(db: sqlite3.Connection, draft_id: str, clean: Callable[[str], str]) -> None:
-    """Erase words in a draft by applying `clean` to its texts.
+    """Erase words in a draft by applying `clean` to the draft's texts.
 
-    The page's stored editing steps are deleted too, and its open editors get the cleaned text.
+    The stored editing steps of the draft's page are deleted too. Editors that have the page open get the
+    cleaned text.
     """
     if (draft := private_draft(db, draft_id)) is None:
         return
@@ -202,7 +220,10 @@ def put_draft_file(db: sqlite3.Connection, draft_id: str, name: str, data: bytes
 
 
 def move_draft_files(db: sqlite3.Connection, draft_id: str, target_id: str) -> None:
-    """Move a draft's files to another draft, which publishes them even if its text does not refer to them."""
+    """Move a draft's files to the draft `target_id`.
+
+    The files are then published with the target draft, even if the target's text does not refer to them.
+    """
     db.execute(
         "UPDATE OR REPLACE draft_file SET draft = ?, chosen = 1 WHERE draft = ?", (target_id, draft_id)
     )

@@ -15,7 +15,11 @@ T = TypeVar("T")
 MAX_VARIABLES = 8_000
 """Variables per statement. SQLite allows 32,766, and compiles this many in a millisecond."""
 _BATCH_SIZES = (256, 32, 4, 1)
-"""Few batch sizes, since each is compiled separately and cached with its last values."""
+"""The numbers of rows that one statement may have.
+
+There are only a few sizes, since SQLite compiles a statement for each size, and caches it with its last
+values.
+"""
 
 
 def insert_rows(
@@ -23,8 +27,8 @@ def insert_rows(
 ) -> None:
     """Insert rows of `width` values each.
 
-    `into` is the statement up to its values (`INSERT OR IGNORE INTO tag (tag, record)`), and `suffix` is the
-    SQL after them.
+    `into` is the SQL before the keyword VALUES, such as `INSERT OR IGNORE INTO tag (tag, record)`. `suffix`
+    is the SQL after the values.
     """
     row_placeholders = f"({','.join('?' * width)})"
     for batch in _fixed_size_batches(rows):

@@ -40,7 +40,10 @@ class Setting(NamedTuple, Generic[T]):
     codec: Codec[T]
 
     def of(self, *parts: bytes | str | int) -> Setting[T]:
-        """Return the family's member with this key suffix. Bytes become hex digits; colons join the parts."""
+        """Return the setting whose key is this family's prefix followed by `parts`.
+
+        Bytes are written as hex digits, and the parts are joined with colons.
+        """
         suffix = ":".join(part.hex() if isinstance(part, bytes) else str(part) for part in parts)
         return Setting(self.key + suffix, self.codec)
 
@@ -58,7 +61,10 @@ class Setting(NamedTuple, Generic[T]):
         db.execute("DELETE FROM setting WHERE key = ?", (self.key,))
 
     def members(self, db: sqlite3.Connection) -> dict[str, T]:
-        """Read all settings whose keys begin with this key, as a dict by the rest of their keys."""
+        """Read all settings whose keys begin with this key.
+
+        Return a dict that maps the rest of each key to the setting's value.
+        """
         rows = db.execute(f"SELECT key, value {_FAMILY_MEMBERS_SQL}", (self.key,))
         return {key.removeprefix(self.key): self.codec.decode(value) for key, value in rows}
 
@@ -73,6 +79,7 @@ DEVICE = Setting("device", BYTES)  # this machine's device key
 OWN_KEY = Setting("own-key:", BYTES)  # by device, empty: this home has had that key
 DEVICE_NAME = Setting("device-name:", TEXT)  # by device
 OWN_STATE = Setting("own-state", BYTES)  # the digest of the state in the last recovery records
+"""The digest of the user's opinions and keys, as the last recovery records have backed them up."""
 RECOVERY_RECORDS_READ = Setting(
     "own-states-read", BYTES
 )  # the first bytes of the ids of recovery records read
@@ -128,6 +135,10 @@ UNREAD_WORK = Setting("unread:", CBOR)  # by mailbox: circle, id, author, kind, 
 LOST_DEVICE = Setting("lost:", JSON)  # by device: the times of its loss and removal
 RETURN_REQUEST = Setting("returning:", BYTES)  # by circle and person: the removal that they ask to undo
 READER_TAGS = Setting("reader:", BYTES)  # by circle and reader: the tags of earlier epochs
+"""Marks a person who has the reader role in a circle.
+
+The value has the concatenated tags of the circle's keys from before that role.
+"""
 CONFIRMED_REMOVAL = Setting("confirmed:", BYTES)  # by a removal's change, empty: another member has it
 FORGOTTEN_CHANGE = Setting("forgotten:", TEXT)  # by a change that the user chose to forget: its circle
 STALE_REMOVALS = Setting("stale:", JSON)  # by author: their refused removals in all circles
@@ -145,19 +156,24 @@ SHARED_WATCH = Setting("watched:", BYTES)  # by target: a watch, as the user's d
 COPIED_ANSWER = Setting("copied-answer:", BYTES)  # by referral and version: the version, once passed back
 DELETED_ANSWER = Setting("deleted-answer:", BYTES)  # by name, empty: a person deleted its copy
 COPY_NAME = Setting("copy-name:", BYTES)  # by item and original: the name of the user's copy there
+"""The id of the user's forwarded copy of a comment, by the copy's item and the original comment."""
 ENCLOSURE_ITEM = Setting(
     "enclosed:", BYTES
 )  # by an own enclosure whose comment was here: that comment's item
+"""For each note that the user has attached to a comment, the item that the comment is on."""
 SKIPPED_QUESTION = Setting("skipped:", _flag_codec(b"1"))  # by question: the user has said "Not me"
 INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
 MODEL_OFFERED = Setting("model-offered", BYTES)  # the question whose page has the offer; empty: it is over
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
+"""Marks an author whose sketches (compact word lists) the search index ignores."""
 
 # Files
 RECOGNISED_WITH = Setting("recognised-with:", TEXT)  # by kind: the language packs, or the model
 RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empty, or its text's fingerprint
 DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: it may have been retracted
+"""Marks a file on disk whose item may have been retracted."""
 LEFT_ITEM = Setting("left-item:", BYTES)  # by item: the path of its file, which is now another item
+"""Marks a former item of a file that is now published as another item."""
 IGNORED_ITEM = Setting("ignored-item:", BYTES)  # by item, empty: the user knows that its file is left out
 STANDALONE_ITEM = Setting("standalone-item:", _flag_codec(b"1"))  # by item: a file published on its own
 WITHDRAWN_ITEM = Setting("withdrawn-item:", BYTES)  # by item, empty: taken from its readers by hand

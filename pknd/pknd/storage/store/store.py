@@ -1,7 +1,10 @@
-"""The store of one home, with a group-commit writer and a few readers, all off the event loop.
+"""The database of one data folder, with one writer thread and a few reader threads.
 
-`write(work)` runs `work(connection)` in a savepoint of a shared transaction, and returns once that is synced.
-So a thousand concurrent writes cost about ten fsyncs, and none is acknowledged before it is on disk.
+No database work runs on the event loop.
+
+`write(work)` runs `work(connection)` in a savepoint of a transaction that many writes share. It returns once
+that transaction is synced to disk. So a thousand concurrent writes cost about ten fsyncs, and no write is
+acknowledged before it is on disk.
 """
 
 from __future__ import annotations
@@ -49,14 +52,15 @@ BLOCKS_NAME = "blocks"
 TIDY_PAUSE_SECONDS = 0.02
 """Pause between steps of tidying the index while the writer is idle."""
 MAX_AWAITED_ERASURE_BYTES = 64 * 1024 * 1024
-"""Largest database for which a command that retracts waits until the erasure is finished."""
+"""Largest database size at which a retracting command waits until the data is erased from disk."""
 _SAVE_WORDS_WAIT_SECONDS = 3.0
+"""Longest wait, before an erasure, for the user's own words to be saved from the erased items."""
 ERASURE_TIMEOUT_SECONDS = 20.0
 """Longest wait for erasure."""
 _CHANGES_BEFORE_RELEASE = 4_000
 """Number of changed rows after which the idle store releases memory.
 
-The last batch of a long sync changes this many. A save with hundreds of links stays below.
+The last batch of a long sync changes this many rows. Saving a note with hundreds of links changes fewer.
 """
 
 
@@ -135,14 +139,19 @@ class Store:
             raise
 
     async def write(self, work: Work[T], *, large: bool = False, quiet: bool = False) -> T:
-        """Run `work` in the writer's thread, and return its result once it is on disk.
+        """Run `work` in the writer's thread, and return its result once the changes are on disk.
 
-        Queued work runs even if its caller is cancelled. `large` work gets its own transaction, since a
-        savepoint slows down with each changed page. `quiet` work only notes what the user has read, and is
-        not announced as `Topic.COMMITS`, which would make each open view ask again.
+        Queued work runs even if its caller is cancelled. An error from `work` undoes only the changes that
+        `work` made.
 
-        Raises StoreDamaged, or DiskFull, which keeps nothing and passes once there is room. An error from
-        `work` undoes only its own changes.
+        Pass `large` to give the work its own transaction, since a savepoint slows down with each changed
+        database page.
+
+        Pass `quiet` for work that only notes what the user has read. Such work is not announced as
+        `Topic.COMMITS`, which would make each open view reload its data.
+
+        Raises StoreDamaged or DiskFull. After DiskFull none of the changes are kept, and writing works again
+        once the disk has room.
         """
         return await self._writer.write(work, large=large, quiet=quiet)
 
@@ -177,16 +186,18 @@ class Store:
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """Problems that the user must always see, each with its next step."""
+        """Messages about the problems that the user must always see. Each says what to do next."""
         damage = self._corruption.damage
         candidates = (None if damage is None else damage.line(), self._eraser.problem)
         return tuple(problem for problem in candidates if problem is not None)
 
     async def erase_traces(self) -> bool:
-        """Erase retracted data from all files of the home, and tell whether that finished.
+        """Erase retracted data from all files of the data folder, and tell whether the erasure finished.
 
-        Without this call, erasure starts within a second of quiet. A large database or another reader delays
-        it. Other people's deletions wait for their turn in any case.
+        Without this call, erasure starts within a second after the store becomes idle. A large database or
+        another reader delays the erasure.
+
+        Data that other people have deleted is erased at its scheduled time, even with this call.
         """
         # The library needs a moment to pick the user's own words from an erased item.
         await self.changes.wait_until(
@@ -206,7 +217,7 @@ class Store:
     async def back_up(self) -> Path:
         """Write a backup while other work continues.
 
-        Raises DiskFull, StoreDamaged or BackupFailed, and then keeps the earlier backups.
+        Raises DiskFull, StoreDamaged or BackupFailed. The earlier backups are then kept.
         """
         return await asyncio.wrap_future(self._maintenance.back_up())
 
@@ -259,7 +270,10 @@ class Store:
         return IDLE_SECONDS
 
     def _on_idle(self) -> float | None:
-        """Erase, then tidy the index, in small steps so that writes need not wait."""
+        """Do one step of erasing retracted data, or of tidying the search index if no erasure is due.
+
+        The steps are small, so that writes need not wait.
+        """
         try:
             if self._eraser.is_due:
                 return self._eraser.step() or TIDY_PAUSE_SECONDS
@@ -286,7 +300,10 @@ class Store:
             release_free_memory()
 
     def _back_up_if_due(self) -> None:
-        """Back up after the first items and after an import, without waiting a day."""
+        """Start a backup early, once the first items are stored or after an import.
+
+        Such data should not have to wait for the daily backup.
+        """
         if self._automatic_backup is not None and (
             not self._automatic_backup.done() or self._automatic_backup.exception() is not None
         ):

@@ -26,21 +26,21 @@ class AtomMedia:
 
 @value_class
 class AtomEntry:
-    """Entry of an Atom feed.
-
-    `id` never changes. `html` is sanitized, and `summary` is plain text. Times are in ms since 1970. `uri`
-    identifies the author.
-    """
+    """Entry of an Atom feed. Times are in ms since 1970."""
 
     id: str
+    """The entry's identifier, which never changes."""
     title: str
     updated: int
     published: int
     author: str
     uri: str = ""
+    """The URI that identifies the author."""
     url: str | None = None
     summary: str = ""
+    """A summary in plain text."""
     html: str = ""
+    """The entry's content as sanitised HTML."""
     lang: str | None = None
     tags: Sequence[str] = ()
     media: Sequence[AtomMedia] = ()
@@ -48,7 +48,7 @@ class AtomEntry:
 
 @value_class
 class AtomFeed:
-    """An Atom feed. `url` is the feed's own address, and `site` the web page that it belongs to."""
+    """An Atom feed. `url` is the feed's own address. `site` is the address of the feed's web page."""
 
     id: str
     title: str

@@ -50,8 +50,8 @@ class _Batch:
 class BundleImport:
     """Importer of bundle files.
 
-    `ingest` stores records by the rules for peers. `has_room` tells whether there is room for other people's
-    contents.
+    The callback `ingest` stores records, with the same checks as for records from peers. The callback
+    `has_room` tells whether the disk has room for the contents of other people's items.
     """
 
     def __init__(
@@ -123,9 +123,10 @@ class BundleImport:
     async def _ingest_with_retry(
         self, records: Sequence[bytes], packer: AuthorId
     ) -> list[tuple[IngestResult, int]]:
-        """Store records, and retry the refused ones if the batch made an author or key known.
+        """Store records, and try the refused records again if the batch made an author or a key known.
 
-        Return the result of each attempt, with the number of records that it accounts for.
+        Return one pair for each attempt: its result, and the number of records whose outcome that attempt
+        decided.
         """
         result = await self._ingest(records, packer)
         if not (result.people_changed and result.refused):
@@ -178,7 +179,10 @@ def _read_batch(sections: Iterator[Section]) -> _Batch:
 
 
 def _find_packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
-    """Find the person who claims to have packed a bundle. Its first root is their device's record."""
+    """Find the person who claims to have made a bundle.
+
+    The first of the `roots` in the bundle's header is the id of that person's `device` record.
+    """
     for block in records:
         try:
             record = decode_record(block)
@@ -190,7 +194,10 @@ def _find_packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | N
 
 
 def _count_refused(refused: Counter[str], result: IngestResult, record_count: int) -> None:
-    """Add the records that were not stored to `refused`, by reason. The rest count as invalid."""
+    """Add the numbers of the records that were not stored to the counter `refused`, by reason.
+
+    Any of the `record_count` records that `result` does not account for are counted as invalid.
+    """
     for reason, ids in result.refused.items():
         refused[reason] += len(ids)
     refused[_RETRACTED_REASON] += result.retracted_count

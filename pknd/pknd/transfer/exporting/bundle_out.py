@@ -1,4 +1,7 @@
-"""Export as a bundle: signed records and blocks for machines that never meet (SPEC, Bundles)."""
+"""Export as a bundle (SPEC, Bundles).
+
+A bundle is a file of signed records and content blocks, for machines that never connect to each other.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +65,7 @@ class BundleExport:
         """Write the bundle file, completely or not at all. Yield progress, and then the summary.
 
         Raises:
-            DomainError: it cannot be written, or a filter names nothing.
+            DomainError: the file cannot be written, or a filter names something that does not exist.
         """
         path = Path(request.path)
         await asyncio.to_thread(_check_replaceable, path)
@@ -99,7 +102,7 @@ class BundleExport:
         )
 
     async def _find_scopes(self, audience: str | None) -> list[bytes]:
-        """List the key tags of the epochs whose sealed records go into a bundle for `audience`."""
+        """List the tags of the keys whose sealed records belong in a bundle for `audience`."""
         if audience in (None, PUBLIC):
             return []
         if audience != TRUSTED:
@@ -149,9 +152,13 @@ class _BundleWriter:
         self.record_count = 0
 
     def write_header(self) -> None:
-        """Write the header with this device as its root, and the user's standing records.
+        """Write the bundle's header, and the user's records that every receiver needs.
 
-        The user's grants and sealed retractions for the bundle's scopes follow.
+        The header names this device's record as the bundle's root. The user's standing records (devices,
+        profiles, vouches and retractions) come next.
+
+        Last come the user's grants of the bundle's keys, and the user's retractions that are sealed with
+        those keys.
         """
         self._env.store.read_blocking(self._write_header)
 
@@ -181,7 +188,10 @@ class _BundleWriter:
                 self._env.store.read_blocking(partial(self._add_content, row=row))
 
     def _write_author_records(self, db: sqlite3.Connection, author: AuthorId) -> None:
-        """Write an author's standing records once, before the first other record of theirs."""
+        """Write an author's devices, profiles, vouches and retractions, unless they are written already.
+
+        These records must come before any other record by the author.
+        """
         if author not in self._authors:
             self._authors.add(author)
             for record in standing_records_of(db, author):
@@ -229,7 +239,7 @@ def _check_replaceable(path: Path) -> None:
     """Refuse to replace a file that is not a bundle.
 
     Raises:
-        DomainError: it is another file, or a folder.
+        DomainError: the path has another kind of file, or a folder.
     """
     try:
         with open_regular(path) as file:
@@ -247,7 +257,10 @@ def _check_replaceable(path: Path) -> None:
 def _find_needed_versions(
     db: sqlite3.Connection, rows: Sequence[int], scopes: Collection[bytes]
 ) -> list[ExportedItem]:
-    """List the versions whose contents a receiver needs to see the same text: the heads and their bases."""
+    """List the versions whose contents a receiver needs in order to see the same text as the user.
+
+    These are each item's current versions, and the earlier versions that are needed to merge them.
+    """
     states = [
         state_of(db, version.record.item_id) for row in rows if (version := get_by_rowid(db, row)) is not None
     ]

@@ -27,24 +27,22 @@ _CHUNK_BYTES = 1 << 20
 
 
 class ContentFetcher:
-    """Fetcher of the contents that an export needs and that are not on this machine.
-
-    `missing` has a note, by row, for each content that could not be fetched.
-    """
+    """Fetcher of the contents that an export needs and that are not on this machine."""
 
     def __init__(self, env: Environment, contents: ContentReader, *, timeout_s: float) -> None:
         self._env = env
         self._contents = contents
         self._timeout_s = timeout_s
         self.missing: dict[int, FileNote] = {}
+        """A message for the user about each content that could not be fetched, by the version's rowid."""
         self.merged_texts: dict[int, ItemText] = {}
         """The merged texts of items with several current versions, by row."""
         self.version_warnings: dict[int, str] = {}
-        """Warnings for readers about the versions that the merged texts lack, by row."""
+        """Warnings to an item's readers that its merged text lacks some versions, by rowid."""
         self.outdated_rows: set[int] = set()
         """The rows whose texts lack a change that has not arrived."""
         self.notes: list[FileNote] = []
-        """Notes on conflicts, unmerged versions, and changes that have not arrived."""
+        """Messages for the user about conflicts, unmerged versions, and changes that have not arrived."""
 
     async def fetch(self, items: Sequence[ExportedItem]) -> AsyncGenerator[Progress, None]:
         """Fetch the items' missing contents, a few at a time, and load their merged texts."""

@@ -1,4 +1,7 @@
-"""Items as an Atom feed with their full texts, or as a podcast, for files and programs on this machine."""
+"""Rendering of items as an Atom feed with their full texts, or as a podcast.
+
+The result is written to a file, or served to programs on this machine.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,10 @@ ContentUrlFor = Callable[[ItemDetail], str]
 
 
 def is_allowed_in_feed(choice: FeedChoice, audience: str) -> bool:
-    """Tell whether an item with this audience may be in a feed, which must not give it further readers."""
+    """Tell whether an item with this `audience` may be in the feed that `choice` describes.
+
+    A feed must not show an item to anybody outside the item's audience.
+    """
     return not widens_audience(audience, choice.audience)
 
 
@@ -52,12 +58,15 @@ def _suits_feed_type(choice: FeedChoice, item: ItemSummary) -> bool:
 
 @value_class
 class FeedItems:
-    """The items of a feed, newest first. `etag` changes whenever one of them does."""
+    """The items of a feed, newest first. `etag` changes whenever one of the items changes."""
 
     choice: FeedChoice
     items: tuple[ItemSummary, ...]
     versions: tuple[Cid, ...] = ()
-    """The versions that are merged into the items' texts, and the current ones that cannot be merged."""
+    """The ids of the versions that make up the items' texts, which `etag` also covers.
+
+    They include the current versions that cannot be merged.
+    """
 
     @property
     def etag(self) -> str:
@@ -79,7 +88,7 @@ class FeedWriter:
         """Find the items of a feed.
 
         Raises:
-            DomainError: a filter names nothing.
+            DomainError: a filter names something that does not exist.
         """
         found = await (
             self._list_items(choice) if choice.query is None else self._query_items(choice, choice.query)
@@ -96,13 +105,16 @@ class FeedWriter:
         return FeedItems(choice, items, tuple(cid for state in states for cid in state.readable_versions))
 
     async def record_saved_feed(self, text: bytes, choice: FeedChoice) -> None:
-        """Remember the readers of a feed that is written to a file."""
+        """Remember who may read a feed that is written to a file, so that pkn recognises the file later."""
         await record_saved_file(
             self._env.store, text, len(text), find_audience(self._people.view, choice.audience)
         )
 
     def normalise_audience(self, choice: FeedChoice) -> FeedChoice:
-        """Return the choice with its audience spelled as in item summaries, however it was typed."""
+        """Return `choice` with its audience spelled as item summaries spell it.
+
+        The user may have typed the audience in another form.
+        """
         view = self._people.view
         return replace(choice, audience=audience_label(view, find_audience(view, choice.audience)))
 
@@ -164,7 +176,10 @@ class FeedWriter:
         return found
 
     async def _query_items(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
-        """Find a feed's items by a local search. If `query` names a watch, apply its filters too."""
+        """Find a feed's items by a local search.
+
+        If `query` names a watch (a saved search), use the watch's query and apply the watch's filters too.
+        """
         includes_others = choice.everybody or choice.author is not None
         watch = await self._env.store.read(lambda db: find_watch(db, query))
         if watch is not None:

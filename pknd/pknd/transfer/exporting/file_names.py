@@ -23,7 +23,8 @@ _TRAILING_NUMBER = re.compile(r" \((\d{1,7})\)$")
 def portable_name(name: str, extension: str = "") -> str:
     """Turn any text into a file name that is valid on every system.
 
-    The name has at most 255 bytes, begins with neither hyphen nor dot, and is not reserved anywhere.
+    The name has at most 255 bytes, and does not begin with a hyphen or a dot. It is not a name that Windows
+    reserves, such as "con".
     """
     cleaned = "".join(
         char
@@ -81,7 +82,10 @@ class PathAllocator:
         return _fold_path(path) not in self._files and _fold_path(path) not in self._folders
 
     def _resolve_folder(self, path: str) -> str:
-        """Return a folder's path as it was first spelled. Append "_" where a file has its name."""
+        """Return a folder's path in the spelling in which the path was first allocated.
+
+        If a file already has a folder's name, append "_" to the folder's name.
+        """
         resolved = ""
         for part in path.split("/"):
             resolved = f"{resolved}/{part}" if resolved else part

@@ -1,4 +1,8 @@
-"""Target folder of an export, which may be repeated. An export changes only the files that exports wrote."""
+"""The folder that an export writes into.
+
+An export may be repeated into the same folder. It changes only the files that earlier exports wrote, which
+manifest files list.
+"""
 
 from __future__ import annotations
 
@@ -48,10 +52,10 @@ class ExportFolder:
     """An export's target folder, with the manifests of the previous export. All methods block."""
 
     def __init__(self, root: Path, last_copy_checker: LastCopyChecker) -> None:
-        """Open a folder, or make it.
+        """Open the folder `root`, or create it.
 
         Raises:
-            DomainError: it is a file, or cannot be read or written.
+            DomainError: `root` is a file, or cannot be read or written.
         """
         self.root = root
         self.written = self.unchanged = self.removed = 0
@@ -87,13 +91,19 @@ class ExportFolder:
         return paths
 
     def last_copy_paths(self) -> set[str]:
-        """Find the previous export's files that may be last copies. No other item gets their paths."""
+        """Find the previous export's files that may be the last remaining copy of their item.
+
+        No other item may be given one of these paths.
+        """
         return {
             path for path in self._previous_files if (self.root / path).exists() and self._is_last_copy(path)
         }
 
     def has_generated_file(self, path: str) -> bool:
-        """Tell whether the previous export wrote this file for no item, as it does an index."""
+        """Tell whether the previous export wrote this file, and the file belongs to no item.
+
+        An index is such a file.
+        """
         return path in self._previous_files and not self._previous_files[path].item
 
     def summary(
@@ -120,19 +130,23 @@ class ExportFolder:
         fields: ExportedFields | None = None,
         version: Cid | None = None,
     ) -> None:
-        """Write a file, unless it has these bytes already, or the user made or changed it.
+        """Write a file of the export.
 
-        `time` becomes its modification time, in ms.
+        An existing file is left alone if it has these bytes already, or if the user made or changed it.
+        `time` becomes the file's modification time, in ms.
 
         Raises:
-            DomainError: the disk refused.
+            DomainError: the file cannot be written.
         """
         with self._write_lock:
             if not self._is_aborted:
                 self._write(path, item, content, time, fields, version)
 
     def abort(self) -> None:
-        """Stop writing, and save the manifests so that the next export knows the files as its own."""
+        """Stop writing, and save the manifests.
+
+        From the manifests, the next export knows that the files written so far may be replaced.
+        """
         with self._write_lock, suppress(OSError):
             self._is_aborted = True
             existing = {
@@ -215,7 +229,7 @@ class ExportFolder:
         )
 
     def keep_if_unchanged(self, path: str, item: Cid, *, size: int, time: int) -> bool:
-        """Keep an item's file if it is up to date, and tell whether it is.
+        """Keep an item's file from the previous export if the file is up to date. Return whether it is.
 
         Only size and modification time are compared, so that large files are not read again.
         """
@@ -246,12 +260,12 @@ class ExportFolder:
         return path in self._previous_files and (self.root / path).exists()
 
     def finish(self) -> None:
-        """Remove the previous export's files that were neither written nor kept. Write the manifests.
+        """Remove the previous export's files that this export did not write or keep. Write the manifests.
 
         A file that may be the last copy of its item stays.
 
         Raises:
-            DomainError: the disk refused.
+            DomainError: a file cannot be removed or written.
         """
         try:
             (self.root / _TEMP_FILE_NAME).unlink(missing_ok=True)
@@ -338,7 +352,14 @@ async def finish_or_abort(folder: ExportFolder) -> AsyncIterator[None]:
 
 
 def _read_manifest(folder: Path) -> ExportManifest:
-    """Read a manifest. Without it, the files of retracted items would stay for ever."""
+    """Read a folder's manifest, or return an empty manifest if there is none.
+
+    An unreadable manifest stops the export. If the export went on without the manifest, the files of
+    retracted items would stay for ever.
+
+    Raises:
+        DomainError: the manifest cannot be read.
+    """
     path = folder / MANIFEST_NAME
     try:
         with suppress_missing(path), open_regular(path) as file:

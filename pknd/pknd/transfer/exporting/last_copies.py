@@ -1,6 +1,7 @@
-"""Files of earlier exports that may be the last copy of something.
+"""Detection of the files of earlier exports that may be the last copy of something.
 
-A home that was recovered or restored lacks items that nobody retracted. So absence is no reason to delete.
+After a recovery or a restore from backup, the database may lack items that nobody retracted. So an item's
+absence from the database is no reason to delete its exported file.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ _HEAD_BYTES = 4096
 class LastCopyChecker:
     """Checker of whether an exported file is the last copy of its item. All methods block.
 
-    `public` means that the export is a site.
+    Pass `public` if the export is a static web site.
     """
 
     def __init__(self, env: Environment, view: PeopleView, *, public: bool = False) -> None:
@@ -48,7 +49,11 @@ class LastCopyChecker:
         self._view = view
 
     def with_origin(self, manifest_entry: ManifestEntry) -> ManifestEntry:
-        """Add the version, author, expiry and privacy to a manifest entry, for later exports to check."""
+        """Return a manifest entry with the facts added that later exports need in order to check the file.
+
+        These are the exported version, its author, its expiry time, and whether it has private parts that no
+        peer can restore.
+        """
 
         def add_origin(db: sqlite3.Connection) -> ManifestEntry:
             if (current := current_version(db, parse_cid(manifest_entry.item))) is None:
@@ -64,9 +69,10 @@ class LastCopyChecker:
         return self._env.store.read_blocking(add_origin)
 
     def adopt_if_imported(self, path: Path, manifest_entry: ManifestEntry) -> ManifestEntry:
-        """Mark a manifest entry as an original if the user has imported its file.
+        """Return the manifest entry marked as `original` if the user has imported the exported file.
 
-        If the file was a last copy, the entry now belongs to the new item.
+        An export does not remove an original. If the file was the last copy of an item, the returned entry
+        names the item that the import has made.
         """
         source = self._env.store.read_blocking(lambda db: source_at(db, path))
         if source is None or self._is_site or not path.exists():
@@ -78,7 +84,7 @@ class LastCopyChecker:
         return replace(manifest_entry, original=True)
 
     def is_last_copy(self, path: Path, manifest_entry: ManifestEntry, *, rewritten: bool) -> bool:
-        """Tell whether a file has something that the home lacks.
+        """Tell whether an exported file has something that this machine's store lacks.
 
         `rewritten` means that the current export has the content of the file's item.
         """
@@ -127,7 +133,7 @@ def _has_private_part(db: sqlite3.Connection, record: Record) -> bool:
 
 
 def is_last_copy_bundle(db: sqlite3.Connection, path: Path, *, now: int) -> bool:
-    """Tell whether the bundle at a path has an item or a content that the home lacks."""
+    """Tell whether the bundle at `path` has an item or a content that this machine's store lacks."""
     if not path.exists() or not path.stat().st_size:
         return False
     with open_regular(path) as file:
@@ -168,7 +174,10 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
 
 
 def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
-    """Tell whether the file at `path` is not a feed by pkn, or has an entry that the home lacks."""
+    """Tell whether the file at `path` must be saved before a feed overwrites it.
+
+    That is so if the file is not a feed written by pkn, or has an entry that this machine's store lacks.
+    """
     if not path.is_file():
         return False
     with open_regular(path) as file:
@@ -187,7 +196,7 @@ def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
 
 
 def _is_from_lost_period(db: sqlite3.Connection, path: Path) -> bool:
-    """Tell whether a file was written in the period that the home lost in its last rollback."""
+    """Tell whether a file was written in the period whose data the last restore or repair has lost."""
     rollback = last_rollback(db)
     return rollback is not None and rollback.as_of < path.lstat().st_mtime * 1000 < rollback.time
 

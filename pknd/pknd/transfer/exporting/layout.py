@@ -42,23 +42,25 @@ _CO_WRITTEN_MESSAGE = "another person began it, so it is only in an export of ev
 
 @dataclass(slots=True)
 class ExportedItem:
-    """An item and its `path` in the export.
-
-    `size` is the size of its content, or None if it has none. `source` is the user's file that it was
-    published from. `author` wrote the version in `row`, and `owner` began the item.
-    """
+    """An item that is being exported."""
 
     row: int
+    """The rowid of the version that is exported."""
     item: Cid
     author: AuthorId
+    """The person who wrote the version in `row`."""
     owner: AuthorId
+    """The person who began the item."""
     time: int
     title: str
     name: str | None
     media_type: str = MARKDOWN
     size: int | None = None
+    """The size of the item's content, or None if the item has no content."""
     path: str = ""
+    """The item's path in the export."""
     source: Path | None = None
+    """The user's file from which the item was published, if any."""
     aliases: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
     is_single_version: bool = True
@@ -81,11 +83,13 @@ def select_versions(
 ) -> Iterator[StoredRecord]:
     """Yield one current version of each item that a request selects.
 
-    A person's items are those that they own. `accepts` decides on other people's pages of which the person
-    wrote a current version.
+    A request for one person's items selects the items that the person owns.
+
+    The person may also have written a current version of a page that somebody else owns. Such a page is
+    selected if `accepts` returns True for it, or if the request names the person as `author`.
 
     Raises:
-        DomainError: there is no such person, or a tag is none.
+        DomainError: there is no such person, or a tag is invalid.
     """
     person = None if request.everybody else view.me
     if request.author is not None:
@@ -120,9 +124,10 @@ def _iter_matching(db: sqlite3.Connection, item_filter: ItemFilter) -> Iterator[
 
 
 class CoWrittenFilter:
-    """Filter for pages that the user only co-wrote.
+    """Filter for the pages that the user has co-written, but that another person owns.
 
-    It accepts those of the previous export, and reports the others in `notes`.
+    The filter accepts such a page only if the previous export had it. Each page that it rejects gets a
+    message in `notes`.
     """
 
     def __init__(self, previous_items: Container[Cid]) -> None:
@@ -136,14 +141,12 @@ class CoWrittenFilter:
 
 
 class ExportLayout:
-    """The items of an export by their ids, each with its path.
-
-    `retained_paths` belong to items that only the previous export selected.
-    """
+    """The items of an export by their ids, each with its path."""
 
     def __init__(self, retained_paths: Sequence[str]) -> None:
         self.items: dict[Cid, ExportedItem] = {}
         self.retained_paths = retained_paths
+        """The paths of existing items that the previous export selected, but this export does not."""
         self._name_index = FileNameIndex(("",))
         self._ids_by_number: list[Cid] = []
 
@@ -160,7 +163,11 @@ class ExportLayout:
         return None if number is None else self._ids_by_number[number]
 
     def link_targets(self, exported: ExportedItem, links: Sequence[Cid]) -> list[LinkTarget]:
-        """List the exported items among `links`, and the item itself, which its record does not name."""
+        """List the targets that the links in `exported` may have within the export.
+
+        These are the exported items among `links`, and `exported` itself. A text may link to itself, although
+        `links` never names the text's own item.
+        """
         linked = dict.fromkeys((*links, exported.item))
         return [_build_target(exported, self.items[cid]) for cid in linked if cid in self.items]
 
@@ -172,13 +179,16 @@ def build_layout(
     previous_paths: Mapping[Cid, str],
     last_copies: set[str],
 ) -> ExportLayout:
-    """Give each item a path: its place in the folder tree, or else that of its source file.
+    """Give each item a path in the export.
 
-    Items without a file are named after their title. Other people's items go below a folder with the person's
-    name.
+    The path follows the item's place in the folder tree. An item without such a place follows the path of its
+    source file. Items without a file are named after their title. Other people's items go below a folder with
+    the person's name.
 
-    An item keeps its path from `previous_paths` unless it has another name now. No other item gets a path of
-    `last_copies`.
+    An item keeps its path from `previous_paths`, unless the item has another name now.
+
+    `last_copies` has the paths of files that may be the last copy of their item. No other item gets such a
+    path.
     """
     sources = {source.item: source for source in all_sources(db)}
     roots = outermost_folders(import_roots(db))

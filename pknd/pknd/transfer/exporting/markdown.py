@@ -60,7 +60,10 @@ from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE
 
 BATCH_SIZE = 100
 _MAX_TEXT_BYTES = REFERENCE_ABOVE_BYTES - 64 * 1024
-"""An import leaves larger texts in place, with their front matter. So they are exported unchanged."""
+"""Size of the largest text that gets front matter in an export. Larger texts are exported unchanged.
+
+An import reads a larger text where it lies, and would not strip the front matter.
+"""
 
 
 class MarkdownExport:
@@ -75,7 +78,7 @@ class MarkdownExport:
         """Write the selected items. Yield progress, and then the summary.
 
         Raises:
-            DomainError: the folder cannot be written, or a filter names nothing.
+            DomainError: the folder cannot be written, or a filter names something that does not exist.
         """
         store = self._env.store
         view = self._people.view
@@ -271,11 +274,12 @@ def has_front_matter(exported: ExportedItem) -> bool:
 
 
 class SharedText(NamedTuple):
-    """A text as its readers see it, with the item that each link leads to, and all linked items."""
+    """An item's text as its readers see it, together with the targets of its links."""
 
     text: str
     merged: ItemText | None
     item_by_link: dict[str, Cid]
+    """The item that each link in the text leads to."""
     linked_items: tuple[Cid, ...]
 
 
@@ -292,7 +296,11 @@ def read_shared_text(db: sqlite3.Connection, files: BlockFiles, version: StoredR
 
 
 def _can_link_by_path(db: sqlite3.Connection, version: StoredRecord, text: str, target: Cid) -> bool:
-    """Tell whether a link may become a path, which would reveal the title of an item with fewer readers."""
+    """Tell whether a link to `target` may be rewritten as a file path.
+
+    A path shows the target's title. So a link by id must stay as it is if the target has fewer readers than
+    the linking text.
+    """
     if cid_text(target) not in text:
         return True
     readers = version.record.audience or PUBLIC

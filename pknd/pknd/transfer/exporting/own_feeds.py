@@ -59,10 +59,10 @@ class FeedExport:
         self._writer = writer
 
     async def run(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
-        """Write a feed to a file, then its media into a folder beside it.
+        """Write a feed's media files into a folder beside the feed's file, and then write that file.
 
         Raises:
-            DomainError: nothing can be written there, or a filter names nothing.
+            DomainError: nothing can be written there, or a filter names something that does not exist.
         """
         path = Path(request.path)
         folder = path.with_name(f"{path.stem}-files")
@@ -100,7 +100,10 @@ class FeedExport:
         )
 
     async def _save_content(self, item: ItemDetail, path: Path) -> bool:
-        """Save an item's content, unless a file of its size is there. Return False if it is unavailable."""
+        """Save an item's content at `path`, unless a file of the same size is there already.
+
+        Return False if the content is unavailable.
+        """
         if path.exists() and path.stat().st_size == item.size:
             return True
         try:
@@ -116,7 +119,7 @@ class FeedExport:
 
 
 def _media_file_name(item: ItemDetail) -> str:
-    """Name a file by its item, so that it keeps its address."""
+    """Make a media file's name from its id, so that the file keeps its URL when the feed is written again."""
     extension = PurePath(item.name or "").suffix or suffix_for(item.media_type or "")
     return portable_name(item.id[-_ID_CHARS:], extension)
 
@@ -192,7 +195,7 @@ class OwnFeeds:
         """Read the content of an item that is allowed in a served feed.
 
         Raises:
-            DomainError: no feed has this secret, or the item is not for its readers.
+            DomainError: no feed has this secret, or the feed's readers may not see the item.
         """
         choice = await self._load_choice(secret)
         if item_id_in_link(f"pkn:{item}") is None:

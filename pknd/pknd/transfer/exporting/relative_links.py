@@ -42,8 +42,10 @@ def with_relative_links(
 ) -> tuple[str, tuple[str, ...]]:
     """Rewrite the links of the text at `path` as relative links.
 
-    Return the new text, and the relative paths of the targets that the text does not name. `item_by_link` has
-    the item of each link. `resolve_link` finds the item that a link would lead to in the export.
+    Return the new text, and the relative paths of the `targets` that no link in the text leads to.
+
+    `item_by_link` maps each link to the item that it means. `resolve_link` finds the item that an unchanged
+    link would lead to in the export.
     """
     if not targets:
         return text, ()
@@ -76,7 +78,10 @@ def relative_url(target: str, path: str) -> str:
 
 
 def _resolves_as_path(link: FoundLink, path: str, target: str) -> bool:
-    """Tell whether a link reaches `target` when read as a plain path. Wiki links are names, and pass."""
+    """Tell whether a link in the file at `path` reaches `target` when the link is read as a plain path.
+
+    The answer is always True for a wiki link, which has a name and not a path.
+    """
     if link.form is LinkForm.WIKI:
         return True
     link_path = unquote(link.target.partition("#")[0])

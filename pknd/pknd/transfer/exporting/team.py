@@ -41,7 +41,10 @@ from pknd.transfer.exporting.team_layout import TeamLayout, shareable_name
 
 
 class TeamExport:
-    """One export of a team. Each requested section is an export of its own, in a subfolder."""
+    """One export of a team's items.
+
+    Each requested section (a restricted part of the team) becomes a separate export in a subfolder.
+    """
 
     def __init__(self, env: Environment, view: PeopleView, contents: ContentReader) -> None:
         self._env = env
@@ -79,7 +82,10 @@ class TeamExport:
         yield folder.summary(len(items), fetcher.missing.values(), [*left_out, *fetcher.notes])
 
     def _open_folder(self, path: Path, team: AnyCircle) -> ExportFolder:
-        """Open a folder that is empty or has this team's export, since people share the whole folder."""
+        """Open the output folder, which must be empty or hold an earlier export of this team.
+
+        Other files are refused, because people pass on the folder as a whole.
+        """
         folder = ExportFolder(path, LastCopyChecker(self._env, self._view))
         with suppress(OSError, CaptureError):
             if all(child.name.startswith(".") for child in path.iterdir()):

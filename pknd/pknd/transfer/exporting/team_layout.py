@@ -1,4 +1,7 @@
-"""The paths, index and table of contents of a team's export. It has only what all members can read."""
+"""The paths, index and table of contents of a team's export.
+
+The export contains only what all members of the team can read.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,7 @@ from pknd.transfer.exporting.relative_links import relative_url
 
 _TOC_FILE_NAME = "SUMMARY.md"
 _ATTACHMENTS_FOLDER = "attachments"
-"""The folder of pictures that were added in the editor, and have no place in the tree."""
+"""The export's folder for pictures that were added in the editor, and so lie in no folder of the team."""
 
 
 class TeamLayout:
@@ -126,7 +129,7 @@ class TeamLayout:
         )
 
     def _is_unused_attachment(self, attachment: Cid) -> bool:
-        """Tell whether only trashed pages and earlier versions show an attachment."""
+        """Tell whether an attachment is used only by pages in the trash or by earlier versions of pages."""
         pages = linking_items(self._db, attachment)
         return bool(pages) and all(state_of(self._db, page).is_trashed for page in pages if pages[page])
 
@@ -157,7 +160,11 @@ class TeamLayout:
                 )
 
     def _build_outline(self, folder: str, indent: str) -> Iterator[str]:
-        """Yield the table of contents below a folder, and record folder settings and front pages."""
+        """Yield the lines of the table of contents for all that lies below a folder.
+
+        As a side effect, record the subfolders' titles and positions, and the front pages, for the export's
+        index.
+        """
         for child in self._tree.children(folder):
             if isinstance(child, Folder):
                 setting = folder_setting_of(self._db, self._team.id, child.path)
@@ -184,5 +191,5 @@ class TeamLayout:
 
 
 def shareable_name(view: PeopleView, person: AuthorId) -> str:
-    """Return a name for a person that does not reveal the user's petname for them."""
+    """Return a person's name for an export, without revealing the user's private nickname for them."""
     return view.names.get(person) or (did_key(person) if view.petname(person) else view.name(person)[0])

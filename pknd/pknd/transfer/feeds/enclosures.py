@@ -1,4 +1,7 @@
-"""Recordings, videos and transcripts of feed entries, downloaded on request as private items."""
+"""Download of enclosures: the recordings and videos that feed entries attach, and their transcripts.
+
+They are downloaded on request, and stored as private items.
+"""
 
 from __future__ import annotations
 
@@ -44,10 +47,10 @@ from pknd.storage.store.sources.feeds import (
 from pknd.transfer.feeds.partial_files import PartialFile
 
 _ENCLOSURE_LIMITS = FetchLimits(max_bytes=4 * 1024**3, seconds=3600)
-"""Enough for a few hours of video."""
+"""Size and time limits for one download. They are enough for a few hours of video."""
 _TRANSCRIPT_LIMITS = FetchLimits(max_bytes=MAX_ANALYSED_BYTES)
 _MAX_TRIES = 4
-"""Attempts for one download. Another follows only if the last one received more of the file."""
+"""The most attempts at one download. A failed attempt is repeated only if it made progress."""
 _PROGRESS_INTERVAL_S = 0.25
 _MAX_SUFFIX_CHARS = 6
 _PLAYABLE_TYPE = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
@@ -55,20 +58,26 @@ _PLAYABLE_TYPE = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
 
 @value_class
 class _DownloadPlan:
-    """An entry's enclosure and transcripts to download, its feed's network, and existing downloads."""
+    """A plan of what to download for one feed entry: an enclosure (attached media file) and a transcript."""
 
     entry: Record
     title: str
     enclosure: StoredEnclosure | None  # None if only the transcript is wanted
     transcript_urls: list[str]
     found_in: NetworkScope
+    """The kind of network that the feed is in.
+
+    A feed on the internet must not send the daemon into the user's network.
+    """
     feed_url: str | None
     existing_download: Record | None
+    """The enclosure's record, if the enclosure was downloaded before."""
     existing_transcript: Record | None
+    """The transcript's record, if a transcript was downloaded before."""
 
 
 class EnclosureDownloader:
-    """Downloader of feed entries' enclosures, one at a time."""
+    """Downloader of the media files that feed entries attach (enclosures). It fetches one file at a time."""
 
     def __init__(self, env: Environment, publisher: Publisher, client: HttpClient) -> None:
         self._env = env
@@ -79,12 +88,12 @@ class EnclosureDownloader:
         self._partial_file: PartialFile | None = None
 
     async def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
-        """Download an enclosure and its transcript, unless they are stored already.
+        """Download a feed entry's media file and its transcript, unless they are stored already.
 
-        Their items link to the entry, and expire with it.
+        Each download becomes an item that links to the entry, and that expires together with the entry.
 
         Raises:
-            DomainError: the entry has no such enclosure, the site does not give it, or there is no room.
+            DomainError: the entry has no such file, the site does not deliver the file, or the disk is full.
         """
         async with self._download_lock:
             plan = await self._env.store.read(lambda db: _plan_download(db, request, self._client.intranet()))
@@ -170,7 +179,7 @@ class EnclosureDownloader:
                     raise DomainError(error.code, error.message, hint) from error
 
     async def _fetch_transcript(self, plan: _DownloadPlan) -> Record:
-        """Publish the first transcript that can be read, or raise the error of the last."""
+        """Download and publish the first readable transcript. If all URLs fail, raise the last error."""
         title = body_of(plan.entry).title
         problem = DomainError(ErrorCode.CONFLICT, f'the feed has no .vtt or .srt transcript of "{title}"')
         for url in plan.transcript_urls:

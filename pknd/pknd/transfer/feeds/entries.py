@@ -43,14 +43,17 @@ from pknd.transfer.feeds.identity import assign_keys, find_orphaned_item, is_unc
 _MIN_VERSION_INTERVAL_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
 _RENEWAL_DIVISOR = 8
-"""An entry that its feed still lists is renewed when its retention time divided by this is left."""
+"""Divisor of the retention time: with 8, an entry is renewed in the last eighth of its lifetime.
+
+Only entries that their feed still lists are renewed.
+"""
 _MEDIA_LABELS = {"audio": "Recording", "video": "Film", "image": "Picture"}
 _MAX_TITLE_CHARS = 80
 
 
 @value_class
 class PlannedEntry:
-    """An item to write for a feed entry, and the rows to store for it once it has an id."""
+    """An item to write for a feed entry, with the database rows to store once the item has an id."""
 
     draft: UnsignedVersion
     entry: StoredEntry
@@ -59,20 +62,21 @@ class PlannedEntry:
 
 @value_class
 class EntriesPlan:
-    """Changes to store after a feed was fetched.
-
-    `duplicates` are entries that have an item already, for example from another feed. `listed_keys` are the
-    keys of all entries that the feed has now. `renamed_keys` has the old and the new key of entries whose id
-    has changed.
-    """
+    """Changes to store after a feed was fetched."""
 
     to_write: tuple[PlannedEntry, ...] = ()
     duplicates: tuple[StoredEntry, ...] = ()
+    """Entries that have an item already, for example from another feed."""
     listed_keys: frozenset[bytes] = frozenset()
+    """The keys of all entries that the feed lists now."""
     renamed_keys: tuple[tuple[bytes, bytes], ...] = ()
+    """A pair of old key and new key for each entry whose id has changed."""
     enclosures: tuple[tuple[Cid, tuple[Enclosure, ...]], ...] = ()  # of known entries
     transcripts: Mapping[bytes, tuple[str, ...]] = field(default_factory=dict)
-    """Transcript URLs of all listed entries, since a transcript often appears days later."""
+    """Transcript URLs by entry key.
+
+    Unchanged entries are included, since a transcript often appears days after its entry.
+    """
 
     @property
     def new_count(self) -> int:
@@ -167,7 +171,10 @@ def plan_entries(
 def prepare_entry_updates(
     plan: EntriesPlan, signed_drafts: Sequence[SignedDraft], feed: int, *, now: int
 ) -> Callable[[sqlite3.Connection], None]:
-    """Return a function that stores the plan's entry rows, for the transaction that writes the items."""
+    """Return a callback that stores the plan's rows for the feed's entries.
+
+    The callback runs in the transaction that writes the entries' items.
+    """
 
     def store_entries(db: sqlite3.Connection) -> None:
         rename_entries(db, feed, plan.renamed_keys)
@@ -228,7 +235,7 @@ def _needs_new_version(previous: StoredEntry, digest: bytes, *, now: int, retent
 
 
 def _is_untouched(db: sqlite3.Connection, previous: StoredEntry) -> bool:
-    """Tell whether an entry's current version is the feed's: neither retracted nor edited by the user."""
+    """Tell whether an entry's item is still as the feed gave it: the user has not retracted or edited it."""
     heads = [version.record for version in stored_versions(db, previous.item) if version.head]
     return bool(heads) and all(head.id == previous.record or read_feed_entry(head) for head in heads)
 

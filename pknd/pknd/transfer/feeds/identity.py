@@ -1,7 +1,7 @@
 """Identity of feed entries: the key under which each entry is stored.
 
-An id should name one entry for ever. But sites renumber their entries, and some give one id to all. So
-address, title, text and date are compared as well.
+An entry's id should identify that entry for ever. But some sites renumber their entries, and some give all
+entries the same id. So address, title, text and date are compared as well.
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ _MAX_UNCUT_TITLE_CHARS = 60
 
 @value_class
 class ListedEntry:
-    """An entry that a feed lists, with the digests that identify it.
-
-    `guid` is the digest of its id. `fallback_key` is its key if another entry has that `guid`. `address` is
-    the digest of its URL, if that is unique to it. `digest` covers everything but its id.
-    """
+    """An entry that a feed lists, with the digests that identify it."""
 
     entry: FeedEntry
     parsed: ParsedContent
     guid: bytes
+    """The digest of the entry's id. It is normally the key under which the entry is stored."""
     fallback_key: bytes
+    """The key to use instead of `guid` if another entry has the same `guid`."""
     address: bytes | None
+    """The digest of the entry's URL, or None if the entry has no URL of its own."""
     digest: bytes
+    """A digest of the whole entry except its id."""
 
 
 def list_distinct_entries(
@@ -75,7 +75,10 @@ def _duplicate_key(entry: FeedEntry, site: str) -> tuple[object, ...]:
 def assign_keys(
     db: sqlite3.Connection, entries: list[ListedEntry], stored_entries: Mapping[bytes, StoredEntry]
 ) -> dict[bytes, tuple[ListedEntry, StoredEntry | None]]:
-    """Give each entry its key, and the stored entry that it continues, which may have had another key."""
+    """Choose a key for each listed entry, and pair the entry with its stored predecessor, if any.
+
+    The predecessor may have been stored under another key.
+    """
 
     @cache
     def load_record(key: bytes) -> Record | None:
@@ -128,7 +131,10 @@ def assign_keys(
 
 
 def find_orphaned_item(db: sqlite3.Connection, listed: ListedEntry) -> Record | None:
-    """Find an item of this entry that belongs to no feed here. Earlier releases did not name its feed."""
+    """Find an existing item for this entry that belongs to no feed on this computer.
+
+    Such items exist because earlier releases did not name the feed in an entry's item.
+    """
     rows = db.execute(
         f"SELECT block FROM record WHERE url {'=' if listed.parsed.url else 'IS'} ? AND dated IS ?"  # noqa: S608
         f" AND kind = 'bookmark' AND +author = {OWNER_SQL}"
@@ -178,7 +184,7 @@ def _is_same_entry(listed: ListedEntry, previous: StoredEntry, record: Record | 
 def _is_revised_entry(
     listed: ListedEntry, previous: StoredEntry, record: Record | None, *, is_shared: bool
 ) -> bool:
-    """Tell whether an entry continues the stored one with its id.
+    """Tell whether a listed entry is a revision of the stored entry that has the same id.
 
     `is_shared` means that other listed entries have that id too.
     """

@@ -15,15 +15,16 @@ from pknd.base.disk import replace_file
 from pknd.formats.http_client.ranges import BodyVersion
 
 _MAX_PARTIAL_FILES = 3
-"""Unfinished downloads that stay on disk. Each may have gigabytes."""
+"""The most unfinished downloads to keep on disk. Each may take gigabytes."""
 _CHECKPOINT_BYTES = 8 * 1024 * 1024
 """Bytes between two checkpoints. A crash loses at most this much of a download."""
 
 
 class PartialFile:
-    """A resumable download's file, in a folder of its own. It is a `BodySink` for the HTTP client.
+    """The file of a resumable download, in a folder of its own.
 
-    `check_room` raises if the disk is too full.
+    The HTTP client writes into it as a `BodySink`. The callback `check_room` raises an error if the disk is
+    too full.
     """
 
     def __init__(self, path: Path, check_room: Callable[[int], None]) -> None:
@@ -33,6 +34,7 @@ class PartialFile:
         self._check_room = check_room
         self.received = 0
         self.version: BodyVersion | None = None
+        """The version of the remote file that the received bytes belong to, if it is known."""
         path.parent.parent.mkdir(mode=0o700, exist_ok=True)
         other_downloads = sorted(
             set(path.parent.parent.iterdir()) - {path.parent}, key=os.path.getmtime, reverse=True
@@ -71,7 +73,10 @@ class PartialFile:
                 self._save_checkpoint()
 
     def _save_checkpoint(self) -> None:
-        """Record how much is safe on disk. After a power cut a file may end in zeros."""
+        """Flush the file, and record how many of its bytes are safely on disk.
+
+        The file's size cannot tell that, since a file may end in zeros after a power cut.
+        """
         if self.version is not None:
             self._file.flush()
             os.fsync(self._file.fileno())
@@ -85,7 +90,7 @@ class PartialFile:
             self._save_checkpoint()
 
     def discard(self) -> None:
-        """Delete the closed file, and the folder of all downloads if it was the last. Blocking."""
+        """Delete the closed file, and the downloads folder if no other download is left. Blocking."""
         _delete(self.path.parent)
         if not any(self.path.parent.parent.iterdir()):
             self.path.parent.parent.rmdir()

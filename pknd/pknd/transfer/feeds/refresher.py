@@ -1,4 +1,4 @@
-"""Polling of feeds: one request at a time to each host, and no sooner than its server allows."""
+"""Polling of feeds. Each host gets one request at a time, and no sooner than the host allows."""
 
 from __future__ import annotations
 
@@ -50,10 +50,13 @@ _MAX_PARALLEL_HOSTS = 4
 _DUE_CHECK_INTERVAL_S = 60.0
 _CATCH_UP_TIMEOUT_S = 20.0
 _MOVE_RETRY_MS = 24 * HOUR_MS
-"""Time between attempts to follow a move. The new address may catch up while the old feed stays unchanged."""
+"""Time between attempts to switch a feed to the new address that it announces.
+
+A refused address is tried again, since it may gain the missing episodes while the old feed stays unchanged.
+"""
 _MISSING_LOGIN_REASON = "lacks your login"
 _PUBLIC_QUERY_PARAMETERS = ("feed", "format")
-"""WordPress and Squarespace name their public feeds by these parameters."""
+"""URL query parameters that are not access tokens. WordPress and Squarespace use them for public feeds."""
 
 
 @value_class
@@ -71,7 +74,7 @@ class RefreshResult:
 
 
 class NoFeedError(DomainError):
-    """Error for an address with neither a feed nor a web page that names one."""
+    """Error for an address that is neither a feed nor a web page that links to a feed."""
 
 
 class FeedRefresher:
@@ -143,10 +146,10 @@ class FeedRefresher:
         return results
 
     async def discover_feed(self, address: str) -> tuple[StoredFeed, FeedFacts]:
-        """Fetch the feed at an address, or the first one that the web page there names.
+        """Fetch the feed at an address. If the address is a web page, fetch the first feed that it names.
 
         Raises:
-            DomainError: there is none.
+            DomainError: no feed is found.
         """
         url = address
         response, facts = await self._fetch_new_address(url, NetworkScope.THIS_MACHINE)
@@ -271,8 +274,10 @@ class FeedRefresher:
     async def _follow_move(
         self, feed: StoredFeed, response: FetchResult, facts: FeedFacts
     ) -> tuple[FetchResult, FeedFacts, str | None]:
-        """Follow `itunes:new-feed-url` if the show goes on there, or else return a notice for the
-        user.
+        """Switch to the new address that a podcast announces in `itunes:new-feed-url`.
+
+        Return the response and the parsed feed to use, and a notice for the user or None. If the podcast does
+        not really continue at the new address, the old feed is kept, and the notice says why.
         """
         own_urls = {_without_secrets(feed.url), _without_secrets(response.address)}
         try:
@@ -308,7 +313,10 @@ class FeedRefresher:
     async def _fetch_feed(
         self, feed: StoredFeed, found_in: NetworkScope
     ) -> tuple[FetchResult, FeedFacts | None]:
-        """Fetch and parse a feed. The facts are None if it has not changed, or cannot be read."""
+        """Fetch a feed, and return the response and the parsed feed.
+
+        The parsed feed is None if the feed has not changed, or cannot be read.
+        """
         response = await self._client.fetch(
             feed.url,
             limits=FEED_LIMITS,
@@ -342,12 +350,18 @@ def _with_validators(feed: StoredFeed, response: FetchResult) -> StoredFeed:
 
 
 def _without_secrets(url: str) -> str:
-    """Strip the login and query from a URL. A subscriber's feed may name itself without them."""
+    """Strip the login and query from a URL, so that it can be compared with others.
+
+    A subscriber's personal feed may state its own URL without these parts.
+    """
     return str(parse_web_address(url).with_user(None).with_query(None))
 
 
 def _loses_access(old: str, new: str) -> bool:
-    """Tell whether a new URL lacks the old one's login or a query token, whatever episodes it lists."""
+    """Tell whether a feed's new URL lacks the login or a query token of its old URL.
+
+    Such a URL counts as a loss of access, even if the feed there lists all episodes.
+    """
     before = parse_web_address(old)
     after = parse_web_address(new)
     values = (value or key for key, value in before.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)

@@ -1,4 +1,7 @@
-"""Retention of feed items: marked entries stay for good, and downloads as long as their entries."""
+"""Extension of the lifetime of feed entries and their downloads.
+
+An entry that the user has tagged, rated or commented on never expires. A download stays as long as its entry.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,10 @@ from pknd.storage.store.store import Store
 
 
 async def extend_retention(env: Environment, publisher: Publisher) -> None:
-    """Make entries that the user has marked permanent, and keep downloads as long as their entries."""
+    """Stop the expiry of entries that the user has tagged, rated or commented on.
+
+    Also prolong each download that would expire before its entry.
+    """
     store = env.store
     if await store.read(touched_duplicates):
         await store.write(prefer_touched_duplicates)
@@ -47,7 +53,7 @@ async def extend_retention(env: Environment, publisher: Publisher) -> None:
 
 
 async def _extend_expiry(store: Store, publisher: Publisher, item: Cid, expires: int | None) -> None:
-    """Write an unchanged version of an item that `expires` at another time, or never if that is None."""
+    """Write a new version of an item that changes only its expiry time. None for `expires` means never."""
     try:
         if draft := await store.read(lambda db: _draft_unchanged_version(db, store, item, publisher.people)):
             [signed_draft] = await publisher.sign([replace(draft, expires=expires)])
@@ -62,7 +68,10 @@ async def _extend_expiry(store: Store, publisher: Publisher, item: Cid, expires:
 def _draft_unchanged_version(
     db: sqlite3.Connection, store: Store, item: Cid, people: PeopleView
 ) -> UnsignedVersion | None:
-    """Draft an unchanged version of an expiring item. Only a machine that has its content does so."""
+    """Draft a new version of an expiring item, with the same content.
+
+    Return None if this machine lacks the content, or if the item is in the trash or does not expire.
+    """
     state = state_of(db, item)
     current = current_version(db, item)
     if current is None or current.record.expires is None or state.is_trashed:

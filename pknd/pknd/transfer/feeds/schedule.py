@@ -70,7 +70,10 @@ def schedule_after_failure(
 
 
 def host_backoff_ms(*, interval_ms: int, status: int | None, retry_after: int | None) -> int:
-    """Return the ms for which no feed of a host is requested. A 429 may lack Retry-After (RFC 6585, 4)."""
+    """Return how many ms to pause all requests to a host after a failed request.
+
+    Status 429 may come without Retry-After (RFC 6585, 4), so it pauses the host for at least `interval_ms`.
+    """
     requested_ms = (retry_after or 0) * 1000
     return max(requested_ms, interval_ms) if status == HTTPStatus.TOO_MANY_REQUESTS else requested_ms
 

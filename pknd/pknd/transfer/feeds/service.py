@@ -69,7 +69,7 @@ _NUMBER_DIGITS_LIMIT = 10
 
 
 class FeedService:
-    """The feeds that the user follows."""
+    """Service for the feeds that the user follows."""
 
     def __init__(
         self,
@@ -256,7 +256,7 @@ class FeedService:
         """Count the feeds of an OPML file that are not followed yet.
 
         Raises:
-            DomainError: it cannot be read, or has no feeds.
+            DomainError: the file cannot be read, or lists no feeds.
         """
         urls = {listed_feed.url for listed_feed in await asyncio.to_thread(self._read_opml, path)}
         return await self._env.store.read(lambda db: sum(feed_by_url(db, url) is None for url in urls))
@@ -351,7 +351,7 @@ def _is_downloaded(db: sqlite3.Connection, entry: StoredRecord) -> bool:
 
 
 def _add_if_new(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
-    """Store a feed unless its URL is followed. Return the stored feed, and whether it is new."""
+    """Store a feed, unless its URL is already followed. Return the stored feed, and whether it is new."""
     known = feed_by_url(db, feed.url)
     if known is not None:
         return known, False
@@ -361,10 +361,10 @@ def _add_if_new(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, b
 
 
 def _find_feed(db: sqlite3.Connection, ref: str) -> StoredFeed:
-    """Find a feed by its number, its address, or a part of its title that no other has.
+    """Find a feed by its number, its address, or a unique part of its title.
 
     Raises:
-        DomainError: there is none, or there are several.
+        DomainError: no feed matches, or several do.
     """
     reference = ref.strip()
     by_number = (

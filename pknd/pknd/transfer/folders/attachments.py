@@ -13,19 +13,22 @@ from pknd.formats.capture.files.regular_files import open_regular
 _MAX_READ_BYTES = 1024 * 1024
 _ATTACHABLE_TEXT_SUFFIXES = (".txt", ".html", ".htm")
 _ALPHANUMERIC_RUN = re.compile(rb"[a-z0-9]+")
-"""Characters that every link spells the same way. All others may be escaped or encoded."""
+"""Matches a run of letters and digits in a file name.
+
+Every link to the file spells these characters the same way, whereas others may be escaped or encoded.
+"""
 
 
 def is_note(path: str) -> bool:
-    """Tell whether a file is a note, which may show other files."""
+    """Tell whether a file is a note, and so may embed other files."""
     return path.lower().endswith(NOTE_SUFFIXES)
 
 
 def find_waiting_attachments(files: Iterable[str], waiting: Iterable[str]) -> set[str]:
-    """Find the `files` that a note among the `waiting` ones may show. Blocking.
+    """Find those of `files` that may be embedded in a note whose publication is still `waiting`. Blocking.
 
-    They are published together with the note, since it decides who may see them. In doubt, a file counts as
-    shown.
+    Such files are published together with the note, since the note decides who may see them. In doubt, a file
+    counts as embedded.
     """
     candidates = {
         path for path in files if not is_note(path) or path.lower().endswith(_ATTACHABLE_TEXT_SUFFIXES)
@@ -44,7 +47,10 @@ def find_waiting_attachments(files: Iterable[str], waiting: Iterable[str]) -> se
 
 
 def _are_plain_texts(*paths: str) -> bool:
-    """Tell whether all are `.txt` files. One that another plain text names is a note of its own."""
+    """Tell whether all paths are `.txt` files.
+
+    A `.txt` file that another `.txt` file mentions is a separate note, not an attachment.
+    """
     return all(path.lower().endswith(".txt") for path in paths)
 
 

@@ -1,4 +1,8 @@
-"""Debouncing of file changes. A file has settled when its text has not changed for the rest period."""
+"""Debouncing of file changes.
+
+A changed file is published only when it has "settled": its text has stayed the same for a set time, the rest
+period.
+"""
 
 from __future__ import annotations
 
@@ -12,16 +16,15 @@ MAX_REST_PERIODS = 60
 
 @value_class
 class FileState:
-    """State of a file at one moment.
-
-    `stamp` changes with each save, `content_digest` only with the text. `age_s` is the time since its last
-    change.
-    """
+    """State of a file at one moment."""
 
     stamp: bytes
+    """A hash of the file's path and metadata. It changes with each save."""
     content_digest: bytes
+    """A hash that changes only when the file's text changes."""
     size: int
     age_s: float = 0.0
+    """Seconds since the file's last change."""
 
 
 @dataclass(slots=True)
@@ -38,9 +41,10 @@ class _WaitingFile:
 
 
 class ChangeDebouncer:
-    """Changed files of one folder, which wait until they have been unchanged for `rest_s` seconds.
+    """Waiting list of one folder's changed files. Each waits until it is unchanged for `rest_s` seconds.
 
-    A save without a new text does not restart the wait, since editors save open files that have not changed.
+    Saving the same text again does not restart the wait, since editors also save open files that have not
+    changed.
     """
 
     def __init__(self, rest_s: float) -> None:
@@ -59,10 +63,10 @@ class ChangeDebouncer:
         return {path: waiting.state for path, waiting in self._files.items()}
 
     def update(self, changed: Mapping[str, FileState], now: float, event_at: float | None = None) -> None:
-        """Record the states of all changed files at `now`. Other files no longer wait.
+        """Record the states of all changed files at the time `now`, and forget all other files.
 
-        A large folder is scanned seconds after the event at `event_at`. That time counts towards the rest
-        period.
+        `event_at` is the time of the file system event that caused the scan. A large folder is scanned
+        seconds after the event, and that delay counts towards the rest period.
         """
         for path in self._files.keys() - changed.keys():
             del self._files[path]
@@ -77,7 +81,10 @@ class ChangeDebouncer:
             waiting.state = state
 
     def settled_files(self, now: float) -> dict[str, FileState]:
-        """Return the files that have settled at `now`. Deferred ones too, as their note may be among them."""
+        """Return the files that have waited long enough by `now`.
+
+        Deferred attachments are included, since the note that they wait for may have settled by now.
+        """
         return {
             path: waiting.state for path, waiting in self._files.items() if self._settle_time(waiting) <= now
         }

@@ -11,9 +11,12 @@ from pkn_system import system
 _DEBOUNCE_MS = 400
 """Changes within this time are reported together."""
 _POLL_INTERVAL_MS = 200
-"""Time between two checks of the watching thread for new events."""
+"""Interval at which the watcher's thread polls for new events."""
 _ROOT_CHECK_INTERVAL_MS = 2000
-"""Time between checks of a tree's root. Windows does not report its renaming, and keeps watching it."""
+"""Time between checks that the watched root folder is still at its path.
+
+Windows does not report that the root was renamed, and goes on watching the renamed folder.
+"""
 
 
 def _folder_identity(folder: str) -> tuple[int, int] | None:
@@ -32,8 +35,8 @@ def is_utf8_path(path: str) -> bool:
 class FolderWatcher:
     """Watcher that calls `on_change` when something in a set of folders changes.
 
-    The call may come from any thread. It does not say what has changed, since names that are not UTF-8 have
-    no event of their own.
+    The call may come from any thread. The call does not say which file has changed, since a file whose name
+    is not UTF-8 gets no event of its own.
     """
 
     def __init__(self, folders: Iterable[str], root: str, on_change: Callable[[], None]) -> None:
@@ -55,6 +58,7 @@ class FolderWatcher:
         self._paths = frozenset(paths)
         self._stop = threading.Event()
         self.is_broken = False
+        """True if the watcher may miss changes from now on, and so must be replaced."""
         threading.Thread(target=self._watch, name="folder events", daemon=True).start()
 
     def close(self) -> None:

@@ -1,4 +1,4 @@
-"""Following of one folder: notice changes, wait until the files have settled, and import them."""
+"""Automatic publishing of one folder: notice changes, wait until the files stop changing, and import them."""
 
 from __future__ import annotations
 
@@ -62,13 +62,20 @@ WATCHED_SCAN_INTERVAL_S = 600.0
 UNWATCHED_SCAN_INTERVAL_S = 30.0
 """Time between two scans of a folder without reliable events."""
 AWAY_SCAN_INTERVAL_S = 2.0
+"""Time between two scans of a folder that is unavailable, for example on an unplugged drive."""
 MIN_RETRY_DELAY_S, MAX_RETRY_DELAY_S = 10.0, 600.0
-"""Bounds of the delay before a failed file is tried again. No event reports that a lock has ended."""
+"""Bounds of the delay before the import of a failed file is tried again.
+
+Retries need a timer, because no file system event reports that a locked file was released.
+"""
 _DENIED_NOTICE = Notice(
     "pkn is not allowed to read the folder; its pages stay", code=NoticeCode.FOLDER_DENIED
 )
 IDLE_SCAN_SHARE, BUSY_SCAN_SHARE = 1 / 200, 1 / 50
-"""The largest share of time for scans while nothing changes, and while files change constantly."""
+"""Limits on the fraction of time that is spent on scans.
+
+The first applies while nothing changes, and the second while files change constantly.
+"""
 _MAX_NOTES = 200
 _ERASED_WORDS_NOTICE = Notice(
     f"its change was not published: {ERASED_NOTICE}; {CHECK_FILE_HINT}", code=ERASED_NOTICE.code
@@ -78,17 +85,19 @@ _WATCH_LIMIT_MESSAGE = "the system watches no more folders (on Linux: sysctl fs.
 
 @value_class
 class _KeptBackFile:
-    """A file that waits for the user's approval. `source` is what had been published from its path."""
+    """A file that is not shared until the user approves."""
 
     stamp: bytes
     reason: str
     source: Source | None
+    """The item and version that had been published from this path when the file was kept back, if any."""
 
 
 class FolderFollower:
     """Publisher of the changes in one followed folder.
 
-    `run` works until it is cancelled. The public attributes are for reports.
+    `run` works until it is cancelled. The public attributes give the folder's status, for reports to the
+    user.
     """
 
     def __init__(self, env: Environment, importer: Importer, folder: FollowedFolder) -> None:
@@ -96,26 +105,34 @@ class FolderFollower:
         self.state = STARTING
         self.state_note = ""
         self.away_since = 0
+        """The time at which the folder last became unavailable, in ms since 1970."""
         self.is_moved = False
+        """Whether the unavailable folder seems to have been renamed, rather than unplugged."""
         self.missing = MissingFiles()
         self.skipped_files: list[FoundFile] = []
         self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_NOTES)
         self.newly_ignored: set[Path] = set()
-        """Files and folders that are left out, though releases up to 0.6 imported them."""
+        """Files and folders that are ignored now, but that releases up to 0.6 imported."""
         self.reported_paths: tuple[Path, ...] = ()
-        """Ignored but still shared files that were reported. They stay listed until the daemon stops."""
+        """Files that are ignored now but still shared, and that the user has been told about.
+
+        They stay in the folder's report until the daemon stops.
+        """
         self._env = env
         self._importer = importer
         self._debouncer = ChangeDebouncer(folder.quiet_seconds)
         self._failed: dict[str, tuple[bytes, float, str]] = {}
-        """The stamp, the time of the failure and the error, by path."""
+        """Files whose import failed, by path: (hash of the file's state, time of the failure, error)."""
         self._kept_back_files: dict[str, _KeptBackFile] = {}
         self._left_out_recorder = LeftOutRecorder(env, str(folder.path))
         self._moves = MoveTracker(env.store.files)
         self._problem_paths: set[str] = set()
         self._last_new_problem_at = 0.0
         self._early_note_stamps: set[bytes] = set()
-        """Stamps of notes published while other files had problems. They may lack links to those files."""
+        """State hashes of the notes that were published while other files could not be imported.
+
+        These notes may lack their links to the failed files.
+        """
         self._known_stamps: set[bytes] = set()
         self._watcher: FolderWatcher | None = None
         self._watched_folders: frozenset[str] = frozenset()
@@ -159,7 +176,10 @@ class FolderFollower:
         return files + waiting_folders(self.skipped_files)
 
     async def share_kept_back(self, names: Collection[str]) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Publish the kept-back files and folders with these names, as `list_kept_back` gives them."""
+        """Publish files and folders that waited for the user's approval.
+
+        `names` are their paths, as `list_kept_back` gives them.
+        """
         waiting = [
             *map(Path, self._kept_back_files),
             *(file.path for file in self.skipped_files if file.is_kept_back),
@@ -198,7 +218,10 @@ class FolderFollower:
                 yield step
 
     async def record_kept_back(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
-        """Remember the files that an import kept back. `stamps` has the file states that it read."""
+        """Remember the files that an import did not share because they need the user's approval.
+
+        `stamps` has a state hash for each file that the import read.
+        """
         reasons = {file.path: file.note for file in summary.kept_back}
         paths = [path for path in stamps if format_path(Path(path)) in reasons] if reasons else []
 
@@ -214,7 +237,7 @@ class FolderFollower:
         } | kept
 
     def _kept_back_as_found(self) -> list[FoundFile]:
-        """Describe the kept-back files as `FoundFile` objects that an import leaves out."""
+        """Convert the files that wait for approval to `FoundFile` objects, marked as skipped."""
         root = self.folder.path
         return [
             FoundFile(Path(path), root, skip_reason=file.reason, is_kept_back=True)
@@ -247,13 +270,16 @@ class FolderFollower:
             self._watch(frozenset())
 
     def retry_failed(self) -> None:
-        """Try the files that could not be imported again now."""
+        """Retry the failed imports now, without waiting for their retry delay."""
         if self._failed:
             self._failed = {path: (stamp, -inf, error) for path, (stamp, _, error) in self._failed.items()}
             self._wakeup.set()
 
     async def plan_import(self) -> tuple[PlannedFile, ...] | None:
-        """List the files that would be published now, with their audiences. None if the folder is away."""
+        """List the files that would be published now, with their audiences.
+
+        Return None if the folder is unavailable, for example on an unplugged drive.
+        """
         known = await self._env.store.read(partial(known_stamps, path=self.folder.path))
         scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, self.folder, known))
         if scan_result is None:
@@ -280,7 +306,10 @@ class FolderFollower:
             self._is_dirty = True
 
     async def _scan_and_publish(self) -> None:
-        """If a scan is due, scan and publish the settled files. Otherwise recheck the waiting files."""
+        """If a scan is due, scan the folder, and publish the files that have stopped changing.
+
+        If no scan is due, only refresh the states of the files that wait to be published.
+        """
         now = self._env.monotonic()
         if now >= self._next_scan_time():
             # Even a settled file is checked again, since the user may have added a secret key to it.
@@ -293,7 +322,10 @@ class FolderFollower:
             )
 
     def _update_problems(self) -> None:
-        """Update the paths that failed or are unreadable. When one recovers, retry the others."""
+        """Update the set of files that failed or are unreadable.
+
+        When one of these files recovers, retry all failed files, since they may have waited for it.
+        """
         problems = {*self._failed, *(str(file.path) for file in self.skipped_files if file.cause)}
         # A problem lasts until its file is published.
         waiting = self._debouncer.waiting_files.items()
@@ -311,7 +343,10 @@ class FolderFollower:
         self._problem_paths = problems
 
     def _retry_delay(self, tried_at: float) -> float:
-        """Return the seconds to wait after a failure: as long as the problem has lasted, within bounds."""
+        """Return the seconds to wait before a retry.
+
+        The delay equals the time since the latest problem appeared, between a minimum and a maximum.
+        """
         return min(max(tried_at - self._last_new_problem_at, MIN_RETRY_DELAY_S), MAX_RETRY_DELAY_S)
 
     def _next_scan_time(self) -> float:
@@ -398,7 +433,11 @@ class FolderFollower:
             await run_in_own_thread(partial(self._watch, frozenset(scan_result.folders)))
 
     def _should_import(self, path: str, now: float) -> bool:
-        """Tell whether to import a file. One that failed waits for a change or for its retry delay."""
+        """Tell whether to import a changed file now.
+
+        A file that waits for approval is skipped until it changes. A file whose import failed is skipped
+        until it changes, or until its retry delay has passed.
+        """
         if (kept := self._kept_back_files.get(path)) is not None and kept.stamp == self._last_scan.stamps.get(
             path
         ):
@@ -409,7 +448,7 @@ class FolderFollower:
         return failed[1] + self._retry_delay(failed[1]) <= now
 
     async def _publish(self, settled: Mapping[str, FileState], now: float) -> None:
-        """Import the files that have settled, each as one version."""
+        """Import the files that have stopped changing. Each file gets one new version."""
         paths = await self._select_ready(settled, now)
         if not paths:
             return
@@ -500,7 +539,10 @@ class FolderFollower:
         raise RuntimeError("the import had no summary")
 
     async def _report_empty_files(self, paths: Sequence[str]) -> None:
-        """Report published files that are empty now, since a volume or a program may have failed."""
+        """Add a notice for each published file that is empty now.
+
+        A failing drive or program may have emptied the file.
+        """
         for path in paths:
             if await self._env.store.read(partial(source_at, path=Path(path))) is not None:
                 self.file_notes[format_path(Path(path))] = (
@@ -519,7 +561,10 @@ class FolderFollower:
             self.file_notes[file_note.path] = file_note.note
 
     async def _forget_stale_stamps(self, scan_result: FolderScan) -> None:
-        """Forget files' earlier stamps, so that restoring a backup or a former name counts as a change."""
+        """Forget the state hashes that no file has any more.
+
+        A file then counts as changed when it is restored from a backup, or gets a former name back.
+        """
         stale = self._known_stamps - set(scan_result.stamps.values())
         # A file that is no longer ignored has to be checked, even if it is unchanged.
         stale |= self._known_stamps.intersection(
@@ -573,12 +618,18 @@ class FolderFollower:
 
 
 def files_with_erased_words(summary: ImportSummary) -> list[str]:
-    """List the files that wait until the user has checked them for erased words."""
+    """List the files that an import skipped because they may contain text that was erased in pkn.
+
+    They wait until the user has checked them.
+    """
     return [skipped.path for skipped in summary.skipped if NoticeCode.ERASED_WORDS.matches(skipped.note)]
 
 
 def _is_moved(folder: FollowedFolder) -> bool:
-    """Tell whether a missing folder was renamed. On an unplugged drive its neighbours are gone too."""
+    """Tell whether a missing folder was renamed, rather than unplugged with its drive.
+
+    After a renaming the parent folder still has other entries. On an unplugged drive those are gone too.
+    """
     try:
         return not folder.is_mount and not folder.path.exists() and any(folder.path.parent.iterdir())
     except OSError:

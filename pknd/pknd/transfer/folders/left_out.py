@@ -1,4 +1,7 @@
-"""Recording of the files that one followed folder keeps back."""
+"""Recording of the files that one followed folder leaves out, such as ignored files.
+
+The records prevent these files from being shared later without the user's approval.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +36,14 @@ from pknd.transfer.importing.kept_back_rows import (
 _RELIST_INTERVAL_S = 600.0
 """Time between two listings of watched folders. Listings are still needed, since an event may get lost."""
 _MAX_BUSY_SHARE = 1 / 50
-"""The largest share of time for listings while ignored files change constantly."""
+"""The largest fraction of time to spend on listing ignored folders while their files change constantly."""
 
 
 class LeftOutRecorder:
-    """Recorder of what a folder's scans leave out. It watches the small ignored folders, which scans skip."""
+    """Recorder of the files that a followed folder's scans leave out.
+
+    Scans do not enter ignored folders, so the recorder itself watches the small ones.
+    """
 
     def __init__(self, env: Environment, root: str) -> None:
         self._env = env
@@ -73,7 +79,10 @@ class LeftOutRecorder:
         await self._list_folders(is_due=is_due)
 
     async def record_kept_back_copies(self, stamps: Mapping[str, bytes]) -> None:
-        """Record the changed files that match a kept-back file, before an edit hides the match."""
+        """Record the changed files that match a kept-back file (one that is shared only with approval).
+
+        This must happen at once, since a later edit could hide the match.
+        """
         unchecked = [path for path, stamp in stamps.items() if self._checked_stamps.get(path) != stamp]
         if unchecked:
             await self._write_rows(
@@ -130,7 +139,7 @@ class LeftOutRecorder:
 
 
 def _rows_for_copies(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
-    """Make rows for the files that have a kept-back file's path, identity or content."""
+    """Build database rows for the files that match a kept-back file by path, inode or content."""
     rows = []
     for marks in filter(None, map(hash_file, paths if has_kept_back_files(db) else ())):
         matched = find_kept_back_rows(db, marks, is_new=False)

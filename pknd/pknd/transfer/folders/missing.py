@@ -37,24 +37,27 @@ from pknd.transfer.folders.scan import FolderScan
 from pknd.transfer.importing.missing_files import find_missing_files
 
 _MIN_SIMILARITY = 0.5
-"""Git's default for renames. A file that is this similar to a missing note may be that note."""
+"""The similarity from which a new file may be a renamed copy of a missing note. It is Git's default."""
 _TEMPLATE_LINE = re.compile(r"#+ .*|.*[:?][*_]*")
 _MAX_COMPARED_TEXTS = 200
-"""The limit for new texts and for missing ones. A folder that was replaced entirely counts as new."""
+"""The most new texts, and the most missing texts, to compare in the search for renamed files.
+
+So the files of a folder that was replaced entirely count as new.
+"""
 
 
 @value_class
 class MissingFiles:
-    """Published files that are no longer in a followed folder, and what became of them.
-
-    `paths` are their paths. `renamed` has the earlier path of each renamed file, and `gone_files` the items
-    of the others. `doubted` are new files that may be notes for fewer readers.
-    """
+    """Published files that are no longer in a followed folder, and what became of them."""
 
     paths: frozenset[bytes] = frozenset()
+    """The paths of all missing files."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
+    """The earlier path of each renamed file, by its new path."""
     gone_files: tuple[GoneFile, ...] = ()
+    """The missing files that were not renamed, each with its item."""
     doubted: frozenset[Path] = frozenset()
+    """New files that may be renamed copies of missing notes that had fewer readers."""
     unreadable: Mapping[Path, OSError] = field(default_factory=dict)
     """New files that could not be compared with the missing ones."""
 
@@ -70,8 +73,9 @@ def check_missing_files(
 ) -> MissingFiles:
     """Find the published files that a scan did not see. Blocking.
 
-    Renamed files are recognised at once, before the user changes them. `previous` is the last result, and
-    `has_new_files` says that files have appeared since.
+    Renamed files are recognised at once, before the user can edit them.
+
+    `previous` is the result of the last call. `has_new_files` says that files have appeared since that call.
     """
     published_paths = env.store.read_blocking(partial(source_paths_below, folder=folder.path))
     present = set(map(os.fsencode, scan_result.stamps))
@@ -146,7 +150,7 @@ def _detect_renames(
 
 
 def _is_in_cloud(path: bytes, present: Collection[bytes]) -> bool:
-    """Tell whether a placeholder of a cloud folder stands for a file."""
+    """Tell whether a missing file is only in the cloud: a sync program has left a placeholder for it."""
     folder, slash, name = path.rpartition(os.fsencode(os.sep))
     return any(
         folder + slash + os.fsencode(other) in present for other in cloud_placeholder_names(os.fsdecode(name))
@@ -163,11 +167,16 @@ def _match_renamed_files(
     *,
     default_audience: str,
 ) -> MissingFiles:
-    """Find the earlier paths of new files among the `missing` ones. Blocking.
+    """Match new files to the `missing` files that they were renamed from. Blocking.
 
-    A file is the same if it has the same content, or all lines but the title. A smaller overlap could come
-    from a template. A file that was `gone` before is left to the import, which knows it by its content alone.
-    No changed file continues an item with more readers than a new file gets (`default_audience`).
+    A new file matches if it has the missing file's content, or all of its lines except the title. A smaller
+    overlap is not enough, since it could come from a template.
+
+    Files in `gone` were missing at an earlier scan already. They are not matched here: the import recognises
+    them, by equal content only.
+
+    A file with changed content is never matched to an item that has more readers than `default_audience`, the
+    audience of a new file.
     """
     unmatched = {source.path: source for source in missing}
     renamed: dict[Path, Path] = {}
@@ -261,7 +270,11 @@ def _body_lines(text: str) -> set[str]:
 
 
 def _collect_phrases(text: str, common_lines: Container[str] | None = None) -> set[str]:
-    """Collect a text's phrases. With `common_lines`, skip those, and headings, labels and questions."""
+    """Collect a text's phrases, for comparing texts.
+
+    If `common_lines` is given, skip the lines that may come from a template: those in `common_lines`, and all
+    headings, labels and questions.
+    """
     own_lines = [
         line
         for line in _nonblank_lines(text)

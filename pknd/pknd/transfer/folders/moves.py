@@ -1,4 +1,7 @@
-"""Texts of a followed folder that have changed places, detected before their files have settled."""
+"""Detection of texts that have moved from one file of a followed folder to another.
+
+Moves are detected at each scan, while the files still wait to be published.
+"""
 
 from __future__ import annotations
 
@@ -19,18 +22,22 @@ class MoveTracker:
 
     def __init__(self, files: BlockFiles) -> None:
         self.old_paths: dict[Path, Path] = {}
-        """The old path, by the new path, of each text whose old or new path is in use."""
+        """Maps the new path of each moved text to its old path.
+
+        It has only the moves where another file has the old path now, or had the new path before.
+        """
         self._files = files
         self._renamed: dict[Path, Path] = {}
         self._digests: dict[str, tuple[bytes, bytes]] = {}
-        """The stamp and the content's digest of each changed file."""
+        """For each changed file, by path: the hash of its state, and the digest of its content."""
 
     def update(
         self, db: sqlite3.Connection, stamps: Mapping[str, bytes], renamed: Mapping[Path, Path]
     ) -> None:
-        """Detect moves in a scan. Blocking.
+        """Detect the moves that a scan shows. Blocking.
 
-        `stamps` has its changed files, and `renamed` those whose old path is empty.
+        `stamps` has a state hash for each changed file of the scan. `renamed` has the plain renamings, which
+        leave no file at the old path.
         """
         previous_moves = {**self._renamed, **self.old_paths}
         self._renamed = dict(renamed)

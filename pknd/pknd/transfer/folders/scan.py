@@ -31,24 +31,27 @@ UNREADABLE_STATE = FileState(b"", b"", 1)
 
 @dataclass(slots=True)
 class FolderScan:
-    """The files of a folder at one time.
+    """The files of a followed folder at one time.
 
-    `stamps` has a hash of each file's state by its path, and `folders` the folders that the files lie in. An
-    import takes the `changed` files, whose stamp is not known yet. `skipped_files` are left out, or cannot be
-    imported.
+    Changes are detected by stamps. A stamp is a hash of a file's path and metadata, such as size and times.
     """
 
     known_stamps: AbstractSet[bytes] = frozenset()
+    """The stamps of the files that were imported already."""
     rechecks_ignore_rules: bool = False
     """Whether ignore rules are applied to known files too."""
     kept_back_marks: AbstractSet[bytes] = frozenset()
-    """Marks for the paths and identities of the folders that were kept back as a whole."""
+    """Hashes of the paths and inodes of the folders that are kept back: not shared without approval."""
     may_enter: Callable[[Path], bool] = field(default=lambda _: False)
     """Function that tells whether to enter a kept-back folder all the same."""
     stamps: dict[str, bytes] = field(default_factory=dict)
+    """The stamp of each file, by path."""
     folders: set[str] = field(default_factory=set)
+    """The folders that the scanned files lie in."""
     changed: dict[str, FoundFile] = field(default_factory=dict)
+    """The files to import, by path: those whose stamp is not known yet."""
     skipped_files: list[FoundFile] = field(default_factory=list)
+    """The files that are left out, or cannot be imported."""
     duration_s: float = 0.0
 
     def record_folder(self, folder: str) -> None:
@@ -82,9 +85,12 @@ def scan_folder(
     rechecks_ignore_rules: bool = False,
     allowed: Sequence[Path] = (),
 ) -> FolderScan | None:
-    """Scan a folder, or return None while it is away. Blocking, for ever if a network drive hangs.
+    """Scan a followed folder. Return None if the folder is unavailable.
 
-    It enters no folder that was kept back as a whole, except in the `allowed` ones.
+    The call blocks, and may block for ever if a network drive hangs.
+
+    The scan skips subfolders that wait as a whole for the user's approval, unless they lie in an `allowed`
+    path or contain published files.
     """
     began = time.perf_counter()
     if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
@@ -115,7 +121,8 @@ def scan_folder(
 def read_file_states(previous_states: Mapping[str, FileState | None]) -> dict[str, FileState]:
     """Read the current state of files, and omit those that are missing. Blocking.
 
-    `previous_states` has each file's last state. Its content is read again only if its stamp has changed.
+    `previous_states` has each file's last known state. A file's content is read again only if its stamp (the
+    hash of its metadata) has changed.
     """
     states: dict[str, FileState] = {}
     for path, previous in previous_states.items():
@@ -150,7 +157,10 @@ def has_same_stamp(path: Path, stamp: bytes) -> bool:
 
 
 def _compute_stamp(path: str, file_stat: os.stat_result) -> bytes:
-    """Hash a file's path and state. Mode and owner belong to it, since they can make a file readable."""
+    """Hash a file's path and metadata, so that a change of the file can be detected.
+
+    Mode and owner are included, since a change to them can make an unreadable file readable.
+    """
     # Inode and ctime tell of a change that keeps size and time. On Windows ctime is when the file was made.
     times = f"{file_stat.st_mtime_ns} {file_stat.st_ctime_ns}"
     state = f"{file_stat.st_size} {times} {file_stat.st_ino} {file_stat.st_mode} {file_stat.st_uid} {path}"

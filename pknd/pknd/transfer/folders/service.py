@@ -142,7 +142,7 @@ class FollowedFolderService:
         )
 
     def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
-        """Publish kept-back files, which the user has now approved."""
+        """Publish the files that waited for the user's approval, and that the user has now approved."""
         return self._find_follower(request.path).share_kept_back(frozenset(request.files))
 
     async def list_alerts(self) -> list[Alert]:
@@ -186,7 +186,10 @@ class FollowedFolderService:
         return alerts
 
     async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
-        """Find the items that are still shared though their files are ignored now, if not yet reported."""
+        """Find the items that are still shared, although their files are ignored now.
+
+        Items that the user has already been told about are omitted.
+        """
         paths = list(follower.newly_ignored)
         people = self._importer.people
         return await self._env.store.read(
@@ -301,7 +304,10 @@ class FollowedFolderService:
             return len(source_paths_below(db, folder.path)), summary
 
         def is_resolved(db: sqlite3.Connection, note: FileNote) -> bool:
-            """Tell whether the user has shared a file as advised, which changes no file either."""
+            """Tell whether the user has followed a notice's advice to share a file.
+
+            Sharing changes nothing on disk, so the folder's follower does not notice it.
+            """
             step = note.note.next_step if isinstance(note.note, Notice) else None
             if step is None or step.step not in (Step.SHARE_ITEM, Step.IMPORT_FOR):
                 return False

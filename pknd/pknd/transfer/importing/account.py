@@ -27,9 +27,9 @@ _NON_FILE_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
 def build_import_report(
     db: sqlite3.Connection, scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> ImportAccount:
-    """Count the pages and files of an import, and the links and pictures that their readers can open.
+    """Count an import's pages and files, and how many links and pictures work for the pages' readers.
 
-    `plans` has the files that are items now, or that would be if this were no dry run.
+    `plans` has the files that have become items. In a dry run it has the files that would become items.
     """
     link_counts = Counter[tuple[bool, bool]]()
     page_count = 0

@@ -16,10 +16,10 @@ from pknd.base.worker import Worker, WorkerFailed
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 
 MIN_CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
-"""Amounts of text, in characters, from which a first, second and third process is worth starting.
+"""The amounts of text, in characters, that justify a first, a second and a third worker process.
 
-A process must save more time than its start and its empty caches cost. With more than three, the daemon is
-the bottleneck.
+A worker must save more time than it costs to start the worker and to fill its caches. With more than three
+workers, the daemon is the bottleneck.
 """
 REPLY_TIMEOUT_S = 60.0
 """Time to wait for a worker's reply. The longest text takes some seconds."""

@@ -1,7 +1,7 @@
 """A process that analyses the texts of a large import: `python -m pknd.transfer.importing.analysis_process`.
 
-A message is a pickled list, of `AnalysisInput` in a request and of `TextAnalysis` in a reply. The process
-is not confined: it runs the code that the daemon would run, with the daemon's rights.
+A request is a pickled list of `AnalysisInput`, and a reply is a pickled list of `TextAnalysis`. The process
+is not sandboxed: it runs the code that the daemon would run, with the daemon's rights.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""A table of contents, such as that of a GitBook or mdBook, and the order and titles that it gives a tree."""
+"""Parsing of a table of contents, such as that of a GitBook or mdBook.
+
+The table gives the order of the imported pages, and the titles of their folders.
+"""
 
 from __future__ import annotations
 
@@ -81,8 +84,8 @@ def order_by_folder(
 def folder_titles(chapters: Sequence[OutlineEntry], locations: Mapping[Cid, TreeLocation]) -> dict[str, str]:
     """Map folders to the titles that a table of contents gives them.
 
-    A folder takes the label of the outermost line that contains exactly its pages, or else that of its front
-    page.
+    A folder's title is the label of the outermost line under which all the folder's pages, and no others, are
+    nested. Without such a line, the title is the label of the folder's front page.
     """
     chapter_locations = [
         None if chapter.item is None else locations.get(chapter.item) for chapter in chapters
@@ -116,9 +119,10 @@ def folder_titles(chapters: Sequence[OutlineEntry], locations: Mapping[Cid, Tree
 def choose_section_folders(
     chapters: Sequence[OutlineEntry], locations: Mapping[Cid, TreeLocation], new_items: Container[Cid]
 ) -> dict[Cid, str]:
-    """Choose folders for the new pages of a flat wiki, from the sections of its table of contents.
+    """Choose folders for the new pages of a wiki that has no folders, one for each section of its contents.
 
-    A section that has pages already keeps their folder, wherever people have put it.
+    If some pages of a section were imported before, the new pages join their folder, even if people have
+    moved that folder.
     """
     chapter_locations = [
         None if chapter.item is None else locations.get(chapter.item) for chapter in chapters

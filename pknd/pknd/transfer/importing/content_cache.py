@@ -8,9 +8,9 @@ from sys import getsizeof
 from pknd.formats.capture.parsed_content import ParsedContent
 
 MAX_CACHE_BYTES = 64 * 1024 * 1024
-"""Enough for some 10,000 notes."""
+"""The cache's size limit, which is enough for some 10,000 notes."""
 _LIST_OVERHEAD_BYTES = 1024
-"""An estimate for the members of a file's lists, such as tags and links."""
+"""Estimated memory for the elements of a parsed file's lists, such as its tags and links."""
 
 
 class ContentCache:

@@ -1,7 +1,10 @@
 """Files that an import turns into Markdown pages: documents, HTML and the markup of other wikis.
 
-Such a file keeps its path, so links to it lead to its page, and a changed file continues that page. Its
-pictures and its attached original count as further files beside it, which are not on the disk there.
+A converted file keeps its path. So links to the file lead to the page, and a change of the file updates the
+same page.
+
+The page's pictures and the attached original document are imported as further files. They get virtual paths
+beside the converted file, which do not exist on disk.
 """
 
 from __future__ import annotations
@@ -70,15 +73,18 @@ _LOST_PICTURES = OmissionKind(
 
 @dataclass(slots=True)
 class PageConversions:
-    """The files that one import converts to pages, and their attachments. Others are read as they are."""
+    """The files that one import converts to pages, and the attachments of these pages.
+
+    All other files are read unconverted.
+    """
 
     lost_pictures: dict[Path, int] = field(default_factory=dict)
     """The number of pictures that each page cannot show."""
     shape_warnings: dict[Path, str] = field(default_factory=dict)
-    """The warning for each page whose pictures may show what a shape covered in the original."""
+    """A warning for each page whose pictures may reveal a part that a shape hid in the original."""
     _pages: dict[Path, ParsedContent | DomainError | OSError] = field(default_factory=dict)
     _attachments: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
-    """Maps the path that a page links to, to the converted file and the path of the attachment's bytes."""
+    """For each attachment, by the path that its page links to: (converted file, path of the real bytes)."""
     _documents: set[Path] = field(default_factory=set)
     _warnings: dict[Path, str] = field(default_factory=dict)
     _restricted: set[Path] = field(default_factory=set)
@@ -86,7 +92,10 @@ class PageConversions:
 
     @contextmanager
     def deferring_read_error(self, path: Path) -> Iterator[None]:
-        """Catch an OSError for `capture` to raise, so that no file is imported unchecked or unconverted."""
+        """Catch an OSError in the `with` block, and store it so that `capture` raises it for this file.
+
+        The file's import then fails, so that no file is imported unchecked or unconverted.
+        """
         try:
             yield
         except OSError as error:
@@ -120,7 +129,11 @@ class PageConversions:
         *,
         wants_pages: bool,
     ) -> AsyncGenerator[Progress, None]:
-        """Convert all suitable files if `wants_pages` is set, or else only those that became pages before."""
+        """Convert files to pages, and yield progress.
+
+        With `wants_pages`, all suitable files are converted. Without it, only the files that an earlier
+        import made into pages are converted.
+        """
 
         def select_files(db: sqlite3.Connection) -> list[tuple[Path, str, bool]]:
             selected = []

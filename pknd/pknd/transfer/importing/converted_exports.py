@@ -1,7 +1,7 @@
-"""Other programs' exports during an import, each with the temporary folder that it was converted into.
+"""Exports of other programs during an import, each converted into a temporary folder.
 
-An entry is known by its program and its key, not by a path. So a newer export in another file continues its
-items.
+An export's entry, such as a note, is identified by its program and its key, not by a path. So a newer export
+updates the same items, even if the export's file has another name.
 """
 
 from __future__ import annotations
@@ -69,15 +69,16 @@ class ConvertedExport:
 
 @dataclass(slots=True)
 class ConvertedExports:
-    """All converted exports of one import. Other files are read and identified by their real paths.
+    """All converted exports of one import.
 
-    `cache_key` has the size and the modification time of each file that the user named.
+    Files outside the exports are read at their real paths, and are identified by those paths.
     """
 
     exports: list[ConvertedExport] = field(default_factory=list)
     cache_key: tuple[object, ...] = ()
+    """The size and modification time of each file that the user named, to match a cached conversion."""
     omissions: Omissions = field(default_factory=Omissions)
-    """Omissions for the report of the whole import, even if it has no exports."""
+    """The things that the import could not carry over, for its report. Imports without exports use it too."""
     conversions: PageConversions = field(default_factory=PageConversions)
     export_folders: ExportFolders = field(default_factory=ExportFolders)
     unreadable_paths: dict[Path, OSError] = field(default_factory=dict)
@@ -122,7 +123,10 @@ class ConvertedExports:
         return [path for path in paths if self._locate_in_export(path / "-") is None]
 
     def convertible_files(self, files: Sequence[Path]) -> list[Path]:
-        """Select the files that may become pages. Within an export only wiki markup may, not attachments."""
+        """Select the files that may be converted to pages.
+
+        Inside an export, only files of wiki markup are selected, and attachments are not.
+        """
         convertible = []
         for path in filter(may_convert, files):
             with self.conversions.deferring_read_error(path):
@@ -137,11 +141,11 @@ class ConvertedExports:
         return convertible
 
     def is_export(self, path: Path) -> bool:
-        """Tell whether a file stays private as an archive, an export or a part of one. Blocking."""
+        """Tell whether a file is an archive, an export or part of one, and so stays private. Blocking."""
         return self._unconverted_export_of(path) is not None or is_archive_or_export(path)
 
     def needs_link(self, path: Path) -> bool:
-        """Tell whether an export's file is only for the readers of the pages that link to it. Blocking."""
+        """Tell whether an export's file is shared only with the readers of pages linking to it. Blocking."""
         if (location := self._locate_in_export(path)) is not None and not location[0].format.is_zipped_folder:
             # A wiki's reader writes only the files that its pages list.
             return not location[0].format.is_wiki and location[1] not in location[0].output.pages
@@ -192,9 +196,9 @@ class ConvertedExports:
         return _with_folder_tag(parsed, location[1].split("/")[:-1])
 
     def with_display_paths(self, step: Progress | ImportSummary) -> Progress | ImportSummary:
-        """Rewrite the paths in a progress event or summary to name the exports that the user gave.
+        """Replace the internal paths in a progress event or summary by paths below the user's export files.
 
-        A summary also gets the exports' own problems, remarks and ignored files.
+        Also add the exports' own problems, notices and ignored files to a summary.
         """
         if not (self.exports or self._display_paths):
             return step
@@ -266,7 +270,7 @@ class ConvertedExports:
 
 
 def _as_bookmark(parsed: ParsedContent, url: str) -> ParsedContent:
-    """Make a bookmark as `pkn publish URL` does, without the name of a file."""
+    """Turn a parsed file into a bookmark like that of `pkn publish URL`, which has no file name."""
     text = (parsed.text or "").strip("\n")
     return replace(
         parsed,

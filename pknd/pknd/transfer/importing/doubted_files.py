@@ -1,6 +1,7 @@
 """Files that look new, but that the user may have retracted or kept private (SPEC, Recovery).
 
-A retraction names no file, and friends hold no private item. So only the home that imported a file knows.
+Only the database of the computer that imported a file knows of such a decision. A retraction does not name
+the file, and friends store no private items.
 """
 
 from __future__ import annotations
@@ -21,9 +22,10 @@ _END_OF_TIME = 2**63 - 1
 
 
 def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -> list[SourceFile]:
-    """Set `is_doubted` on new shared files that the user may have retracted or kept private. Blocking.
+    """Set `is_doubted` on new files that the user may have retracted or kept private before. Blocking.
 
-    Return the files whose doubt must be remembered for later imports.
+    Only files that would be shared are considered. Return the files that must stay marked in later imports
+    too.
     """
     new_files = [
         scanned
@@ -56,16 +58,16 @@ def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -
 
 
 def _may_have_lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:
-    """Tell whether a rollback may have lost the user's decision against sharing a file."""
+    """Tell whether a rollback of the database may have lost the user's decision not to share a file."""
     return rollback.cause == RECOVERY or _has_retracted(db, me, rollback.as_of, rollback.time)
 
 
 def _find_known_roots(
     db: sqlite3.Connection, scan: ImportScan, lossy_rollback: Rollback | None, me: AuthorId
 ) -> list[Path]:
-    """List the root folders that were perhaps imported before a rollback, or on another machine.
+    """List the import's root folders that may have been imported before a rollback, or on another machine.
 
-    File times are no help here, since the files may be copies.
+    The files' modification times cannot tell that, since the files may be copies.
     """
     matched_sources = [] if scan.item_matcher is None else scan.item_matcher.matched_sources
     if lossy_rollback is not None:

@@ -33,7 +33,10 @@ from pknd.transfer.importing.same_archives import assign_archive_keys
 
 _STEP_SECONDS = 0.2
 DRY_RUN_CACHE_SECONDS = 600.0
-"""How long a dry run's converted exports are kept. The user reads the list, and mostly imports them next."""
+"""How long the exports that a dry run has converted stay cached.
+
+The user usually reads the dry run's list, and then imports the same exports.
+"""
 _STILL_SHARED = OmissionKind(
     "file in the export's folder",
     "files in the export's folder",
@@ -45,7 +48,8 @@ _STILL_SHARED = OmissionKind(
 class ExportConverter:
     """Converter of exports into temporary folders. It caches the result of the last dry run for a while.
 
-    `check_room` raises DomainError if the volume has no room for so many bytes.
+    The callback `check_room` takes a number of bytes, and raises DomainError if the disk has no room for
+    them.
     """
 
     def __init__(self, env: Environment, check_room: Callable[[int], None]) -> None:
@@ -138,7 +142,10 @@ class ExportConverter:
                 await self._env.store.read(lambda db: assign_archive_keys(db, converted.exports))
 
     async def _was_imported_as_files(self, folder: Path, request: ImportRequest) -> bool:
-        """Tell whether a copy of a Notion folder was imported as plain files, whose names keep their ids."""
+        """Tell whether a copy of this Notion folder was imported before as plain files, without conversion.
+
+        Such files are recognised by their names, which still contain Notion's page ids.
+        """
 
         def is_known(db: sqlite3.Connection) -> bool:
             names = {Path(name).stem for name in file_names_in(db, request.audience)}
@@ -170,9 +177,9 @@ class ExportConverter:
 
 
 def collapse_export_paths(paths: Sequence[Path]) -> list[Path]:
-    """Replace the paths of an export's entries by their folder, if all entries are named. Blocking.
+    """Replace the paths of an unpacked export's files by their folder, if `paths` has them all. Blocking.
 
-    That happens with `*` in a shell, or with drag and drop.
+    Such a list comes from `*` in a shell, or from drag and drop.
     """
     named_paths = set(paths)
 

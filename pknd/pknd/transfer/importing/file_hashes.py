@@ -1,4 +1,7 @@
-"""Hashes by which a kept-back file is recognised later: of its path, identity and content."""
+"""Hashes of a file's path, inode and content.
+
+They serve to recognise a kept-back file later: one that must not be shared without the user's approval.
+"""
 
 from __future__ import annotations
 
@@ -16,23 +19,23 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.kept_back import HASH_BYTES, Extent, KeptBackFile, Reason, hash_path
 
 MAX_HASHED_BYTES = 1024 * 1024
-"""A larger file is recognised by its size and this much of its beginning."""
+"""The most bytes of a file to hash. A larger file is recognised by its size and its beginning."""
 _AUDIENCE_FIELD = re.compile(rb"audience\W++(?!private)", re.IGNORECASE)
 _FRONT_MATTER_BYTES = 8 * 1024
 _BLANK_BYTES = b" \t\r\n\0\xef\xbb\xbf\xff\xfe"
 
 
 class FileHashes(NamedTuple):
-    """Hashes that identify a file or folder.
-
-    `identity` survives a renaming. `state` changes with the file's path, size, times or inode.
-    """
+    """Hashes that identify a file or folder."""
 
     path_hash: bytes
     identity: bytes | None
+    """A hash of the inode and the birth time, which stays the same when the file is renamed."""
     state: bytes
+    """A hash that changes with the file's path, size, times or inode."""
     content: bytes
     states_audience: bool
+    """Whether the file's front matter may name an audience other than private."""
     file_stat: os.stat_result
 
     def to_kept_back_row(
@@ -54,7 +57,10 @@ class FileHashes(NamedTuple):
         )
 
     def is_older_than(self, row: KeptBackFile) -> bool:
-        """Tell whether this file had its content before the row's file, as a note has before its backup."""
+        """Tell whether this file got its content earlier than the kept-back file of `row` did.
+
+        For example, a note is older than its backup copy.
+        """
         return max(self.file_stat.st_mtime_ns, self.file_stat.st_ctime_ns) < row.written
 
 
@@ -99,9 +105,10 @@ def read_file_head(path: Path | str) -> bytes:
 
 
 def hash_identity(path: Path | str, file_stat: os.stat_result) -> bytes | None:
-    """Hash a file's inode and birth time, which survive a renaming. Return None if it has no inode.
+    """Hash a file's inode and birth time, which survive a renaming. Return None if the file has no inode.
 
-    The inode alone would not do, since inodes are reused. Device numbers change, so they are left out.
+    The inode alone is not enough, since inodes are reused. The device number is left out, since it can
+    change.
     """
     if not file_stat.st_ino:
         return None

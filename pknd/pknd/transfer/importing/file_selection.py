@@ -14,27 +14,31 @@ from pknd.formats.capture.files.reading import format_path
 
 @value_class
 class SelectedFiles:
-    """Files of a followed folder that an earlier walk found. An import takes them without walking again.
-
-    A file gets `default_audience` if nothing states another one. With `keeps_audience`, an item keeps its
-    audience unless the file states one, whatever the request asks for. `renamed` has the earlier paths of
-    files. `postponed_paths` is called after all files are read, and names the files to leave for the next
-    import.
-    """
+    """Files of a followed folder that a scan has already found, so that the import need not search again."""
 
     files: Sequence[FoundFile]
     default_audience: str
+    """The audience of a file for which nothing else states one."""
     keeps_audience: bool = False
+    """If true, an item keeps its audience unless its file states one, whatever the request asks for."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
+    """The earlier path of each renamed file, by its new path."""
     postponed_paths: Callable[[], Container[str]] = frozenset
+    """Callback that names the files to leave for the next import. It is called after all files are read."""
     left_out: Sequence[FoundFile] = ()
     """Ignored files and folders that are not among `files`."""
     maybe_renamed: Container[Path] = ()
-    """New files that may be renamed notes for fewer readers. They stay private unless they state readers."""
+    """New files that may be renamed copies of notes that had fewer readers.
+
+    Such a file stays private unless it states an audience.
+    """
     moves: Mapping[Path, Path] = field(default_factory=dict)
-    """Earlier paths of moved texts, where another file has the old path or had the new one."""
+    """Maps the new path of each moved text to its old path, as when two files swap names.
+
+    It has only the moves where another file has the old path now, or had the new path before.
+    """
     allowed: Sequence[Path] = ()
-    """Kept-back files and folders that the user has agreed to share."""
+    """Files and folders that waited for the user's approval, and that the user has now agreed to share."""
 
 
 def walk_request(request: ImportRequest) -> Iterator[FoundFile]:
@@ -53,7 +57,7 @@ def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:
 
 
 def waiting_folders(found_files: Iterable[FoundFile]) -> list[FileNote]:
-    """List the folders that are kept back as a whole, until the user agrees to share them."""
+    """List the folders whose whole contents are not shared until the user approves."""
     return [
         FileNote(format_path(folder.path), folder.skip_reason or "")
         for folder in found_files

@@ -1,7 +1,9 @@
-"""Planning of the folder that each imported file gets in the tree.
+"""Planning of the folder that each imported file gets in pkn's folder tree.
 
-A file's path is relative to its import root: the outermost folder that was imported for its readers. An item
-follows its file when that moves, and otherwise stays where people have put it.
+A file's folder in the tree mirrors its path below its import root. The import root is the outermost folder on
+disk that was imported for the file's readers.
+
+When a file moves on disk, its item moves too. The item of an unmoved file stays where people have put it.
 """
 
 from __future__ import annotations
@@ -40,19 +42,18 @@ from pknd.storage.store.sources.source_files import Source, source_paths_below
 from pknd.transfer.importing.scan import ImportScan
 
 _PlanGroups = Mapping[tuple[Path, str], Mapping[int, FilePlan]]
-"""Plans by their folder on the disk and their audience."""
+"""Plans of files, grouped by (folder on disk, audience), and then by file number."""
 
 
 class ImportRoot(NamedTuple):
-    """Settings of a folder on the disk that was imported for `audience`.
-
-    `destination` is its folder in the tree. `shares_names` says whether readers see the names of its
-    subfolders.
-    """
+    """The stored settings of a folder on disk that was imported."""
 
     shares_names: bool
+    """Whether readers see the names of the subfolders."""
     audience: str
+    """The audience that the folder was imported for."""
     destination: str
+    """The folder in pkn's tree that the files go to."""
 
 
 def get_import_root(db: sqlite3.Connection, path: Path) -> ImportRoot | None:
@@ -75,22 +76,28 @@ def _root_setting(path: Path) -> Setting[Any]:
 
 @dataclass(slots=True)
 class FolderPlan:
-    """The tree folders that the files of one import get.
-
-    `paths` is for the files to write, by number, and `moves` for the items of unchanged files.
-    `shared_folders` are the paths that other people see. `without_folder_names` has the files whose folder
-    names the user has declined to share.
-
-    `awaiting_consent` and `name_clashes` become the fields "unasked" and "doubled" of `ImportSummary`.
-    """
+    """The folders in pkn's tree that the files of one import go to."""
 
     paths: dict[int, str] = field(default_factory=dict)
+    """The folder of each file that will be written, by file number."""
     moves: dict[Cid, str] = field(default_factory=dict)
+    """The new folder of each item that must move although its file is unchanged."""
     roots: dict[Path, ImportRoot] = field(default_factory=dict)
+    """The settings to store for the imported folders, by their paths on disk."""
     shared_folders: set[str] = field(default_factory=set)
+    """The folders whose paths other people will see."""
     without_folder_names: set[int] = field(default_factory=set)
+    """The numbers of the files whose folder names the user has declined to share."""
     awaiting_consent: list[str] = field(default_factory=list)
+    """Imported folders whose subfolders' names are shared only once the user agrees.
+
+    They become `ImportSummary.unasked`.
+    """
     name_clashes: list[FileNote] = field(default_factory=list)
+    """New files whose folder in the team already has an item of that name.
+
+    They become `ImportSummary.doubled`.
+    """
     notes: list[FileNote] = field(default_factory=list)
 
     def save_roots(self, db: sqlite3.Connection) -> None:
@@ -190,9 +197,9 @@ class FolderPlanner:
                 )
 
     def _would_reveal_name(self, root: Path, folder: Path, audience: str) -> bool:
-        """Tell whether following a private folder would share a new subfolder name.
+        """Tell whether an automatic import from a private folder would reveal a subfolder's name to others.
 
-        No user reads the plan of a followed folder's import.
+        That must not happen, because no user reviews the plan when a followed folder is imported.
         """
         import_root = self._stored_root(root)
         if (
@@ -215,7 +222,10 @@ class FolderPlanner:
         }
 
     def _find_root(self, folder: Path, audience: str, *, before_import: bool = False) -> Path | None:
-        """Find the import root of a folder: the current one, or with `before_import` the previous one."""
+        """Find the import root of a folder on disk: the outermost folder that is imported for `audience`.
+
+        With `before_import`, find the root that applied before this import.
+        """
         if (export := _outermost_root(folder, self._exports)) is not None:
             return None if before_import else export
         request = self._request
@@ -235,7 +245,7 @@ class FolderPlanner:
         return None
 
     def _choose_destination(self, root: Path, groups: _PlanGroups) -> str | None:
-        """Choose where an imported folder lies in the tree; None if its files get no paths."""
+        """Choose the folder in the tree for an imported folder. Return None if its files get no folder."""
         export = self._exports.get(root)
         if export is not None and export.format.entry_noun == "bookmark":
             return self._requested_folder
@@ -272,7 +282,7 @@ class FolderPlanner:
     def _was_imported_flat(self, root: Path, groups: _PlanGroups) -> bool:
         """Tell whether a folder was imported before without the names of its subfolders.
 
-        A single file at its top does not count, since it may have been published by itself.
+        One earlier file directly in the folder proves nothing, since that file may have been published alone.
         """
         earlier = [
             (folder, self._current_folder(plan.source.item))
@@ -292,9 +302,9 @@ class FolderPlanner:
         return bool(inner) and all(_strip_folders(path, [folder.name]) is None for folder, path in inner)
 
     def _infer_destination(self, root: Path, groups: _PlanGroups) -> str:
-        """Infer a root's tree folder from where most of its files' items are.
+        """Infer an imported folder's destination in the tree from where most of its files' items lie.
 
-        They were imported on another machine, or from another path.
+        Such items exist if the files were imported before on another machine, or from another path.
         """
         audiences = {audience for _, audience in groups}
         destination_counts = Counter(
@@ -324,7 +334,10 @@ class FolderPlanner:
         root: Path | None = None,
         flat_folder: str | None = None,
     ) -> None:
-        """Plan the files of one folder. `flat_folder` is where they went while its name was not shared."""
+        """Assign the tree folder `path` to the files of one folder on disk.
+
+        `flat_folder` is where these files were put earlier, while their folder's name was not shared.
+        """
         folder_plan = self._folder_plan
         owners_by_name = cache(partial(self._owners_by_name, path, audience))
         for number, plan in group.items():
@@ -354,7 +367,10 @@ class FolderPlanner:
         root: Path | None,
         flat_folder: str | None,
     ) -> bool:
-        """Tell whether the item of an already imported file must move to `path`. A person's move stays."""
+        """Tell whether the item of an already imported file must move to `path`.
+
+        A move that a person has made by hand is not undone.
+        """
         item = source.item
         file = source.path
         current_folder = self._current_folder(item)
@@ -406,7 +422,7 @@ class FolderPlanner:
         }
 
     def _fit_path(self, folder: Path, destination: str, subfolders: Sequence[str]) -> str:
-        """Append the names of subfolders to `destination`, as far as a record's path can hold them."""
+        """Append the names of subfolders to `destination`, and stop before the path becomes invalid."""
         path = destination
         for name in subfolders:
             longer = typed_path(f"{path}/{UNFIT.sub('-', name)}")
@@ -428,7 +444,7 @@ def folder_history(db: sqlite3.Connection, item: Cid) -> set[str]:
 
 
 def _strip_folders(path: str | None, folder_names: Sequence[str]) -> str | None:
-    """Take folders off the end of a path; None if it does not end with them."""
+    """Remove the given folder names from the end of a path. Return None if the path ends differently."""
     end = typed_path("/".join(folder_names)).rstrip("/")
     return path.removesuffix(end) or TOP if path and path.endswith(end) else None
 

@@ -19,7 +19,10 @@ _MIN_SHARED_NAMES = 3
 
 
 class _KnownWiki(NamedTuple):
-    """A remembered wiki. Its path and file names are hashed, since none may remain after a retraction."""
+    """A wiki whose former web addresses are remembered.
+
+    Its path and file names are stored as hashes, since no name may remain after its item is retracted.
+    """
 
     path: str
     audience: str | None
@@ -30,7 +33,8 @@ class _KnownWiki(NamedTuple):
 class FormerAddresses:
     """Lookup of a wiki's former web addresses. All methods block.
 
-    It returns `new_addresses` if the user gave any for this import, or else those that were given before.
+    If the user gave `new_addresses` for this import, a lookup returns these. If not, it returns the addresses
+    that the user gave for an earlier import of the same wiki.
     """
 
     def __init__(
@@ -45,7 +49,11 @@ class FormerAddresses:
         self.has_changed = False
 
     def for_folder(self, root: Path, stable_path: Path) -> list[str]:
-        """Return the addresses of an imported folder, and remember new ones under its `stable_path`."""
+        """Return the former web addresses of the wiki in an imported folder.
+
+        Newly given addresses are remembered under `stable_path`, which identifies the folder from one import
+        to the next.
+        """
         if not self._new_addresses and not self._known_wikis:
             return []
         name_hashes = [_hash(name) for name in sorted(list_folder_names(root))[:_MAX_NAMES]]
@@ -75,9 +83,10 @@ class FormerAddresses:
         return match.addresses if (match := next(same_path, None) or next(similar, None)) else []
 
     def for_export(self, program: str) -> list[str]:
-        """Return the addresses of the wiki that `program` exports for this audience.
+        """Return the former web addresses of a wiki that was exported by `program`.
 
-        The export's file name is not used, since each export has a different one.
+        The wiki is identified by the program and the import's audience. The export's file name is not used,
+        since each export has a different one.
         """
         stable_path = EXPORTS_ROOT / program / (self._audience or "")
         return self.for_folder(stable_path, stable_path)

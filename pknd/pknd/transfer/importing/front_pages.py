@@ -1,6 +1,7 @@
 """Pages with subpages: an imported `X.md` beside `X/` becomes the front page of that folder.
 
-The page is imported where its file lies, and then moved. So other copies of the file still find its item.
+The page is first imported into the folder where its file lies, and only then moved into `X/`. That way, an
+import of another copy of the file still finds the same item.
 """
 
 from __future__ import annotations
@@ -90,7 +91,11 @@ def _pages_beside_folders(db: sqlite3.Connection, scan: ImportScan) -> Iterator[
 
 
 def _has_front_page(reader: TreeReader, folder: str) -> bool:
-    """Tell whether a folder has its own front page. Below a page, "Home" is a subpage like any other."""
+    """Tell whether a folder already has a front page.
+
+    A page that is the front page only because it is named "Home" does not count. Below another page, "Home"
+    is an ordinary subpage.
+    """
     front = reader.front_page(folder)
     return front is not None and (
         front.rank == FRONT_PAGE_RANK or Path(front.name or "").stem.lower() != "home"

@@ -89,22 +89,24 @@ _WITHDRAWN_REASON = (
 
 @dataclass(slots=True)
 class _ImportPlan:
-    """Plan of an import: what happens to each file, by its number.
-
-    `to_relink` lists the unchanged files whose versions may lack a link. `old_paths` has the earlier paths of
-    renamed files.
-    """
+    """Plan of an import: what happens to each file. Files are identified by their numbers in the scan."""
 
     to_write: dict[int, FilePlan] = field(default_factory=dict)
     unchanged: dict[int, FilePlan] = field(default_factory=dict)
     to_relink: list[int] = field(default_factory=list)
+    """Unchanged files whose published versions may lack a link."""
     skipped: list[FileNote] = field(default_factory=list)
     left_items: dict[int, LeftItem] = field(default_factory=dict)
+    """The old items that stay behind because their files get another audience."""
     old_paths: set[Path] = field(default_factory=set)
+    """The earlier paths of renamed files."""
     folder_plan: FolderPlan = field(default_factory=FolderPlan)
     doubted: list[SourceFile] = field(default_factory=list)
+    """Files that look new, but that the user may have retracted or kept private before."""
     continued: dict[int, FileNote] = field(default_factory=dict)
+    """Unknown files that were matched to existing items, each with the name of the item's owner."""
     unconfirmed: list[FileNote] = field(default_factory=list)
+    """Files that match an existing item, but become new items since the user has not confirmed the match."""
 
     def add(self, number: int, plan: FilePlan, *, again: bool) -> None:
         """Record a file as unchanged, skipped or to be written. Its plan replaces any earlier one."""
@@ -156,10 +158,10 @@ class Importer:
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import the files of a request. Yield progress events, and the summary last.
 
-        Other programs' exports are converted first. Then all files are read, and only then written. The files
-        in `unreadable_paths` are left for a later import.
+        Other programs' exports are converted first. Then all files are read, before any item is written. The
+        files in `unreadable_paths` are left for a later import.
 
-        One import writes at a time, since two could make two items of one file.
+        Only one import writes at a time, since concurrent imports could turn one file into two items.
         """
         async with (
             nullcontext() if request.dry_run else self._write_lock,
@@ -547,7 +549,10 @@ class Importer:
         return import_plan
 
     async def _move_items(self, folder_plan: FolderPlan) -> AsyncGenerator[Progress, None]:
-        """Move the items of unchanged files to their new folders, while their old paths are still stored."""
+        """Move the items of unchanged files to their new folders.
+
+        This must happen while the database still has the files' old paths.
+        """
         async for step in move_to_folders(self._env.store, self._publisher, folder_plan.moves):
             if isinstance(step, Progress):
                 yield step
@@ -559,7 +564,10 @@ class Importer:
     async def _mark_standalone(
         self, scan: ImportScan, named_paths: Container[Path], stored: Iterable[int]
     ) -> None:
-        """Mark as standalone the pictures and documents that the user named, if no note embeds them."""
+        """Mark the pictures and documents that the user named explicitly as standalone, not attachments.
+
+        Files that a note embeds are not marked.
+        """
         files = (scan.files[number] for number in stored)
         paths = [
             scanned.file.path
@@ -615,7 +623,7 @@ def _skip_postponed(scan: ImportScan, selection: SelectedFiles) -> None:
 
 
 def _relocated_sources(scan: ImportScan) -> list[tuple[Source, Path]]:
-    """List the sources of the texts that have moved to another file, each with its new path."""
+    """List the texts that have moved to another file, as pairs of stored `Source` and new path."""
     moved = (file for file in scan.files.values() if file.file.path in scan.moves) if scan.moves else ()
     return [(file.source, file.file.path) for file in moved if file.source is not None]
 
@@ -630,7 +638,7 @@ def _with_canonical_paths(request: ImportRequest) -> ImportRequest:
 
 
 def _repeats_caution(note: FileNote, cautions: Sequence[FileNote]) -> bool:
-    """Tell whether an attached original repeats the warning of its page."""
+    """Tell whether a warning about a page's attached original document repeats a warning about the page."""
     return any(
         note.note == caution.note and Path(note.path).name == Path(caution.path).name for caution in cautions
     )

@@ -1,4 +1,7 @@
-"""Matching of an import's unknown files to a circle's items, such as those of a colleague who has left."""
+"""Matching of files that this computer has never imported to a team's existing items.
+
+For example, a colleague who has since left may have imported the same files.
+"""
 
 from __future__ import annotations
 
@@ -39,21 +42,19 @@ from pknd.transfer.importing.scan import ImportScan
 
 _YOU = "you"
 _MAX_BOILERPLATE_PAGES = 10
-"""Two unrelated projects may have this many equal pages, such as a licence and a code of conduct."""
+"""The most identical pages that two unrelated projects may have, such as a licence and a code of conduct."""
 
 
 @dataclass(slots=True)
 class ItemMatches:
-    """Result of matching unknown files to existing items.
-
-    `matched` maps file numbers to notes that name the owners of their items.
-    """
+    """Result of matching unknown files to existing items."""
 
     matched: dict[int, FileNote] = field(default_factory=dict)
+    """The matched files by number, each with the name of its item's owner."""
     unconfirmed: list[FileNote] = field(default_factory=list)
     """Matching files that become new items, because the user has not confirmed the match."""
     blocked: dict[int, Notice] = field(default_factory=dict)
-    """Files that could bring back erased words or a moved page, with the reason."""
+    """Files that are skipped because they could bring back erased text or a moved page, with the reason."""
 
 
 def match_existing_items(
@@ -66,7 +67,7 @@ def match_existing_items(
     confirmed: bool,
     again: bool,
 ) -> ItemMatches:
-    """Match unknown files to existing items, and set their sources in `scan`. Blocking.
+    """Match unknown files to existing items, and record each file's item in `scan`. Blocking.
 
     The caller must plan the matched files again.
     """
@@ -132,7 +133,11 @@ def match_existing_items(
 def _find_renamed(
     scan: ImportScan, files: Mapping[int, tuple[str, str]], erased: Mapping[str, set[bytes]]
 ) -> Iterator[int]:
-    """Yield the numbers of the files whose titles are among the `erased` names of their folders."""
+    """Yield the numbers of the files that may be renamed copies of closed or partly erased pages.
+
+    A file matches if it has the title of such a page, and goes into the same folder. `erased` has the hashed
+    titles and names of those pages, by folder.
+    """
     for number, (folder, _) in files.items():
         if folder in erased and not scan.files[number].is_attachment:
             # The writer reads a bad file again, and reports it.
@@ -202,7 +207,7 @@ def keep_current_folders(folder_plan: FolderPlan, continued: Mapping[int, FileNo
 def _group_unknown_files(
     scan: ImportScan, plans: Mapping[int, FilePlan], folder_plan: FolderPlan
 ) -> dict[str, dict[int, tuple[str, str]]]:
-    """Group the files that have no item by audience, as {file number: (folder, name)}."""
+    """Group the files that have no item yet. Return {audience: {file number: (folder, name)}}."""
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
     is_upload = _is_upload(scan)
     for number, plan in plans.items():

@@ -1,4 +1,8 @@
-"""Check for files that were kept back before, and are shared only with consent (docs/importing.md)."""
+"""Check for kept-back files, which are shared only with the user's consent (docs/importing.md).
+
+A file is kept back if it matches a file that was ignored before, held a secret, or had fewer readers. A
+database table remembers those earlier files.
+"""
 
 from __future__ import annotations
 
@@ -45,22 +49,24 @@ _ITEM_REASONS = (Reason.NARROWER, Reason.TWIN)
 
 @dataclass(slots=True)
 class _MatchingRows:
-    """The kept-back rows that match one file: `rows` of files, and the rows of the `folders` above it."""
+    """The rows in the table of kept-back files that match one file."""
 
     rows: list[KeptBackFile] = field(default_factory=list)
+    """The matching rows for single files."""
     folders: list[tuple[Path, KeptBackFile]] = field(default_factory=list)
+    """The rows for the folders above the file, each with the folder's path."""
 
 
 class KeptBackCheck:
-    """Check of one import's files against the table of kept-back files.
+    """Check of one import's files against the table of files that need consent to be shared.
 
-    Its public methods block, and must be called in the order in which they are defined.
+    The public methods block, and must be called in the order in which they are defined.
     """
 
     def __init__(self, scan: ImportScan, request: ImportRequest, selection: SelectedFiles | None) -> None:
         self.kept_back: list[FileNote] = []
         self.shared_by_script: list[FileNote] = []
-        """Notes on the kept-back files that a script shares without the user's consent."""
+        """Warnings about the files that need consent, but are shared because a script started the import."""
         self._scan = scan
         self._request = request
         self._selection = selection
@@ -77,7 +83,10 @@ class KeptBackCheck:
         )
 
     def look_up_files(self, db: sqlite3.Connection) -> None:
-        """Find each file's kept-back rows. Call it right after the files are read, since they may change."""
+        """Find the table's rows that match each file.
+
+        Call this right after the files are read, since the files may change on disk.
+        """
         has_rows = has_kept_back_files(db)
         has_items = has_sources(db)
         for number, scanned in self._files_on_disk() if has_rows or has_items else ():
@@ -94,11 +103,17 @@ class KeptBackCheck:
                 self._matches[number] = match
 
     def check_notes(self, db: sqlite3.Connection) -> None:
-        """Decide which notes to keep back. For its pictures, a kept-back note counts as a private one."""
+        """Decide which notes must wait for the user's consent.
+
+        When the audience of a picture is decided, such a note counts as a private note that embeds it.
+        """
         self._check_files(db, attachments=False)
 
     def check_attachments(self, db: sqlite3.Connection) -> None:
-        """Decide which attachments to keep back. Their audiences are known only once links are resolved."""
+        """Decide which attachments must wait for the user's consent.
+
+        Call this after links are resolved, since only then are the attachments' audiences known.
+        """
         self._check_files(db, attachments=True)
         for number, scanned in self._scan.files.items():
             if not scanned.is_kept_back:
@@ -126,7 +141,10 @@ class KeptBackCheck:
         )
 
     def _narrower_item_rows(self, db: sqlite3.Connection, scanned: ScannedFile) -> Iterator[KeptBackFile]:
-        """Yield a row for each item that has this file's text or had its path, and may have fewer readers."""
+        """Yield a temporary row for each item that this file may expose to more readers.
+
+        Such an item has the same text as the file, or was published from the file's path.
+        """
         content = scanned.file.content
         if scanned.source is not None and scanned.source.file.content == content:
             return
@@ -201,9 +219,10 @@ class KeptBackCheck:
         return is_stated and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
     def _allow_for_script(self, scanned: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
-        """Tell whether a script may share a kept-back file, and if so add a warning.
+        """Allow a file without consent if a script started the import. Return whether it is allowed.
 
-        A script may share all that it always could, except the text of a private item.
+        Scripts may still share all files that they could in earlier releases, except for the text of a
+        private item. Each file that is allowed this way gets a warning.
         """
         is_script = (
             self._selection is None and self._request.share_kept is None and not self._request.as_followed
@@ -252,7 +271,10 @@ def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:
 def find_kept_back_rows(
     db: sqlite3.Connection, hashes: FileHashes, body_digest: bytes = b"", *, is_new: bool
 ) -> list[KeptBackFile]:
-    """Find the kept-back rows that match a file. `body_digest` is of its text without front matter."""
+    """Find the rows in the table of kept-back files that match a file.
+
+    `body_digest` is the digest of the file's text without its front matter.
+    """
     rows = []
     for row in find_kept_back(
         db, hashes.path_hash, hashes.identity, hashes.content, body_digest if hashes.content else b""
@@ -273,9 +295,10 @@ def find_kept_back_rows(
 
 
 def build_lasting_row(hashes: FileHashes, causes: Iterable[KeptBackFile]) -> KeptBackFile | None:
-    """Build the row that keeps a file back even after it is edited or renamed.
+    """Build a row for a file that needs consent, so that it still does after an edit or a renaming.
 
-    Return None if only templates are the cause.
+    `causes` are the rows that the file matched. Return None if all of them are ignored templates, whose
+    copies are meant to be filled in.
     """
     lasting = [row for row in causes if row.reason != Reason.TEMPLATE]
     if not lasting:

@@ -1,4 +1,7 @@
-"""Rows for the table of kept-back files, built from what a walk has left out. All functions block."""
+"""Database rows that remember the files which an import has left out, such as ignored files.
+
+The rows keep these files back: a later import shares them only with the user's consent. All functions block.
+"""
 
 from __future__ import annotations
 
@@ -31,19 +34,23 @@ from pknd.storage.store.store import Store
 from pknd.transfer.importing.file_hashes import hash_file, hash_state
 
 MAX_FOLDER_ENTRIES = 5000
-"""Limit on the entries of ignored folders to remember one by one. Further folders are remembered whole."""
+"""The most files and subfolders within ignored folders to remember one by one.
+
+An ignored folder that exceeds the limit is remembered only as a whole.
+"""
 MAX_SINGLE_FILES = 100_000
-"""Limit on the single ignored files to remember. Beyond it, the folders that they lie in are remembered."""
+"""The most individually ignored files to remember. For any further files, their folders are remembered."""
 MAX_SINGLE_FILES_READ = 5000
-"""This many of the single files are also remembered by their content, notes first."""
+"""The most individually ignored files whose content is hashed and remembered too. Notes have priority."""
 
 
 class RememberedPath(NamedTuple):
-    """File or folder to remember."""
+    """A file or folder that an import left out, and that is to be remembered in the database."""
 
     path: str
     reason: Reason
     extent: Extent = Extent.FILE
+    """Whether the path is a file, a folder whose files are remembered too, or a folder as a whole."""
     read_content: bool = False
 
 
@@ -57,7 +64,7 @@ class _Listing:
 
 
 def single_files_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
-    """List the single files that a walk has left out."""
+    """List the files that were left out individually, rather than as part of an ignored folder."""
     files = [file for file in left_out if file.remember_as is ExclusionScope.FILE]
     files.sort(key=lambda file: not (file.is_secret or _is_note(file.path.name)))
     entries = [
@@ -69,7 +76,7 @@ def single_files_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPa
 
 
 def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
-    """List the folders that a walk has left out, with the files of the small ones."""
+    """List the folders that were left out. For small folders, list their files too."""
     entries: list[RememberedPath] = []
     listings: list[_Listing] = []
     for folder in left_out:
@@ -91,7 +98,7 @@ def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
 
 
 def build_kept_back_rows(store: Store, entries: Sequence[RememberedPath]) -> list[KeptBackFile]:
-    """Build kept-back rows for the entries that the table lacks, or that have changed since."""
+    """Build rows for those `entries` that are not stored yet, or that have changed since they were stored."""
     if not entries:
         return []
     entries = [*entries, *store.read_blocking(lambda db: list(_published_in_trees(db, entries)))]
@@ -119,7 +126,10 @@ def _is_unchanged(entry: RememberedPath, path_hash: bytes, stored_states: set[ob
 def _published_in_trees(
     db: sqlite3.Connection, entries: Iterable[RememberedPath]
 ) -> Iterator[RememberedPath]:
-    """List the published files in whole trees. Their folder's row holds back only new files."""
+    """List the already published files inside the folders that are remembered as a whole.
+
+    These files need rows of their own, since a folder's row holds back only new files.
+    """
     for entry in entries:
         if entry.extent is Extent.TREE:
             yield from (
@@ -129,14 +139,17 @@ def _published_in_trees(
 
 
 def _without_shared_content(db: sqlite3.Connection, row: KeptBackFile) -> KeptBackFile:
-    """Clear a row's content hash if other people have that content, as with a shared note's backup."""
+    """Clear a row's content hash if that content is already shared with other people.
+
+    An example is the ignored backup of a shared note.
+    """
     duplicates = sources_with_content(db, row.content) if row.content else ()
     is_shared = any(audience_of_source(db, duplicate) not in (None, PRIVATE) for duplicate in duplicates)
     return row._replace(content=b"") if is_shared else row
 
 
 def _list_folder(root: RememberedPath) -> _Listing | None:
-    """List an ignored folder; None if it is too large."""
+    """List all files and folders within an ignored folder. Return None if there are too many."""
     listing = _Listing(root)
     pending = [root]
     while pending:

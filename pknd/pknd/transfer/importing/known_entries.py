@@ -1,8 +1,10 @@
-"""Matching of an export's entries that have no ids to the user's existing items.
+"""Matching of exported bookmarks and notes to the user's existing items, for exports without ids.
 
-A bookmark is matched by its URL. A note is matched by the second of its creation. Other notes may share that,
-so two of three must agree as well: title, notebook, and most words of the beginning. In doubt there are two
-items, which loses nothing.
+A bookmark is matched by its URL. A note is matched by its creation time, to the second. Several notes may
+have the same time, so two of these three must agree as well: the title, the notebook, and most words of the
+text's beginning.
+
+In doubt the import creates a second item, so that nothing is lost.
 """
 
 from __future__ import annotations
@@ -27,7 +29,11 @@ from pknd.transfer.importing.converted_exports import ConvertedExport
 from pknd.transfer.importing.vault_folders import nested_tag
 
 _MAX_COMPARED_TITLES = 50
-"""A program may create thousands of notes in one second. Above this limit, only equal titles are compared."""
+"""The most distinct titles from one second of creation time among which a note is matched loosely.
+
+A program may create thousands of notes in one second. Above this limit, only notes with equal titles are
+compared.
+"""
 
 
 class KnownBookmarks:
@@ -38,9 +44,10 @@ class KnownBookmarks:
         self._by_address: dict[str, Record] | None = None
 
     def claim_match(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
-        """Return the source of the existing bookmark with this URL. Each bookmark matches only once.
+        """Match a file to the user's existing bookmark with the same URL.
 
-        The bookmark counts as unchanged if the export adds nothing to it.
+        Return a `Source` that pairs the file with that bookmark, or None. Each existing bookmark is matched
+        only once. The bookmark counts as unchanged if the export adds nothing to it.
         """
         if parsed.kind is not ItemKind.BOOKMARK or parsed.url is None:
             return None
@@ -72,6 +79,8 @@ class KnownBookmarks:
 
 @value_class
 class _EarlierNote:
+    """A note that was imported from an earlier export of the same program."""
+
     key: str
     title: str
     tags: tuple[str, ...]
@@ -79,7 +88,10 @@ class _EarlierNote:
 
 
 def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport]) -> None:
-    """Give each note of an export the key of the item that it matches, or else a key that no item has."""
+    """Assign each exported note its key, which identifies the note from one import to the next.
+
+    A note that matches an existing item gets that item's key. Any other note gets an unused key.
+    """
     for export_root in {export.stable_root for export in exports if not export.format.has_ids}:
         earlier, used_keys = _load_earlier_notes(db, export_root)
         notes = [
@@ -111,7 +123,10 @@ def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport])
 def _load_earlier_notes(
     db: sqlite3.Connection, export_root: Path
 ) -> tuple[dict[int | None, dict[str, list[_EarlierNote]]], set[str]]:
-    """Load a program's earlier imported notes, grouped by creation second and title, and their keys."""
+    """Load the notes that were imported from earlier exports of one program.
+
+    Return the notes, grouped by second of creation and then by title, and the set of their keys.
+    """
     notes_by_second: dict[int | None, dict[str, list[_EarlierNote]]] = defaultdict(dict)
     keys = set()
     for source in sources_below(db, export_root):
@@ -156,7 +171,7 @@ def _to_seconds(time_ms: int | None) -> int | None:
 
 
 def _normalise_title(title: str) -> str:
-    """Reduce a title to what stays of it when it is cleaned and cut for a record."""
+    """Reduce a title to its first words, so that it equals the cleaned and shortened title in a record."""
     return " ".join(re.findall(r"\w+", title))[:60]
 
 

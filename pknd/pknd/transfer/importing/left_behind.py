@@ -1,7 +1,7 @@
-"""The old items that remain when a file's audience changes.
+"""The old items that remain when a file's audience changes, and the file becomes a new item.
 
-If no reader loses access, the old item ends with a redirect notice. If its audience is too wide, each import
-reports it until it is retracted.
+If no reader loses access, the old item is closed with a redirect to the new item. If the old item has readers
+that the file no longer allows, each import reports the item until the user retracts it.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ _NOBODY = "nobody"
 def find_replaced_versions(
     db: sqlite3.Connection, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> dict[int, StoredRecord]:
-    """Find the current versions of the old items that can end with a redirect, by file number.
+    """Find the old items that can be closed with a redirect. Return their current versions by file number.
 
-    No reader may lose access to such an item, and it must have no edit that its file lacks.
+    An old item qualifies if none of its readers loses access, and if it has no edit that the file lacks.
     """
     versions = {}
     for number, plan in plans.items():
@@ -67,7 +67,7 @@ def find_replaced_versions(
 async def publish_redirects(
     store: Store, publisher: Publisher, replaced: list[tuple[FilePlan, StoredRecord]]
 ) -> AsyncGenerator[Progress, None]:
-    """End old items with redirect notices to the new items of their files, which must be stored already."""
+    """Close each old item with a redirect to its file's new item. The new items must be stored already."""
 
     async def write_batch(offset: int) -> None:
         await publisher.publish(
@@ -91,7 +91,10 @@ def _draft_redirects(
 
 
 def describe_left_item(left_item: LeftItem, people: PeopleView, *, moves: bool = False) -> LeftItem:
-    """Complete an old item for the summary: label both audiences as the user types them, and compare them."""
+    """Prepare a file's old item for the import's summary.
+
+    Replace the old and the new audience by the names that the user types, and note which audience is wider.
+    """
     new_audience = PRIVATE if left_item.now == _NOBODY else left_item.now
     return replace(
         left_item,
@@ -120,9 +123,10 @@ def with_overshared_items(
 async def report_overshared_items(
     store: Store, summary: ImportSummary, roots: Iterable[str], people: PeopleView
 ) -> ImportSummary:
-    """Complete a summary as `with_overshared_items` does, and add the shared items of newly ignored files.
+    """Add to a summary the items that have more readers than their files now allow.
 
-    Each of the latter is reported only once.
+    Besides those of `with_overshared_items`, these are the shared items whose files are newly ignored. An
+    item of a newly ignored file is reported only once.
     """
     paths = [Path(file.path) for file in summary.ignored if file.corrected]
     unreported = await store.read(
@@ -135,7 +139,7 @@ async def report_overshared_items(
 
 
 def mark_reported(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
-    """Record that the user was told of these still shared items of ignored files."""
+    """Record that the user was told that these items are still shared, although their files are ignored."""
     for left_item in items:
         IGNORED_ITEM.of(left_item.id).put(db, b"")
 
@@ -166,7 +170,7 @@ def _is_overshared(
 def find_still_shared(
     db: sqlite3.Connection, paths: Iterable[Path], people: PeopleView, *, only_unreported: bool = False
 ) -> list[LeftItem]:
-    """List the items that are still shared from files and folders that imports now leave out."""
+    """List the items that are still shared, although imports now leave out their files in `paths`."""
     left_items = []
     for path in paths:
         file_source = source_at(db, path)

@@ -23,9 +23,11 @@ def find_missing_files(
 ) -> tuple[list[GoneFile], list[FileNote]]:
     """Return the items whose files below `roots` are missing, and notices about empty roots. Blocking.
 
-    `present` has the files that exist, and `renamed` the old paths of those that were recognised under
-    another name. A root that is no longer a folder is skipped. A root without any files only gets a notice,
-    since its volume may be unmounted.
+    `present` has the files that exist. `renamed` has the old paths of the files that were recognised under a
+    new name.
+
+    A root that is no longer a folder is skipped. A root without any files only gets a notice, since its drive
+    may be unmounted.
     """
     missing_sources: list[Source] = []
     notes: list[FileNote] = []
@@ -62,7 +64,7 @@ _EMPTY_FOLDER_NOTICE = (
 
 
 def _is_missing(path: Path) -> bool:
-    """Tell whether a file is certainly missing; an unreadable folder may still have it."""
+    """Tell whether a file is certainly missing. A file in an unreadable folder does not count as missing."""
     try:
         os.lstat(path)
     except (FileNotFoundError, NotADirectoryError):
@@ -73,7 +75,10 @@ def _is_missing(path: Path) -> bool:
 
 
 def _items_without_files(db: sqlite3.Connection, missing_sources: Sequence[Source]) -> list[GoneFile]:
-    """List the sources' items that have no file left and are not trashed, each once, by its latest file."""
+    """List the items whose files are all missing, except for items in the trash.
+
+    An item with several files is listed once, under the file that it was last published from.
+    """
     paths_by_item = paths_of(db, {source.item for source in missing_sources})
     latest: dict[bytes, tuple[int, Source]] = {}
     for source in missing_sources:

@@ -20,15 +20,24 @@ from pknd.storage.store.sources.source_files import Source, source_at, sources_w
 from pknd.transfer.importing.file_hashes import read_file_head
 
 _MIN_KEPT_FRACTION = 0.5
-"""A file that keeps this share of its phrases was edited. Another file with its old text is a backup."""
+"""The fraction of its published phrases that a file must keep to count as edited rather than replaced.
+
+If another file has an edited file's old text, that other file is only a backup.
+"""
 _MAX_DUPLICATES = 20
-"""A content that more items share is a blank form, and identifies none of them."""
+"""The most published files that may have the same content, for that content to identify a moved text.
+
+Content that is more common is probably a blank form.
+"""
 
 
 def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path, bytes]) -> dict[Path, Path]:
-    """Map new to earlier paths of moved texts, where another file has the old path or had the new. Blocking.
+    """Find the texts that moved between files, and map each new path to the old path. Blocking.
 
-    `contents` has the digests of the new and changed files. Plain renamings are left to `source_of`.
+    This covers only the moves where another file has the old path now, or had the new path before. Plain
+    renamings are left to `find_source`.
+
+    `contents` has the content digests of the new and changed files.
     """
     stored_sources = {path: source_at(db, path) for path in contents}
     changed = {
@@ -64,9 +73,10 @@ def _find_duplicates(db: sqlite3.Connection, content: bytes) -> list[Source]:
 
 
 def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
-    """Tell whether a file was renamed rather than copied.
+    """Tell whether the file at `path` is the file of `source` under a new name, rather than a copy of it.
 
-    A renamed file is older than the file now at its old path, and older than its published version.
+    A renamed file was created before the file that now has its old path, and before its version was
+    published.
     """
     try:
         birth, successor_birth = (system.birth_time(name, os.lstat(name)) for name in (path, source.path))
@@ -78,7 +88,7 @@ def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
 
 
 def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> bool:
-    """Tell whether the file at a source's path still has most of its published text."""
+    """Tell whether a published file was merely edited: it still has most of its published text."""
     version = get_record(db, source.record)
     published = None if version is None else parse_stored_text(db, files, version.record)
     if published is None or not published.text:

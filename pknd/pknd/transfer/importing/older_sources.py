@@ -1,4 +1,7 @@
-"""Migration of the sources that earlier releases stored. It runs before this release's first import."""
+"""Migration of the sources that earlier releases stored: the rows that link imported files to items.
+
+The migration runs before this release's first import.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +38,10 @@ _SOURCES_PER_BATCH = 200
 
 
 async def migrate_sources(env: Environment, *, keep_metadata: bool) -> None:
-    """Make the folders in stored source paths canonical, and fill in missing content digests.
+    """Make the folders in the stored paths of imported files canonical, and fill in missing content digests.
 
-    Pictures and videos that were shared with their location count as changed, unless `keep_metadata` is set.
+    Pictures and videos that were shared with their location metadata are marked as changed, unless
+    `keep_metadata` is set.
     """
     store = env.store
     if await store.read(CONVERTS_SINCE.get) is None:
@@ -69,7 +73,10 @@ def _canonicalise_paths(db: sqlite3.Connection) -> None:
 def _describe_next_batch(
     db: sqlite3.Connection, files: BlockFiles, *, keep_metadata: bool
 ) -> list[SourceFile]:
-    """Describe the next files that lack a content digest, each with that of its published content."""
+    """Return the next batch of files that lack a content digest, with the digest filled in.
+
+    The digest is that of the content that was published from the file.
+    """
     return [
         _describe_source(db, files, source, keep_metadata=keep_metadata)
         for source in sources_without_content_hash(db, limit=_SOURCES_PER_BATCH)

@@ -1,8 +1,11 @@
-"""The ranks and folder titles that an import takes from a wiki's navigation, such as `SUMMARY.md`.
+"""Page order and folder titles that an import takes from a wiki's table of contents, such as `SUMMARY.md`.
 
-This machine records the table of contents that it last applied. It compares the old and the new table with
-the current tree, and writes only their difference. A colleague's import of a `SUMMARY.md` counts as applied
-too. So the order and titles that people have set since then stay.
+This machine remembers the table of contents that it last applied. An import applies only the differences
+between that table and the new one to the current tree. So the order and titles that people have set by hand
+since then are kept.
+
+A `SUMMARY.md` that a colleague imported also counts as applied. An item's position in its folder is called
+its rank.
 """
 
 from __future__ import annotations
@@ -65,10 +68,17 @@ from pknd.transfer.importing.scan import ImportScan
 _SUMMARY_FILE = "SUMMARY.md"
 _NAVIGATION_LABEL = "the navigation"
 _MAX_UNFILED_PAGES = 15
-"""Up to this many pages can be seen at a glance, and folders would only hide them."""
+"""The most pages that a flat wiki may have without being sorted into folders.
+
+So few pages can be seen at a glance, and folders would only hide them.
+"""
 
 _OutlinePlan = tuple[FolderChanges, bytes, tuple[Setting[bytes], ...]]
-"""The ranks and titles to write, the encoded outline to record as applied, and the settings that store it."""
+"""The result of planning one table of contents.
+
+It has the positions and titles to write, the encoded table to remember as applied, and the settings to store
+that table in.
+"""
 
 
 async def apply_navigations(
@@ -81,9 +91,10 @@ async def apply_navigations(
     makes_folders: bool,
     batch_id: bytes | None,
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    """Order and title the tree by the navigations below `roots`, after an import that began at `started_at`.
+    """Set the order of pages and the titles of folders from the tables of contents below `roots`.
 
-    With `makes_folders`, the sections of a wiki without folders become folders.
+    This runs after an import, which began at `started_at`. With `makes_folders`, a flat wiki gets a folder
+    for each section of its table of contents.
     """
     store = env.store
     people = publisher.people
@@ -163,7 +174,7 @@ async def apply_navigations(
 async def apply_filing(
     store: Store, publisher: Publisher, filing: FolderChanges, batch_id: bytes | None
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    """Write the folder settings and item placements of `filing`. Yield progress, and notes on failures."""
+    """Write the changes to folders and to items' positions in `filing`. Yield progress, and any failures."""
     for problem in await save_folder_settings(store, publisher, filing.folders):
         yield FileNote(_NAVIGATION_LABEL, problem)
     placements = {item: replace(placement, batch=batch_id) for item, placement in filing.items.items()}
@@ -176,12 +187,16 @@ async def apply_filing(
 
 
 class _OutlinePlanner:
-    """Planner of the ranks and folder titles that follow from a table of contents."""
+    """Planner of the positions and folder titles that follow from a table of contents."""
 
     def __init__(
         self, db: sqlite3.Connection, people: PeopleView, now: int, *, hides_labels: bool = False
     ) -> None:
-        """With `hides_labels`, the label of a page titles no folder in a tree that lacks the page."""
+        """Create a planner for one table of contents.
+
+        With `hides_labels`, a page's label becomes a folder title only in the tree that contains the page,
+        since the label may be private.
+        """
         self._hides_labels = hides_labels
         self._db = db
         self._people = people
@@ -192,9 +207,10 @@ class _OutlinePlanner:
     def plan(
         self, audience: str | None, old: Sequence[OutlineEntry] | None, new: Sequence[OutlineEntry]
     ) -> FolderChanges:
-        """Plan ranks and titles from the `new` table of contents, whose readers are `audience`.
+        """Plan positions and folder titles from the `new` table of contents, whose readers are `audience`.
 
-        Without an `old` table, only fill in gaps.
+        `old` is the table that was applied last. Without it, set only the positions and titles that are still
+        unset.
         """
         # A page whose file has moved has lost its rank, and counts as new.
         links = {(_hash(chapter.href), chapter.item) for chapter in new}
@@ -231,7 +247,10 @@ class _OutlinePlanner:
         return folder_by_item
 
     def _locate_items(self, chapters: Sequence[OutlineEntry]) -> dict[str, dict[Cid, TreeLocation]]:
-        """Find the listed items in the trees of their circles, or else in the user's own."""
+        """Find the folder of each listed item, grouped by tree.
+
+        A team's item lies in the team's tree, and any other item of the user in the user's own tree.
+        """
         locations_by_tree: dict[str, dict[Cid, TreeLocation]] = {}
         for state in (state_of(self._db, chapter.item) for chapter in chapters if chapter.item is not None):
             if state.circle in self._people.circles or (
@@ -247,7 +266,10 @@ class _OutlinePlanner:
     def _plan_ranks(
         self, tree: str, parent: str, old: Sequence[EntryKey] | None, new: Sequence[EntryKey]
     ) -> None:
-        """Put each child whose position has changed after its predecessor in the contents."""
+        """Reorder one folder's children after the table of contents has changed from `old` to `new`.
+
+        Each child that has moved in the table is put after its predecessor in `new`.
+        """
         if old == new:
             return
         children = self._tree_reader(tree).children(parent)
@@ -291,7 +313,7 @@ class _OutlinePlanner:
 def _without_private_labels(
     chapters: Sequence[OutlineEntry], locations: Container[Cid | None]
 ) -> list[OutlineEntry]:
-    """Blank the labels of the pages that a tree lacks, which may be private."""
+    """Blank the labels of the pages that are not in this tree, since those pages may be private."""
     return [
         chapter._replace(label="") if chapter.href and chapter.item not in locations else chapter
         for chapter in chapters
@@ -299,7 +321,10 @@ def _without_private_labels(
 
 
 def _collect_navigations(scan: ImportScan) -> list[tuple[Path, list[MenuEntry]]]:
-    """List (stable path, menu entries) for the navigation of each site and export. Blocking."""
+    """List the menu of each imported site and export, with a path that identifies it across imports.
+
+    The call blocks.
+    """
     navigations = list(scan.sites.navigations())
     for export in scan.converted.exports:
         folder = export.output.folder
@@ -366,7 +391,10 @@ def _colleagues_version(
 def _read_outline(
     db: sqlite3.Connection, files: BlockFiles, file: Path, version: StoredRecord
 ) -> list[OutlineEntry]:
-    """Read a table of contents. Only links to items of this machine's files get an `item`."""
+    """Read the table of contents in a version of `SUMMARY.md`.
+
+    An entry gets an `item` only if it links to an item that was published from a file on this machine.
+    """
     if (parsed := merge_version_texts(db, files, [version])) is None:
         return []
     targets = {unquote(href): item for href, item in targets_in(db, version.record, parsed.text).items()}
@@ -381,7 +409,10 @@ def _read_outline(
 
 
 def _hash(text: str) -> str:
-    """Hash a label or link for the record of the applied outline, since no text may outlive a retraction."""
+    """Hash a label or link, to store it in the table of contents that was last applied.
+
+    The text itself is not stored, since no text may remain after its item is retracted.
+    """
     return text and blake2b(text.encode(errors="replace"), digest_size=8).hexdigest()
 
 

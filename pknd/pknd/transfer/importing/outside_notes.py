@@ -1,7 +1,9 @@
-"""Links from notes that are not part of an import: those of earlier imports, and those left out.
+"""Links from notes that are not part of an import: notes of earlier imports, and notes that are left out.
 
-They decide who may read the pictures and attachments that are imported now. Each function adds the
-failed reads that leave links unknown to `errors`.
+These links decide who may read the pictures and attachments that are imported now.
+
+If a read fails and so leaves a note's links unknown, each function appends the error to its argument
+`errors`.
 """
 
 from __future__ import annotations
@@ -45,7 +47,10 @@ _SYSTEM_FOLDERS = re.compile(
     r"(?i)lost\+found|System Volume Information|\$RECYCLE\.BIN|My (?:Music|Pictures|Videos)|.*\.photoslibrary"
     r"|(?-i:\.Trash.*)|\.(?:\w+-V100|fseventsd|TemporaryItems)"
 )
-"""Folders that the operating system keeps unreadable. Attachments would wait for them for ever."""
+"""Matches the folders that the operating system keeps unreadable.
+
+Read errors in them are ignored, or attachments would be postponed for ever.
+"""
 
 
 def find_published_embeds(
@@ -56,7 +61,10 @@ def find_published_embeds(
     is_wanted: Callable[[int, Source], bool],
     errors: list[OSError],
 ) -> Iterator[tuple[int, str]]:
-    """Yield (file number, note's audience) for the wanted files that published notes link to. Blocking."""
+    """Find the files of this import that already published notes link to. Blocking.
+
+    Yield (file number, the note's audience) for each file that `is_wanted` accepts.
+    """
     for note in notes:
         if not note.path.name.lower().endswith(NOTE_SUFFIXES):
             continue

@@ -1,4 +1,7 @@
-"""Link targets of imported files, and new versions of unchanged files whose targets were imported later."""
+"""Link targets of imported files, and relinking.
+
+Relinking gives an unchanged file a new version if a file that it links to was imported later.
+"""
 
 from __future__ import annotations
 
@@ -40,21 +43,23 @@ _BATCH_BYTES = 32 * 1024 * 1024
 
 @value_class
 class RelinkProgress:
-    """Progress after one batch of relinking.
-
-    `checked` counts all files checked so far. `relinked` counts the files of this batch that got a new
-    version, and `failed` lists those whose links could not be written.
-    """
+    """Progress after one batch of unchanged files was checked for missing links."""
 
     checked: int
+    """The number of files checked so far, in all batches."""
     relinked: int
+    """The number of files in this batch that got a new version."""
     failed: tuple[tuple[Path, DomainError], ...] = ()
+    """The files in this batch whose links could not be written, each with the error."""
 
 
 def link_targets(
     scan: ImportScan, number: int, handle_for: Callable[[int], bytes] = lambda _: NOWHERE
 ) -> Targets:
-    """Map each link of a file to its target's id. `handle_for` names a file that is not an item yet."""
+    """Map each link in a file to the id of its target.
+
+    For a target file that is not an item yet, `handle_for` supplies a placeholder id.
+    """
 
     def target_id(target: int | Cid | None) -> bytes:
         if not isinstance(target, int):
@@ -67,7 +72,10 @@ def link_targets(
 def may_lack_links(
     db: sqlite3.Connection, scan: ImportScan, number: int, plan: FilePlan, me: AuthorId
 ) -> bool:
-    """Tell whether an unchanged file lacks a link now, or may once the other files are items."""
+    """Tell whether an unchanged file may need a new version for its links.
+
+    That is so if its published version lacks a link, or if it links to a file that is not an item yet.
+    """
     links = scan.files[number].links
     is_waiting = any(isinstance(link, int) and link not in scan.items for link in links)
     return is_waiting or (bool(links) and lacks_links(db, plan, link_targets(scan, number), me))
@@ -76,7 +84,10 @@ def may_lack_links(
 def dead_link_notes(
     db: sqlite3.Connection, people: PeopleView, scan: ImportScan, plans: Mapping[int, FilePlan]
 ) -> Iterator[FileNote]:
-    """Yield notes on the links that lead to no item, or to an item from elsewhere that has fewer readers."""
+    """Yield warnings about links that readers cannot follow.
+
+    Such a link leads to no item, or to an item outside the import that has fewer readers.
+    """
     for number, plan in plans.items():
         scanned = scan.files[number]
         dead = [href for href, target in scanned.targets if target is None and not _NON_FILE_LINK.match(href)]
@@ -99,7 +110,8 @@ async def relink(
 ) -> AsyncGenerator[RelinkProgress, None]:
     """Write new versions that add the missing links of unchanged files.
 
-    A failure does not stop the other files. The files themselves are items already.
+    A failure for one file does not stop the others. Only links are at stake, since all these files are items
+    already.
     """
     checked = 0
     for batch in split_into_batches(scan, numbers):

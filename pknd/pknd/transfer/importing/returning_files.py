@@ -40,21 +40,23 @@ class TeamPageMatch:
     source: Source | None = None
     skip_reason: str = ""
     preconditions: tuple[Precondition, ...] = ()
-    """While these preconditions hold, the file has no text that was erased since its export."""
+    """Conditions to check when the file is published.
+
+    They ensure that the file brings back no text that was erased from the page after the export.
+    """
 
 
 @value_class
 class ReimportedFile:
-    """A file of a team's export that is imported into the same team.
-
-    With `again`, the user has checked the file, and wants it in spite of a reason to skip it.
-    """
+    """A file of a team's export that is imported back into the same team."""
 
     path: Path
     team: str
     item: str
     origin: ManifestEntry | None
+    """The file's entry in the export's manifest, which names the exported version. None if it is missing."""
     again: bool
+    """The user has checked the file, and wants it imported even if there is a reason to skip it."""
 
     def match_page(
         self,
@@ -65,7 +67,10 @@ class ReimportedFile:
         stored_source: Source | None,
         people: PeopleView,
     ) -> TeamPageMatch | None:
-        """Find the version that the file is an edit of. Return None if it is, or becomes, a separate item."""
+        """Find the team's page that the file belongs to, and the version that the file is an edit of.
+
+        Return None if the file is a separate item already, or is to become one.
+        """
         item = item_id_in_link(f"pkn:{self.item}")
         state = state_of(db, item) if item else None
         if state is None or state.circle != self.team or state.ended or not state.heads:
@@ -126,9 +131,9 @@ class ReimportedFile:
 
 
 def _builds_on(exported: str, imported: str, text: str) -> bool:
-    """Tell whether `text` is a further edit of the `imported` text.
+    """Tell whether `text` is a further edit of `imported`, an earlier import of the `exported` text.
 
-    Otherwise it is an edit of another copy of the export, such as a second reviewer's.
+    If not, `text` is an independent edit of another copy of the export, for example by a second reviewer.
     """
     changed = set(exported.splitlines()) - set(imported.splitlines())
     merged = merge_cleanly(exported, imported, text)

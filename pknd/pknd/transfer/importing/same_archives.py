@@ -1,7 +1,10 @@
-"""Decision whether an archive is a newer copy of an earlier one, or only has its name.
+"""Decision whether an archive is a newer copy of an earlier import, or an unrelated one with the same name.
 
-The entries of a zip of notes are known by their paths, and those of Confluence by ids that another site has
-too. So the key of an entry also names its archive. In doubt there are two items, which loses nothing.
+The key of an archive's entry, by which a later import finds its item, is not unique by itself. In a zip of
+notes the key is the entry's path. In a Confluence export it is an id that another site may use too. So each
+key is prefixed with a name for its archive.
+
+In doubt the import creates a second item, so that nothing is lost.
 """
 
 from __future__ import annotations
@@ -27,16 +30,20 @@ from pknd.storage.store.sources.source_files import Source, sources_below
 from pknd.transfer.importing.converted_exports import ConvertedExport
 
 _LEGACY_ARCHIVE = ""
-"""The archive name for keys from earlier releases, which name none. Its other entries are unknown."""
+"""The archive name of the keys that earlier releases stored without any archive prefix.
+
+It is unknown which of these keys came from the same archive.
+"""
 _HASH_CHARS = 8
 _BEGINNING_CHARS = 2000
 _PAGE_SUFFIXES = (*NOTE_SUFFIXES, ".mediawiki")
 
 
 def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport]) -> None:
-    """Prefix each entry's key with its archive, as "family-archive-entry".
+    """Prefix the key of each exported entry with a name for its archive, as "family-archive-entry".
 
-    An export that is a newer copy of an earlier archive gets the name of that archive.
+    The family is a hash of the export's `key_namespace`. An export that is a newer copy of an earlier archive
+    gets the name of that archive.
     """
     assigned_keys: set[str] = set()
     for export in exports:
@@ -92,9 +99,10 @@ class _ArchiveMatcher:
         self._note_facts = cache(self._read_note_facts)
 
     def similarity(self, earlier: Mapping[str, Source], *, is_same_folder: bool) -> float:
-        """Score the notes that suggest this export is a copy of an earlier archive; 0 if more speak against.
+        """Score how strongly the notes suggest that this export is a newer copy of an earlier archive.
 
-        `is_same_folder` says that the earlier archive lay in the same folder as this one.
+        The score is 0 if more notes speak against that than for it. `is_same_folder` says that the earlier
+        archive lay in the same folder as this export.
         """
         missing = {source.file.content for key, source in earlier.items() if key not in self._notes}
         is_wiki = self._export.format.is_wiki

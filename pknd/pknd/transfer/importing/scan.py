@@ -1,8 +1,9 @@
 """First pass of an import: reading the fields, audience and links of all files.
 
-Links can be resolved only once the names of all files are known, and a picture is for the readers of the
-notes that embed it. So everything is read before anything is written. A bounded cache keeps texts for the
-second pass, which reads the others again.
+All files are read before anything is written, for two reasons. Links can be resolved only once the names of
+all files are known. And a picture gets the readers of the notes that embed it.
+
+A bounded cache keeps texts for the second pass. Files that do not fit into the cache are read again then.
 """
 
 from __future__ import annotations
@@ -97,59 +98,60 @@ MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 
 @dataclass(slots=True)
 class ScannedFile:
-    """One file of an import, after its first reading.
-
-    `source` has the item that it was published as, for `old_audience`. `links` are file numbers and item ids,
-    in order. An attachment (`is_attachment`), such as a picture, gets the audience of the notes that embed
-    it. `has_location` says that the file may reveal where it was taken, even after its metadata is removed.
-    """
+    """One file of an import, after its first reading."""
 
     number: int
     file: SourceFile
     size: int
     rules: AudienceRules
     source: Source | None = None
+    """The item and version that the file was published as before, if any."""
     stored_source: Source | None = None  # as in `plan_file`
     old_audience: str | None = None
+    """The audience of the item that the file was published as before, if any."""
     links: tuple[int | Cid, ...] = ()
+    """The distinct targets of the file's links, in order. Each is a file number or an item id."""
     targets: tuple[tuple[str, int | Cid | None], ...] = ()
     """Each link as it is written, and its target."""
     notices: tuple[str, ...] = ()
     stays_file: bool = False
-    """It stays a file, and becomes no page."""
+    """Whether the file is published as a plain file, rather than as a page or note."""
     is_attachment: bool = False
+    """Whether the file gets the audience of the notes that embed it, as a picture does."""
     has_location: bool = False
+    """Whether the file may reveal where it was taken, even after its metadata is removed."""
     needs_link: bool = False
-    """It is a file of an export, and stays private unless a page shows or links it."""
+    """Whether the file is part of an export, and stays private unless a page embeds it or links to it."""
     is_shared_archive: bool = False
-    """It is an archive that an earlier release shared without looking into it."""
+    """Whether the file is an archive that an earlier release shared without checking its contents."""
     is_doubted: bool = False
-    """It may have been retracted or private before, and is shared only if the user asks for that."""
+    """Whether the user may have retracted the file or kept it private before.
+
+    Such a file is shared only on request.
+    """
     is_retracted: bool = False
-    """The user retracted its item, so it is imported again only on request."""
+    """Whether the user has retracted the file's item. Such a file is imported again only on request."""
     is_withdrawn: bool = False
-    """It is an upload, and its item was moved to other readers. It counts as retracted."""
+    """Whether the file is an upload of an item that was moved to another audience. It counts as retracted."""
     is_kept_back: bool = False
-    """It was kept back before, and waits for the user's consent."""
+    """Whether the file waits for the user's consent, for example because it was ignored before."""
     is_blank: bool = False
     team_match: TeamPageMatch | None = None
+    """The page that the file belongs to, if the file returns to the team that it was exported from."""
 
 
 @dataclass(slots=True)
 class ImportScan:
-    """The state of an import's first pass: all its files by number, with their links and audiences.
-
-    `items` maps file numbers to item ids, for the files that have an item. Links may also lead to files that
-    were published before from below `roots`. `SelectedFiles` explains `keeps_audience`, `renamed` and
-    `maybe_renamed`.
-    """
+    """The state of an import's first pass: all its files by number, with their links and audiences."""
 
     requested_audience: str | None
     default_audience: str
     name_index: FileNameIndex
     roots: Sequence[Path] = ()
+    """The folders whose earlier published files can be link targets too."""
     files: dict[int, ScannedFile] = field(default_factory=dict)
     items: dict[int, Cid] = field(default_factory=dict)
+    """Item ids by file number, for the files that have an item."""
     failed: list[FailedFile] = field(default_factory=list)
     item_matcher: ExistingItemMatcher | None = None
     people: PeopleView | None = None
@@ -159,38 +161,59 @@ class ImportScan:
     sites: SiteFinder = field(default_factory=SiteFinder)
     team_files: TeamFiles = field(default_factory=TeamFiles)
     keeps_audience: bool = False
+    """If true, an item keeps its audience unless its file states one. See `SelectedFiles`."""
     may_widen: bool | None = None
     saved_files: SavedFiles | None = None
     retracted: FingerprintIndex[bool] | None = None
-    """Fingerprints of the texts of retracted files. None if there are none, or the user wants them again."""
+    """Fingerprints of the texts of retracted files.
+
+    None if no file was retracted, or if the user wants retracted files imported again.
+    """
     withdrawn: Container[tuple[str | None, str]] = ()
-    """Names and titles of the items that an upload must not give back to their earlier readers."""
+    """The (file name, title) of each item that was moved away from its earlier readers.
+
+    An upload must not give such an item back to those readers.
+    """
     renamed: Mapping[Path, Path] = field(default_factory=dict)
+    """The earlier path of each renamed file, by its new path."""
     maybe_renamed: Container[Path] = ()
+    """New files that may be renamed copies of notes that had fewer readers. See `SelectedFiles`."""
     moves: dict[Path, Path] = field(default_factory=dict)
-    """Earlier paths of moved texts, where another file has the old path or had the new one."""
+    """Maps the new path of each moved text to its old path, as when two files swap names.
+
+    It has only the moves where another file has the old path now, or had the new path before.
+    """
     is_followed: bool = False
     bookmarks: KnownBookmarks | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     vault_folders: VaultFolders = field(default_factory=VaultFolders)
     content_cache: ContentCache = field(default_factory=ContentCache)
     linked: set[int | Cid] = field(default_factory=set)
-    """Both ends of all links. The new items of other files are not added to `items`."""
+    """The files and items that contain a link, or are the target of one.
+
+    When a file is published, its new item is added to `items` only if the file is in this set.
+    """
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
     _claimed_paths: set[Path] = field(default_factory=set)
     _vacated: set[Path] = field(default_factory=set)
-    """Paths whose texts, and so their items, have moved to other files."""
+    """The old paths of the texts that have moved to other files, and have taken their items along."""
     _conflicted: set[Path] = field(default_factory=set)
     _awaiting_merge: dict[int, Path] = field(default_factory=dict)
-    """Numbers of attachments, each with the path of a note that embeds it and has a merge conflict."""
+    """Attachments that wait because a note that embeds them has a merge conflict.
+
+    Maps each attachment's number to the path of that note.
+    """
     _interned_rules: dict[AudienceRules, AudienceRules] = field(default_factory=dict)
-    """Most files have equal audience rules, and share one object."""
+    """One shared instance of each distinct `AudienceRules`, since most files have equal rules."""
     _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _outside_audiences: dict[int, set[str]] = field(default_factory=dict)
     _reread_errors: dict[int, DomainError] = field(default_factory=dict)
-    """Errors from reading a file again. They are final, since the plan has skipped a check of that file."""
+    """Errors from reading a file a second time, by file number.
+
+    Such a file is not tried again, since the failure made the import's plan skip a check of the file.
+    """
     _read_errors: list[OSError] = field(default_factory=list)
     """Failed reads that leave it unknown which files a note embeds, or who reads that note."""
 
@@ -201,9 +224,10 @@ class ImportScan:
     def detect_moved_texts(
         self, db: sqlite3.Connection, files: BlockFiles, known_moves: Mapping[Path, Path]
     ) -> None:
-        """Find the texts that moved to other files, and let their items follow. Call it after all reading.
+        """Find the texts that moved to other files, and assign their items to those files.
 
-        `known_moves` has the moves that the scan of a followed folder has found.
+        Call this after all files are read. `known_moves` has the moves that the scan of a followed folder has
+        already found.
         """
         if not (known_moves or any(file.stored_source for file in self.files.values())):
             return
@@ -416,9 +440,9 @@ class ImportScan:
             self.items.pop(number, None)
 
     def add_published(self, db: sqlite3.Connection, files: BlockFiles) -> None:
-        """Add the files that were published from the same folders before, and are not imported now.
+        """Add the files that were published from the same folders before, but are not part of this import.
 
-        Links may lead to them, and they may embed files that are imported now.
+        The imported files may link to these earlier files, or be embedded in them.
         """
         has_attachments = any(scanned.is_attachment for scanned in self.files.values())
         if not self._hrefs and not has_attachments:
@@ -446,7 +470,10 @@ class ImportScan:
                         self._add_outside_audience(scanned.number, audience)
 
     def add_left_out(self, left_out: Sequence[FoundFile]) -> None:
-        """Treat the notes that are not imported as private, to limit the files that they embed. Blocking."""
+        """Limit the audience of the attachments that a skipped or failed note embeds. Blocking.
+
+        Each such note counts as a private note.
+        """
         if not any(scanned.is_attachment for scanned in self.files.values()):
             return
         for found_file in left_out:
@@ -466,9 +493,10 @@ class ImportScan:
             self._read_errors.append(cause)
 
     def _narrow_or_postpone(self) -> None:
-        """Narrow the attachments' audiences as if an unreadable note were private and embedded them all.
+        """Decide the attachments' audiences, allowing for notes that could not be read.
 
-        Files that would lose readers by that are postponed, since the note may just as well be shared.
+        An unreadable note is assumed to be private, and to embed every attachment. An attachment that would
+        lose readers by this assumption is postponed, since the note may in fact be shared.
         """
         attachments = [
             file
@@ -583,7 +611,10 @@ class ImportScan:
                     changed = True
 
     def _unattached_documents(self, embedded: Iterable[int]) -> list[int]:
-        """Select the converted documents that only link to each other, as the pages of a site do."""
+        """Select the converted documents that are linked only by each other, like the pages of a website.
+
+        These documents are not treated as attachments.
+        """
         is_document = self.converted.conversions.is_document
         if not (documents := [number for number in embedded if is_document(self.path(number))]):
             return []
@@ -599,11 +630,17 @@ class ImportScan:
         return [number for number in documents if number not in reached]
 
     def _is_plain_note(self, number: int, embedders: Iterable[Path]) -> bool:
-        """Tell whether a plain text is a note among others, and not the attachment of one."""
+        """Tell whether a `.txt` file is a separate note rather than an attachment.
+
+        That is so if another `.txt` file links to it.
+        """
         return _is_plain_text(self.path(number)) and any(map(_is_plain_text, embedders))
 
     def path(self, number: int) -> Path:
-        """Return the path at which a file is read. An entry of an export is identified by another path."""
+        """Return the path from which a file is read.
+
+        For an entry of an export, this differs from the path that identifies the entry across imports.
+        """
         path = self.name_index.paths[number]
         scanned = self.files.get(number)
         return scanned.file.path if scanned is not None and str(scanned.file.path) == path else Path(path)
@@ -617,10 +654,10 @@ class ImportScan:
         return PRIVATE if scanned.is_retracted else scanned.rules.decide(scanned.old_audience)[0]
 
     def parsed_content(self, number: int) -> ParsedContent:
-        """Get the content of a file, from memory or from disk; blocking.
+        """Return the content of a file, from memory or from disk. Blocking.
 
         Raises:
-            CaptureError: it cannot be read any more, or says something else now.
+            CaptureError: the file can no longer be read, or has changed since the scan.
         """
         if (cached := self.content_cache.take(number)) is not None:
             return cached
@@ -675,8 +712,8 @@ def begin_scan(
 ) -> ImportScan:
     """Create the empty scan for an import of `paths`.
 
-    Its roots cover what was published before from the surrounding folders, or from earlier exports of the
-    same programs.
+    The scan's `roots` are set so that links can lead to earlier imports. They cover the folders around
+    `paths`, and earlier exports of the same programs.
     """
     roots = [*converted.folders, *converted.stable_roots]
     for path in paths:
@@ -718,7 +755,10 @@ def begin_scan(
 
 
 def _is_in_conflict(path: Path, parsed: ParsedContent) -> bool:
-    """Look for conflict marks in the file itself, since the text lacks the front matter."""
+    """Tell whether a file has the markers of a merge conflict.
+
+    The file itself is searched where needed, since the parsed text lacks the front matter.
+    """
     if parsed.text is None:
         return False
     has_complete_text = parsed.data is not None and parsed.media_type != "text/markdown"
@@ -731,7 +771,7 @@ def _is_plain_text(path: Path) -> bool:
 
 
 def _is_note(parsed: ParsedContent) -> bool:
-    """Tell whether a file is a text in its own right, which no link makes an attachment."""
+    """Tell whether a file is a note, which never becomes an attachment, even if another note links to it."""
     name = (parsed.name or "").lower()
     return parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES)
 

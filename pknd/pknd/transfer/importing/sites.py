@@ -56,9 +56,12 @@ _UNPUBLISHED = OmissionKind(
 )
 _MEDIA_SUFFIXES = (*PICTURE_SUFFIXES, ".mp4", ".webm", ".mov", ".mp3")
 _UPLOAD_FOLDERS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
-"""Hidden folders in which a wiki keeps all that people attach."""
+"""Matches the hidden folders in which wikis keep their attachments."""
 _MAX_LEVELS_ABOVE = 3
-"""The user may name `docs`, or a folder in it, while the configuration lies above."""
+"""How many levels above an imported folder to search for a site's configuration.
+
+The user may import only the site's folder of pages, or a subfolder of it.
+"""
 _WIKI_GENERATORS = (Generator.WIKI, Generator.WIKI_JS)
 _HEAD_BYTES = 4096
 
@@ -67,7 +70,7 @@ class SiteFinder:
     """Finder of the website or wiki that each file of an import belongs to.
 
     `named_paths` are the files and folders that the user named. `forced_paths` are imported even if they are
-    scaffolding.
+    scaffolding (files that only serve to build a site).
 
     All methods block. They raise OSError for a file whose site has unreadable settings.
     """
@@ -108,7 +111,7 @@ class SiteFinder:
         self._labels = cache(self._labels_of)
 
     def is_unused_scaffolding(self, path: Path) -> bool:
-        """Tell whether a file is scaffolding that is left out, as long as no page links to it."""
+        """Tell whether a file is left out: it only serves to build a site, and no page links to it yet."""
         try:
             site = self._site_of(path)
         except OSError:
@@ -120,7 +123,7 @@ class SiteFinder:
     def check_repeated_read(self, path: Path) -> bool:
         """Tell whether a scaffolding file was read before, and record that it is read now.
 
-        Both the walk and a page's link may bring the same file.
+        The same file may be found twice: in its folder, and through a page's link.
         """
         is_repeated = path in self._read_paths
         if path in self._linked or self.is_unused_scaffolding(path):
@@ -128,12 +131,12 @@ class SiteFinder:
         return is_repeated
 
     def is_table_of_contents(self, path: Path) -> bool:
-        """Tell whether a file is a book's table of contents, which the tree replaces."""
+        """Tell whether a file is a book's table of contents, which pkn's folder tree makes unnecessary."""
         site = self._site_of(path) if self.as_pages and path.name == "SUMMARY.md" else None
         return site is not None and site.generator is not Generator.NONE and path.parent == site.docs_folder
 
     def is_page(self, path: Path) -> bool:
-        """Tell whether a file is a page of a known generator's site."""
+        """Tell whether a file is a page of a site that a known site generator builds."""
         site = self._site_of(path) if suffix_of(path.name) in MARKDOWN_SUFFIXES else None
         return site is not None and site.generator is not Generator.NONE
 
@@ -159,7 +162,10 @@ class SiteFinder:
         return parsed if page == parsed or read_front_matter(read_site_file(path)).is_exported else page
 
     def find_linked_extras(self, path: Path, hrefs: Iterable[str]) -> Iterator[Path]:
-        """Yield the scaffolding that a page links to, and the pictures that it shows from hidden folders."""
+        """Yield the files that an import would skip, but must take because a page refers to them.
+
+        These are the site's scaffolding (build files), and pictures and attachments in hidden folders.
+        """
         if (site := self._site_of(path)) is None or path in self._named_files or self._everything:
             return
         is_plain = site.generator is Generator.NONE
@@ -198,7 +204,7 @@ class SiteFinder:
                     break
 
     def navigations(self) -> Iterator[tuple[Path, list[MenuEntry]]]:
-        """Yield (stable path, menu entries) for each site's navigation."""
+        """Yield (path, menu entries) for each site. The path identifies the site across imports."""
         for site in self._with_navigation:
             # A SUMMARY.md is imported, and the tree is ordered by its item.
             if "SUMMARY.md" not in list_folder_names(site.docs_folder) or site.layout.navigation_file:
@@ -243,7 +249,7 @@ class SiteFinder:
         return cached
 
     def _find_outer_site(self, root: Path) -> Site:
-        """Find the site that a named folder is, or is a part of."""
+        """Find the site of a folder that the user named. The folder may be only a part of that site."""
         ancestors = () if root in self._converted.folders else root.parents[:_MAX_LEVELS_ABOVE]
         layouts = (
             detect_layout(folder, list_folder_names(folder) or _settings_in(folder)) for folder in ancestors
@@ -284,7 +290,10 @@ class SiteFinder:
 
 
 def _settings_in(folder: Path) -> set[str]:
-    """Find the settings that may exclude pages, in a folder that cannot be listed."""
+    """Find the names of the site settings files that can exclude pages, without listing the folder.
+
+    This serves for a folder that cannot be listed.
+    """
     return {name for name in FILES_WITH_EXCLUDES if file_exists(folder / name)}
 
 

@@ -35,10 +35,11 @@ _SECTION_OPENED = OmissionKind(
 
 
 class TeamFiles:
-    """The files of all team exports in one import. `by_path` has them by the paths at which they are read."""
+    """The files of all team exports in one import."""
 
     def __init__(self) -> None:
         self.by_path: dict[Path, TeamFile] = {}
+        """The files, by the paths from which they are read."""
         self.reimported: dict[Path, ReimportedFile] = {}
         """The files that go back to the team that they came from."""
         self._origins: dict[Path, ManifestEntry] = {}
@@ -79,11 +80,14 @@ class TeamFiles:
                 self._folders[output.folder / name] = Path(f"{output.folder}{file.folder or ''}")
 
     def folder_of(self, path: Path) -> Path:
-        """Return the folder in which a file would lie if the disk mirrored the tree."""
+        """Return the folder that a file would lie in if the disk mirrored the exported team's folders."""
         return self._folders.get(path) or path.parent
 
     def capture(self, path: Path) -> ParsedContent:
-        """Parse a team export's file. It stays private if the user has marked it so since. Blocking."""
+        """Parse a file of a team's export. Blocking.
+
+        The file stays private if the user has marked it as private since the export.
+        """
         parsed = capture_file(path, honour_private_folders=False)
         fields = self.by_path[path].fields
         if parsed.circle == EXPORTED_AUDIENCE:
@@ -123,9 +127,9 @@ def _has_text_after_comments(text: str) -> bool:
 
 
 def _is_export_itself(named_path: Path) -> bool:
-    """Tell whether a path is a team's export itself, and not a folder around it.
+    """Tell whether a path is a team's export itself, and not a folder that contains one.
 
-    Windows unpacks a zip into a second folder of the same name.
+    An export in a subfolder of the same name counts too, since Windows unpacks a zip that way.
     """
     return any(
         path.is_file()

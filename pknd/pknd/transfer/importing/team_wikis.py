@@ -1,6 +1,7 @@
-"""The order, folder titles, pins and comments of a team's export, applied after its files are stored.
+"""Restoring the order, folder titles, pins and comments of a team's export, after its files are imported.
 
-Each step only fills gaps. So a repeated import completes an interrupted one, and undoes nobody's work.
+Each step adds only what is missing. So a repeated import completes an interrupted one, and undoes nobody's
+work.
 """
 
 from __future__ import annotations
@@ -154,7 +155,11 @@ async def _write_comments(
 
 
 def _build_comment(comment: TeamComment, about: Cid, new_ids: Mapping[str, str]) -> Comment:
-    """Build a comment's body. The importing user signs it, so its first line names its author, if it fits."""
+    """Build the body of an imported comment.
+
+    The importing user signs the comment. So a first line names the original author, unless that line would
+    make the text too long.
+    """
     quote = to_record_quote(comment.quote) if comment.quote else None
     comment_text = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
     text = f"{quote_prefix(quote)}{comment.author}, {comment.date}:\n\n{comment_text}"

@@ -1,4 +1,4 @@
-"""Temporary folders for files that a browser uploads, and the place in the tree for a dropped folder."""
+"""Temporary folders for files that a browser uploads, and the destination of a drag-and-dropped folder."""
 
 from __future__ import annotations
 
@@ -26,14 +26,17 @@ from pknd.transfer.importing.folder_planning import forget_import_root
 
 
 class UploadFolders:
+    """Manager of the temporary folders that hold uploaded files until they are imported."""
+
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
 
     def new_folder(self) -> Path:
-        """Create a temporary folder, whose files are copied when they are published. Blocking.
+        """Create a temporary folder for an upload. Blocking.
 
-        The daemon deletes the folder when it next starts.
+        Publishing a file from this folder copies the file, since the daemon deletes the folder when it next
+        starts.
         """
         name = UPLOAD_PREFIX + self._env.random_bytes(UPLOAD_ID_BYTES).hex()
         return canonical_path(self._env.store.files.make_temporary_folder(name))
@@ -42,7 +45,7 @@ class UploadFolders:
         self._publisher.check_free_bytes(size)
 
     async def remove(self, folder: Path, imported: Sequence[Path] = ()) -> None:
-        """Delete an upload's folder, and all that its import has stored about its paths."""
+        """Delete an upload's folder, and all paths in it that the import has stored in the database."""
 
         def forget(db: sqlite3.Connection) -> None:
             forget_uploaded(db, folder)
@@ -55,9 +58,10 @@ class UploadFolders:
                 await self._env.store.write(forget)
 
     async def choose_destination(self, folder: Path, audience: str, target: str) -> str:
-        """Choose the tree folder for a folder that was dropped on `target`.
+        """Choose the destination for an uploaded folder that the user dropped on the tree folder `target`.
 
-        It becomes a subfolder of `target`, unless it is a copy of `target`.
+        The upload becomes a subfolder of `target`. If the upload is a copy of `target`, it goes into `target`
+        itself.
         """
         subfolder = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
         if subfolder.split("/")[-1] == target.split("/")[-1]:

@@ -1,4 +1,4 @@
-"""Folders of an Obsidian vault as nested tags of its notes."""
+"""Nested tags for the notes of an Obsidian vault, made from the folders that the notes lie in."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ _MARKDOWN_TYPE = "text/markdown"
 
 
 class VaultFolders:
-    """Cache of the nested tag for each folder. A folder outside a vault, or at its top, has none."""
+    """Cache of the nested tag for each folder. Only the subfolders of an Obsidian vault have a tag."""
 
     def __init__(self) -> None:
         self._tags: dict[str, str | None] = {}
 
     def with_folder_tag(self, path: Path, parsed: ParsedContent) -> ParsedContent:
-        """Add its folder's tag to a new note. Blocking.
+        """Return a new note with the tag of its folder added. Blocking.
 
         Notes that were imported before have no such tag, and stay unchanged.
         """

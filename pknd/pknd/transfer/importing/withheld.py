@@ -16,10 +16,12 @@ from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile
 
 
 def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -> list[FileNote]:
-    """List the files that need consent to get more readers, and archives that were shared without it.
+    """List notices on the files that get more readers only if the user agrees.
+
+    Also list the archives that an earlier release shared without asking.
 
     Raises:
-        DomainError: with `strict`, if their changes would go to people whom the request leaves out.
+        DomainError: with `strict`, if a file's changes would go to people outside the requested audience.
     """
     notes = []
     for scanned in scan.files.values():
@@ -55,10 +57,10 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
 
 
 def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> list[FileNote]:
-    """Return warnings about shared pages whose pictures would reveal what a shape has covered.
+    """Return warnings about shared pages whose pictures would reveal what a shape covered in the original.
 
-    A followed folder has no user to ask. So there a page with new pictures is removed from `plans`, and
-    waits.
+    The automatic import of a followed folder cannot ask the user. In that case such a page is removed from
+    `plans` if it has new pictures, and is reported as failed.
     """
     conversions = scan.converted.conversions
     notes = []
@@ -80,7 +82,10 @@ def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> li
 def narrow_audience_notes(
     scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> Iterator[FileNote]:
-    """Yield notes on items with fewer readers than a new file gets, though their text does not say so."""
+    """Yield notices on the items that have fewer readers than a new file would get.
+
+    Files that state their own audience need no notice.
+    """
     usual_audience = scan.requested_audience or scan.default_audience
     for number, plan in plans.items():
         # The end of `draft: true` changes no text.
@@ -112,9 +117,10 @@ def narrow_audience_notes(
 
 
 def _sharing_step(scanned: ScannedFile, audience: str, people: PeopleView) -> NextStep:
-    """Return the next step that gives a file more readers.
+    """Return the action to suggest to the user for giving a file more readers.
 
-    A note with links is shared as an item, since importing it alone would leave its pictures behind.
+    For a note with links, the action is to share its item. Importing only the note's file again would not
+    share its pictures.
     """
     label = audience_label(people, audience)
     if (

@@ -36,7 +36,7 @@ def _read_form(value: Value | None) -> m.Form:
 
 
 def _read_data(form: m.Form, value: Value | None) -> bytes:
-    """Read the bytes of a set, and check that their length is a multiple of the form's unit."""
+    """Read an encoded set of rows or ids, and check that its length fits the unit size of its `form`."""
     data = checked_bytes(value, "data", 0, m.MAX_DATA_BYTES)
     if len(data) % _UNIT_BYTES[form]:
         raise BadField(f"data: {len(data)} bytes are no multiple of {_UNIT_BYTES[form]}")

@@ -13,7 +13,10 @@ from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 _HEAD_BYTES = 2 + HASH_BYTES
 _MAX_IDS_PER_PART = 255
 _MAX_PARTS = m.MAX_ANNOUNCED_AUTHORS + m.MAX_ANNOUNCED_IDS // _MAX_IDS_PER_PART
-"""Enough parts for every announcement, however its ids are spread over its lists."""
+"""The most parts in an encoded `Announce`. A part has up to 255 short ids of one author.
+
+The limit suffices for every valid announcement, however its ids are spread over the authors.
+"""
 
 
 def _read_short_ids(data: bytes) -> tuple[ShortId, ...]:

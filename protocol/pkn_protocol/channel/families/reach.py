@@ -12,7 +12,7 @@ from pkn_protocol.records.fields import BadField, Fields, checked_bytes
 from pkn_protocol.records.ids import AuthorId, DeviceId
 
 _HOST_BYTES = 253
-"""The longest name in DNS."""
+"""The greatest length of a DNS name."""
 
 
 def _omit_empty(**fields: Value | None) -> dict[str, Value]:

@@ -36,7 +36,7 @@ _WORD_BYTES = 256
 _TEXT_BYTES = 4096
 _MAX_CORRECTIONS = 3
 _MAX_POSITION = 10_000_000
-"""The greatest page number or second, as in the recognised text of scans and recordings."""
+"""The limit on a hit's position: a page number in a scan, or a time in seconds in a recording."""
 
 
 def _read_term(value: Value) -> m.QueryTerm:
@@ -149,7 +149,7 @@ def _read_correction(value: Value) -> tuple[str, str]:
 def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
     """Read the hits, and attach their details.
 
-    The details are a list of their own, since released peers refuse a hit with a sixth element.
+    The details travel in a separate list, since earlier releases refuse a hit with more than five elements.
     """
     hits = [*map(_read_hit, listed(fields, "hits", m.MAX_HITS))]
     for detail_fields in map(Fields, listed(fields, "details", m.MAX_HITS)):

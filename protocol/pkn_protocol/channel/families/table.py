@@ -88,7 +88,7 @@ def flag(fields: Fields, name: str) -> bool:
 
 
 def scope(value: Value) -> bytes:
-    """Read a row's scope: empty for public records, or the 16-byte tag of a circle."""
+    """Read the scope of a set of records: empty for public records, or the 16-byte tag of their circle."""
     tag = checked_bytes(value, "scope", 0, SCOPE_BYTES)
     if len(tag) not in (0, SCOPE_BYTES):
         raise BadField("scope: 0 or 16 bytes are expected")

@@ -65,14 +65,14 @@ STEP_LINKS: Mapping[Step, StepLink] = {
     Step.CONNECT: StepLink("Find somebody by their address", "/people#invite"),
     Step.CHANGE_SETTING: StepLink("See the settings", "/machine#{setting}"),
 }
-"""The link for each step that the web interface offers.
+"""The link for each next step that the web interface offers.
 
-Other steps belong to a terminal, or to the form that was sent.
+A step has no link if it needs a terminal, or if the user takes it in the form that they just sent.
 """
 
 
 def link_for_hint(hint: str) -> StepLink | None:
-    """Return the link for a hint, or None if no view offers its step."""
+    """Return the link to the next step that an error's hint suggests, or None if no view offers that step."""
     if not isinstance(hint, Notice) or hint.next_step is None:
         return None
     return _link_for_step(hint.next_step)

@@ -12,11 +12,11 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, VIEW_TOPICS
 
 _MIN_GAP_SECONDS = 1.0
-"""The least time between events. An import commits many times a second, and no reader needs each state."""
+"""The least time between two events. An import commits many times a second, too often to show each change."""
 
 
 async def send_changes(request: web.Request, read_digest: Callable[[], Awaitable[str]]) -> web.StreamResponse:
-    """Stream the digest of a view's data as server-sent events: at once, and then whenever it changes."""
+    """Stream a hash of a view's data as server-sent events: once at the start, and then at each change."""
     wakeup = request.app[FACE].changes.wakeup(*VIEW_TOPICS)
     # An item that is gone gets an error status here, and the browser stops asking.
     digest = await read_digest()

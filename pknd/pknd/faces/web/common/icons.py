@@ -1,4 +1,7 @@
-"""HTML for icons, avatars, team tiles and highlights. A view has many, and Jinja macros would be slow."""
+"""HTML for icons, avatars, team badges and search highlights.
+
+These are Python functions because a view has many such elements, and Jinja macros would be slow.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _ICON_BY_KIND = {"question": "question", "file": "file", "bookmark": "bookmark"}
 
 @lru_cache(maxsize=256)
 def icon(name: str, label: str = "", classes: str = "") -> Markup:
-    """Return the HTML for a symbol of templates/icons.html. Screen readers skip one without a label."""
+    """Return the HTML for an icon from templates/icons.html. Screen readers skip an icon without a label."""
     aria_attributes = (
         Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
     )
@@ -30,7 +33,7 @@ def kind_icon(kind: str) -> Markup:
 
 
 def hue(key: str) -> str:
-    """Choose a colour's CSS class by a key, so that it is the same on every machine."""
+    """Return the CSS class of a colour, derived from `key`. A key gets the same colour on every machine."""
     return f"hue-{crc32(key.encode(errors='replace')) % _HUE_COUNT + 1}"
 
 

@@ -20,11 +20,13 @@ _MAX_TOKEN_BYTES = 1024
 
 @value_class
 class FormStart:
-    """The beginning of a multipart form: its token, the unread next part, and the reader of the rest."""
+    """The state of a multipart form after its first field, the CSRF token, has been read."""
 
     token: str
     first_part: BodyPartReader | MultipartReader | None
+    """The part that follows the token. Its content is still unread."""
     parts: MultipartReader
+    """The reader of the remaining parts."""
 
 
 _FORM_START = web.RequestKey("start of the form", FormStart)
@@ -35,7 +37,7 @@ def incomplete_upload_error() -> DomainError:
 
 
 async def read_form_start(request: web.Request) -> FormStart:
-    """Read a form up to its first file, once for each request. Raises DomainError."""
+    """Read a form up to its first file. Later calls for the request reuse the result. Raises DomainError."""
     if _FORM_START not in request:
         if request.content_type != "multipart/form-data":
             raise DomainError(ErrorCode.BAD_REQUEST, "choose a file")

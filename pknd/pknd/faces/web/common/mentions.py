@@ -1,4 +1,4 @@
-"""Conversion of @-mentions in HTML to links to people."""
+"""Linking of @-mentions in HTML to the pages of the people mentioned."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ _NON_PROSE_TAG = re.compile(r"<(/?)(?:a|code|pre|math)[\s>]")
 
 
 def link_mentions(safe_html: Markup, mentions: Sequence[Mention]) -> Markup:
-    """Link the mentions in HTML that is cleaned or escaped already, outside code and other links."""
+    """Turn the @-mentions in safe (sanitised or escaped) HTML into links.
+
+    Mentions inside code or inside other links are left unchanged.
+    """
     if not mentions:
         return safe_html
     person_by_name = {

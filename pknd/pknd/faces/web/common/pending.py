@@ -1,7 +1,7 @@
-"""Files of an editor's form that are not published yet.
+"""Temporary storage for files that were uploaded with an editor's form, and are not published yet.
 
-A browser does not fill a file field again. So the files of a refused or previewed form wait here, and the
-form names them by their keys.
+When a form is shown again after a refusal or a preview, the browser leaves its file field empty. So the files
+wait here, and the form refers to them by their keys.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ from pkn_protocol.values import value_class
 from pknd.library.publishing.uploads import safe_file_name
 
 _MAX_BYTES = 4 * MAX_COPIED_BYTES
-"""Room for four full forms. Beyond that the oldest files are deleted, and their form asks for them again."""
+"""The limit on the size of all pending files, which is enough for four forms of the largest size.
+
+Beyond the limit the oldest files are deleted, and the user is asked to upload them again.
+"""
 _MAX_FILES = 2000
 
 
@@ -33,7 +36,10 @@ class PendingFile:
 
 
 class PendingFiles:
-    """The uploaded files that are not published yet, in a temporary folder. All methods but `get` block."""
+    """The uploaded files that are not published yet, in a temporary folder.
+
+    Every method except `get` does blocking I/O.
+    """
 
     def __init__(self, random_bytes: Callable[[int], bytes]) -> None:
         self._random_bytes = random_bytes

@@ -33,7 +33,10 @@ _PLACEHOLDER = b"<!--sidebar-->"
 _MAX_OPEN_FOLDERS = 8
 MAX_BROWSERS = 32
 _VIEWED_PAGE_KEYS = {"item.html": "item", "collection/folder.html": "front"}
-"""The templates that count as viewing a page, each with the context key that holds the page."""
+"""The templates whose rendering records a page as recently viewed.
+
+Each template maps to the key under which its context has that page.
+"""
 _MAX_CACHED_ROWS = 1024
 """The number of rendered rows that are cached. Most views repeat the rows of the view before."""
 _FolderKey = tuple[TreeRoot, str]
@@ -41,26 +44,27 @@ _FolderKey = tuple[TreeRoot, str]
 
 @dataclass(slots=True)
 class _OpenFolders:
-    """The open folders of one browser: those that the user expanded, and the path to the last view."""
+    """The folders that are open in one browser's sidebar."""
 
     expanded: list[_FolderKey] = field(default_factory=list)
+    """The folders that the user has expanded."""
     branch: list[_FolderKey] | None = None
+    """The folders from the root down to the page or folder that the user viewed last."""
 
 
 OPEN_FOLDERS = web.AppKey("open folders", LRUCache[str, _OpenFolders])
 
 
 class Row(NamedTuple):
-    """A sidebar row for a page or a folder.
-
-    `key` identifies it in a move. `folder` is the folder that receives what is dropped on the row.
-    """
+    """A sidebar row for a page or a folder."""
 
     key: str
+    """The id by which a request to move the page or folder names it."""
     label: str
     kind: str
     address: str
     folder: str
+    """The destination folder for anything that the user drags and drops on this row."""
     is_current: bool
 
 
@@ -78,7 +82,7 @@ def _render_row(macro: Callable[[TreeRoot, Row], str], root: TreeRoot, row: Row)
 
 
 class SidebarTrees:
-    """The open folders of all trees in the sidebar, with their rows, for the template."""
+    """The template's access to the sidebar's folder trees: which folders are open, and their rows."""
 
     def __init__(
         self,
@@ -97,7 +101,10 @@ class SidebarTrees:
         entry_macro: Callable[..., str],
         contents_macro: Callable[..., str],
     ) -> Markup:
-        """Render a level's rows with two macros. A loop in the template took half of the sidebar's time."""
+        """Render the rows of one open folder (`level`), by calling the template's two macros.
+
+        The loop is in Python because a loop in the template took half of the sidebar's rendering time.
+        """
         rows = (
             entry_macro(root, row, contents_macro(self, root, row.folder))
             if row.kind == "folder" and self.level_of(root, row.folder)
@@ -113,7 +120,7 @@ class SidebarTrees:
         return level.has_more or len(level.children) > SIDEBAR_ROWS
 
     def rows_of(self, root: TreeRoot, level: FolderListing) -> Iterator[Row]:
-        """Yield a level's first rows, and always the row that leads to the current view."""
+        """Yield the first rows of an open folder. Always include the row that leads to the current view."""
         current = self._current_row(root, level.path)
         for child in level.children[:SIDEBAR_ROWS]:
             row = _build_row(root, level.path, child)
@@ -126,7 +133,10 @@ class SidebarTrees:
             yield current
 
     def _current_row(self, root: TreeRoot, path: str) -> Row | None:
-        """Return the row in the folder `path` that is or leads to the current view, if there is one."""
+        """Return the row in the folder `path` that leads to the current view, or None.
+
+        That row is the viewed page or folder itself, or a folder above it.
+        """
         tree = self._tree
         item = self._item
         paths = [level.path for level in tree.levels] if tree is not None and tree.root == root else []
@@ -193,7 +203,10 @@ async def _render_for_view(request: web.Request) -> str:
 
 
 async def _refresh_sidebar(request: web.Request) -> web.StreamResponse:
-    """Render the sidebar of an open view again, if any tree has changed since the query's `change_count`."""
+    """Render the sidebar of an open view again, unless no folder tree has changed.
+
+    The query parameter `stamp` has the trees' change count from the last rendering.
+    """
     face = request.app[FACE]
     query = request.query
     tree = None
@@ -283,7 +296,7 @@ async def _render_sidebar(
 
 
 async def _toggle_folder(request: web.Request) -> web.StreamResponse:
-    """Send the rows of a folder that the user has opened, or note that they have closed it."""
+    """Send the rows of a folder that the user has opened, or record that the user has closed a folder."""
     query = request.query
     open_folders = _open_folders_of(request)
     folder = TreeRoot(query.get("circle") or None, query.get("author") or None), query.get("path", TOP)

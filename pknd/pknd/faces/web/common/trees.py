@@ -24,7 +24,10 @@ _MAX_SIBLINGS = 1000
 
 
 class TreeRoot(NamedTuple):
-    """The root of a folder tree: a circle's, another person's, or the user's own if both fields are None."""
+    """The root of a folder tree, which belongs to a `circle` (a team) or to another person (`author`).
+
+    If both fields are None, the tree is the user's own.
+    """
 
     circle: str | None = None
     author: str | None = None
@@ -85,7 +88,7 @@ class TreeView:
 
     @staticmethod
     def key_of(child: Child) -> str:
-        """Return the key that identifies an item or a folder in a move."""
+        """Return the id by which a move request names an item or a folder."""
         return child.path + "/" if isinstance(child, Folder) else cid_text(child.item)
 
     def owner_name(self, entry: FolderEntry) -> str:
@@ -93,10 +96,10 @@ class TreeView:
 
 
 def expand_destination(form: Mapping[str, Any]) -> dict[str, Any]:
-    """Expand the field `place`, the destination chosen in the Move view, into readers and a folder.
+    """Return the Move form's fields, with its destination (`place`) split into an audience and a path.
 
-    The readers go into `to`. The path goes into `parent` for a folder, whose form has a `name`, and else into
-    `folder`.
+    The audience goes into the field `to`. If an item is moved, the path goes into the field `folder`. If a
+    folder is moved, the path goes into `parent`. Only a folder's form has the field `name`.
     """
     if not (destination := dict(parse_qsl(form_field(form, "place")))):
         return dict(form)
@@ -105,12 +108,13 @@ def expand_destination(form: Mapping[str, Any]) -> dict[str, Any]:
 
 
 async def resolve_typed_folder(face: Face, circle: str | None, typed_folder: str) -> str:
-    """Return the path of a team's folder that the user typed as the tree shows it.
+    """Convert a folder path that the user typed into the real path of that folder in a team.
 
-    Its parts may be titles, in any letter case.
+    The user may type the folders' titles as the tree shows them, in any letter case.
 
     Raises:
-        DomainError: it is a section's name. The tree shows those like folders, but they have fewer readers.
+        DomainError: the path begins with the name of a restricted section. The tree shows sections like
+            folders, but a section has fewer readers than a folder would.
     """
     collections = face.library.collections
     path = typed_path(typed_folder)

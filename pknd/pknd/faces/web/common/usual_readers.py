@@ -1,4 +1,4 @@
-"""The choice of the audience that a form for a new item preselects, usually the user's current team."""
+"""Choice of the preselected audience in the form for a new item. That is usually the user's current team."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from pknd.social.trust.own_circles import PRIVATE
 async def choose_default_readers(request: web.Request, requested: str = "") -> str:
     """Choose the audience to preselect in a form for a new item.
 
-    It is the one `requested` in the address, or else follows from the tree that this browser showed last and
-    the user's default.
+    The audience `requested` in the URL comes first. Without one, the choice depends on the user's default
+    audience, and on the folder tree that this browser showed last.
     """
     face = request.app[FACE]
     teams = list(face.library.collections.teams())

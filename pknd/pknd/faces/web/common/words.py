@@ -27,21 +27,23 @@ STRANGER_DISTANCE = 3
 
 @value_class
 class Speaker:
-    """A person as views show them, with a name and a distance. `note` says how the user knows them."""
+    """A person as the views show them beside a text or a comment."""
 
     id: str
     name: str
     distance: int
+    """How close the person is to the user, from 0 (the user) to `STRANGER_DISTANCE`."""
     note: str = ""
+    """How the user knows the person, such as "trusted" or "in TEAM"."""
     has_left: bool = False
     is_trusted: bool = False
     is_feed: bool = False
     carrier: Speaker | None = None
-    """The person who passed the words on. Only this person vouches for the name."""
+    """The person who forwarded this speaker's words, if any. Nobody else vouches for the speaker's name."""
 
     @property
     def short_name(self) -> str:
-        """The name without the addition ", through …" that names a carrier."""
+        """The name without the suffix ", through …", which says who forwarded the words."""
         return self.id if self.carrier else self.name
 
     @property
@@ -56,7 +58,10 @@ class Speaker:
 
 
 def credit_speaker(name: str | None, author: Speaker) -> Speaker:
-    """Attribute words that `author` only passed on to the person `name`. Without a name, return `author`."""
+    """Describe the original writer, `name`, of words that `author` only forwarded.
+
+    Return `author` if `name` is None.
+    """
     if name is None:
         return author
     carrier = "you" if author.own else author.name
@@ -76,7 +81,10 @@ def build_speaker(
     former_circles: tuple[str, ...] = (),
     met_in: tuple[str, ...] = (),
 ) -> Speaker:
-    """Describe a person by how the user knows them. `voucher_name` names the person who vouches for them."""
+    """Build a `Speaker` that says how the user knows a person.
+
+    `voucher_name` is the name of somebody who vouches for that person.
+    """
     if trust is Trust.SELF:
         return Speaker(author, "You", 0)
     if trust is Trust.TRUSTED:
@@ -111,7 +119,7 @@ def speaker_from_person(person: Person, voucher_name: str | None = None) -> Spea
 
 
 def as_former_member(speaker: Speaker, circle: str) -> Speaker:
-    """Describe a person as a former member of a circle, beside a text that they wrote for it."""
+    """Label a person as a former member of a circle, for display beside a text that they wrote there."""
     return Speaker(speaker.id, speaker.name, 1, f"formerly in {circle}", has_left=True)
 
 
@@ -140,7 +148,10 @@ def format_relative_time(time_ms: int, now_ms: int) -> str:
 
 
 def format_utc_date(time_ms: int) -> str:
-    """Format the date that a text states for itself. It is the same in every time zone."""
+    """Format a date in UTC, so that it is the same in every time zone.
+
+    This is for the date that a text gives as its own.
+    """
     try:
         then = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms)
     except (OverflowError, OSError, ValueError):

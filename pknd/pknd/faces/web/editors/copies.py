@@ -40,7 +40,8 @@ async def _list_templates(request: web.Request) -> web.StreamResponse:
 async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
     """Open the editor with a copy of an item's text.
 
-    If the query has `to`, the item is a template, and the new page goes into `folder` of that team.
+    If the query names a team in `to`, the item is used as a template. The new page then goes into that team,
+    in the folder that the query names in `folder`.
     """
     face = request.app[FACE]
     query = request.query
@@ -68,6 +69,7 @@ async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
 
 
 async def _publish_cutting(request: web.Request) -> web.StreamResponse:
+    """Handle the form that publishes a cutting (the user's own copy or excerpt of another item)."""
     face = request.app[FACE]
     ref = request.match_info["item"]
     origin = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
@@ -85,9 +87,9 @@ async def _publish_cutting(request: web.Request) -> web.StreamResponse:
 
 
 async def _cutting_context(face: Face, origin: ItemDetail) -> dict[str, Any]:
-    """Gather the template context for the form of a cutting.
+    """Gather the template context for the form of a cutting (the user's own copy or excerpt of an item).
 
-    The first `audiences` audience is the default.
+    The key `offered` lists the audiences to choose from. The first is the default.
     """
     known_people = await face.known_people()
     circles = await face.writable_circles()

@@ -20,9 +20,12 @@ from pknd.library.drafts.service import DraftForm, RebasedDraft
 from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraft, decode_base, encode_base
 
 NEW_DRAFT = "new"
-"""The value of `draft` in an editor's address that starts a new draft, and resumes no stored one."""
+"""The value of the query parameter `draft` that makes an editor start afresh, without a stored draft."""
 STORED_FILE_KEY = "draft"
-"""The key, in the form field `kept`, of a file that is stored with the form's draft."""
+"""The KEY that stands for a file stored with the draft, in the form field `kept`.
+
+That field lists the files that were attached earlier, each as KEY/NAME.
+"""
 _DRAFT_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
 _DRAFT_ID = re.compile(r"\w{1,64}", re.ASCII)
 _STAMP = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
@@ -46,7 +49,7 @@ _CAUSE_MESSAGES = {
 
 
 def describe_cause(cause: str) -> str:
-    """Return the sentence that tells the user why a draft was changed, or "" if there is none."""
+    """Return the sentence that tells the user why pkn changed their draft, or "" if there is none."""
     return _CAUSE_MESSAGES.get(DraftCause(cause), "")
 
 
@@ -55,7 +58,11 @@ def parse_tags(text: str) -> tuple[str, ...]:
 
 
 def parse_draft_form(face: Face, values: Mapping[str, str]) -> DraftForm:
-    """Parse the editor's values into a draft. A tab of an earlier release sends no `stamp` or `start`."""
+    """Parse the values of the editor's form into a draft.
+
+    The fields `stamp` and `start` may be empty, because a tab opened under an earlier release does not send
+    them.
+    """
     new_id = face.random_bytes(8).hex()
     base = None
     versions = tuple[Cid, ...]()
@@ -101,9 +108,13 @@ async def encode_draft_base(face: Face, item: ItemDetail) -> str:
 async def editor_context(
     request: web.Request, values: Mapping[str, str], item: ItemDetail | None = None, place: str = ""
 ) -> dict[str, Any]:
-    """Gather the template context of an editor that opens with `values`, or resumes a stored draft.
+    """Gather the template context of an editor.
 
-    `item` is the item that is edited, if any. `place` is then the last part of the editor's address.
+    The editor resumes a stored draft if a suitable one exists. If none does, the editor is filled with
+    `values`.
+
+    When an existing item is edited, `item` is that item, and `place` says which editor is open, such as
+    "edit" or "suggest".
     """
     face = request.app[FACE]
     requested_id = request.query.get("draft")
@@ -154,7 +165,10 @@ async def draft_changes(draft: Draft) -> list[DiffBlock]:
 
 
 async def end_orphaned_draft(face: Face, outcome: RebasedDraft) -> tuple[str, list[str]]:
-    """End a draft whose page is gone. Return the address to go to, and the messages to show there."""
+    """Delete a draft whose page is gone, and keep the user's own words.
+
+    Return the address to go to, and the messages to show there.
+    """
     if outcome.page is None:
         raise TypeError("only the draft of an item can lose its page")
     async with face.library.drafts.lock:

@@ -47,9 +47,9 @@ async def _list_drafts(request: web.Request) -> web.StreamResponse:
 
 
 async def _render_draft(face: Face, draft: Draft) -> Markup | None:
-    """Render a draft as its readers would see it, with its changes marked.
+    """Render a draft as readers would see it, with its changes to the published text marked.
 
-    Return None if they would see no change.
+    Return None if readers would see no change.
     """
 
     async def render(text: str) -> Markup:
@@ -88,12 +88,13 @@ async def _save_draft(request: web.Request) -> web.StreamResponse:
 
 
 async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
-    """Store a tab's draft, and return the JSON reply.
+    """Store the draft that a browser tab sends, and return the JSON reply.
 
-    With the field `rebase_form`, only check the draft's page.
+    If the form has the field `check`, the draft is not stored. It is only checked against the current state
+    of its page.
 
-    A tab that is told `outdated` stops the typing, sends its text once more with `last`, and gets its next
-    `address`.
+    If the reply says `outdated`, the tab stops accepting input, and sends its text once more with the field
+    `last`. The reply to that request has the `address` that the tab opens next.
     """
     face = request.app[FACE]
     editor_form = EditorForm(face, await face.read_form(request))
@@ -146,7 +147,10 @@ async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
 
 
 async def _discard_draft(request: web.Request) -> web.StreamResponse:
-    """Discard a draft. The list of drafts sends only its id, and the editor sends its complete form."""
+    """Discard a draft.
+
+    The list of drafts sends only the draft's id. The editor sends its complete form.
+    """
     face = request.app[FACE]
     editor_form = EditorForm(face, await face.read_form(request))
     draft_form = editor_form.draft_form if "text" in editor_form.fields else None

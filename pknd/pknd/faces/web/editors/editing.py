@@ -140,9 +140,10 @@ def _address_and_warnings(published: Published) -> tuple[str, Sequence[str]]:
 
 
 async def find_edited_item(request: web.Request) -> tuple[str, ItemDetail, RebasedDraft] | web.StreamResponse:
-    """Return the reference and item that a sent form now edits, and the outcome of checking its draft.
+    """Find the item that a submitted form edits, and check the form's draft against that item.
 
-    If the item is gone, return the response for the browser instead.
+    Return the item's reference, the item, and the result of the check. The item may have got a new id since
+    the editor was opened. If the item is gone, return a response for the browser instead.
     """
     face = request.app[FACE]
     ref = request.match_info["item"]
@@ -174,7 +175,10 @@ async def find_edited_item(request: web.Request) -> tuple[str, ItemDetail, Rebas
 
 
 async def check_merge_outcome(face: Face, item: ItemDetail, outcome: RebasedDraft) -> None:
-    """Refuse a form whose writer must first see the page's new readers, or new conflicts from a merge."""
+    """Raise DomainError if the writer must look at the draft again before it is published.
+
+    That is the case if the page has a new audience, or if merging the draft caused new conflicts.
+    """
     draft = outcome.draft
     start = outcome.original_base
     if outcome.status is not RebaseStatus.MERGED or start is None:
@@ -199,7 +203,10 @@ async def build_edit_request(form: EditorForm, item: ItemDetail) -> EditRequest:
 
 
 def _with_line_ends_of(old: str, text: str) -> str:
-    """Give a text from Windows its line ends again. A form cannot tell them apart."""
+    """Give `text` Windows line ends (CR LF) if most lines of `old` have them.
+
+    A browser's form does not preserve the kind of line end.
+    """
     is_windows = 2 * old.count("\r\n") > old.count("\n")
     return text.replace("\n", "\r\n") if is_windows else text
 
@@ -229,13 +236,19 @@ async def _edit_context(face: Face, item: ItemDetail) -> dict[str, Any]:
 
 
 def can_edit_by_click(item: ItemDetail) -> bool:
-    """Tell whether a click may change the text: tick a task, or choose a wording."""
+    """Tell whether the user may change an item's text by a click, without the editor.
+
+    Such a click ticks a task, or chooses one wording in a merge conflict.
+    """
     is_current = item.id in item.heads and item.text_state is TextState.WHOLE
     return is_current and item.trashed is None and item.editing not in (BY_SUGGESTION, NOT_AT_ALL)
 
 
 async def _tick_task(request: web.Request) -> web.StreamResponse:
-    """Tick a task, or open it again. The script asks for JSON, and stays in its view."""
+    """Tick or untick a task in an item's text.
+
+    A script that asks for JSON gets no redirect, so the browser stays in its view.
+    """
     face = request.app[FACE]
     ref = request.match_info["item"]
     fields = await face.read_form(request)
@@ -278,9 +291,9 @@ async def choose_wording(face: Face, ref: str, choice: str) -> list[str]:
 async def _rewrite_part(
     face: Face, ref: str, part_name: str, rewrite_text: Callable[[ItemDetail], str | None]
 ) -> list[str]:
-    """Publish a change to one part of the current text, and return warnings.
+    """Publish a change to one task or merge conflict in an item's current text, and return warnings.
 
-    `rewrite_text` returns the new text, or None if the part is gone.
+    `rewrite_text` returns the new text, or None if that task or conflict no longer exists.
     """
     item = await load_editable_item(face, ref)
     if item.trashed is not None:
@@ -298,7 +311,10 @@ async def _rewrite_part(
 
 
 def _title_after_choice(item: ItemDetail, text: str) -> str:
-    """Return the title for the new text. It changes if the user chose among wordings of the heading."""
+    """Return the item's title for the new `text`.
+
+    The title changes only if the user has resolved a merge conflict in the title heading.
+    """
     before = item.text or ""
     was_disputed = f"# {item.title}" in before.splitlines() and not title_heading(before)
     return (was_disputed and title_heading(without_comments(text))) or item.title

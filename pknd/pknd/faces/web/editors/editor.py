@@ -1,6 +1,6 @@
-"""The editor's form, which the views Write, Edit, Join and Suggest share.
+"""The editor's form, which is shared by the views that write, edit, merge and suggest.
 
-Their templates extend editor.html.
+The templates of those views extend editor.html.
 """
 
 from __future__ import annotations
@@ -51,10 +51,7 @@ VISUAL_EDITOR_SCRIPT = Path(__file__).parents[1] / "static" / "built" / "editor.
 
 
 class EditorForm:
-    """The editor's form as the browser sent it, with its files.
-
-    `values` has all its text fields, and fills the form when it is shown again.
-    """
+    """The editor's form as the browser sent it, with its files."""
 
     def __init__(
         self, face: Face, fields: MultiMapping[Any], overrides: Mapping[str, str] | None = None
@@ -64,6 +61,7 @@ class EditorForm:
         self.values = (
             BLANK_VALUES | {name: form_field(fields, name) for name in fields} | dict(overrides or {})
         )
+        """All text fields of the form, by name. They fill the form if it is shown again."""
         self.draft_form = parse_draft_form(face, self.values)
         content = self.draft_form.draft.content
         self.title = content.title
@@ -75,7 +73,10 @@ class EditorForm:
         self._uploads: list[Upload] = []
 
     def adopt_draft(self, draft: PrivateDraft) -> None:
-        """Take over the text and values of the form's draft, as updated to the page's current state."""
+        """Replace the form's text and values by those of `draft`.
+
+        `draft` is the form's own draft, after it was rebased onto the page's current state.
+        """
         self.values |= draft_to_values(draft) | {"head": ""}
         self.title = draft.content.title
         self.tags = draft.content.tags
@@ -128,9 +129,10 @@ class EditorForm:
             )
 
     async def attach_files(self, readers: str | ItemDetail) -> str:
-        """Sign the files for an audience or for the readers of an item, and return the text with their ids.
+        """Sign the form's files, and return the text with each file's name replaced by its item id.
 
-        A file that the text does not name comes last. Nothing is stored until the text is accepted.
+        `readers` is the files' audience, or an item whose audience they get. A file that the text does not
+        mention is embedded at the end of the text. No file is stored until the text is accepted.
         """
         if not self.files:
             return self.text
@@ -157,7 +159,7 @@ class EditorForm:
         return text
 
     async def publish_files(self) -> list[str]:
-        """Store the files, and return the warnings on them."""
+        """Store the files that `attach_files` has signed, and return the warnings about those files."""
         for upload in self._uploads:
             await upload.publish()
         await asyncio.to_thread(self._face.pending_files.remove, self.files)
@@ -165,7 +167,7 @@ class EditorForm:
 
 
 SaveForm = Callable[[EditorForm], Awaitable[tuple[str, Sequence[str]]]]
-"""A function that writes a form's content. It returns the address to go to, and warnings to show there."""
+"""A function that publishes a form's content. It returns the address to go to, and warnings to show there."""
 
 
 async def handle_editor_form(

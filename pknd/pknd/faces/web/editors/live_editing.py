@@ -25,10 +25,17 @@ from pknd.library.live.tab import Tab
 from pknd.storage.store.changes import Topic
 
 _MAX_MESSAGE_BYTES = 1 << 20
-"""An offer has up to 384 KiB of steps, which grow as a string within JSON."""
+"""The size limit of a WebSocket message from an editor.
+
+One message has up to 384 KiB of editing steps, and escaping them as a JSON string makes them longer.
+"""
 _HELLO_SECONDS = 30.0
 _HEARTBEAT_SECONDS = 30.0
-"""The time between pings. A phone that leaves the network closes nothing, and would seem to be writing."""
+"""The time between WebSocket pings.
+
+A phone that leaves the network does not close its socket. Without pings, its user would still seem to be
+writing.
+"""
 _FETCH_SECONDS = 10.0
 
 
@@ -73,7 +80,10 @@ async def _run_until_first_ends(*coroutines: Coroutine[Any, Any, object]) -> Non
 
 
 async def _answer_heartbeats(request: web.Request) -> web.StreamResponse:
-    """Answer each heartbeat of a tab with a count of the store's changes that concern editors."""
+    """Answer each heartbeat from a browser tab with a change counter.
+
+    The counter counts those changes in the store that can affect an open editor.
+    """
     changes = request.app[FACE].changes
     socket = await _open_websocket(request)
     with suppress(ConnectionError):
@@ -110,7 +120,10 @@ async def _stream_writers(request: web.Request) -> web.StreamResponse:
 
 
 async def _join_shared_draft(request: web.Request) -> web.StreamResponse:
-    """Connect a tab to an item's shared draft: pass on its edits and cursor, and send the events back."""
+    """Connect a browser tab to an item's shared draft (the text that several people edit at once).
+
+    The tab's edits and cursor position go to the draft. The draft's events go back to the tab.
+    """
     face = request.app[FACE]
     socket = await _open_websocket(request, _HEARTBEAT_SECONDS)
     with suppress(ConnectionError, TimeoutError):
@@ -156,13 +169,13 @@ async def _forward_messages(socket: web.WebSocketResponse, tab: Tab) -> None:
 
 
 async def _strip_hidden_comments(request: web.Request) -> web.StreamResponse:
-    """Answer with a text without its hidden comments, which is the part that others may see."""
+    """Remove the hidden comments from the posted text, and return the rest, which others may see."""
     text = form_field(await request.app[FACE].read_form(request), "text")
     return web.json_response({"text": await asyncio.to_thread(without_comments, text)})
 
 
 async def _merge_with_shared(request: web.Request) -> web.StreamResponse:
-    """Merge a text that was written outside the shared draft with the shared draft's text."""
+    """Merge a text that the user wrote alone into the text of a page's shared (live) draft."""
     face = request.app[FACE]
     fields = await face.read_form(request)
     base_text: str | None = form_field(fields, "since")
@@ -179,9 +192,10 @@ async def _merge_with_shared(request: web.Request) -> web.StreamResponse:
 
 
 def _three_way_merge(base_text: str | None, mine: str, theirs: str) -> str:
-    """Merge two texts, and keep the hidden comments of `mine`.
+    """Merge the texts `mine` and `theirs`, and keep the hidden comments of `mine`.
 
-    Without `base_text`, each difference becomes a conflict with a choice of wordings.
+    `base_text` is their common ancestor. Without it, each difference becomes a conflict that offers both
+    wordings.
     """
     base = None if base_text is None else without_comments(base_text).replace("\r\n", "\n")
     visible_mine = without_comments(mine)
@@ -193,7 +207,7 @@ def _three_way_merge(base_text: str | None, mine: str, theirs: str) -> str:
 
 
 async def _publish_file_early(request: web.Request) -> web.StreamResponse:
-    """Publish an attachment before its page, so that the other writers see it."""
+    """Publish an attachment before its page is published, so that the page's other writers see the file."""
     face = request.app[FACE]
     form = EditorForm(face, await face.read_form(request))
     try:

@@ -1,6 +1,6 @@
-"""The comment threads beside an editor, and the positions of their quotations in its draft.
+"""The comment threads beside an editor, and the positions in the draft of the passages that they quote.
 
-The draft's words are never sent to other machines.
+The draft's text is never sent to other machines.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ async def _load_item(request: web.Request) -> ItemDetail:
 
 
 def _has_changed_readers(request: web.Request, item: ItemDetail) -> bool:
-    """Tell whether a page got other readers, and so a new id, since the editor was opened.
+    """Tell whether a page's audience has changed since the editor was opened.
 
-    The editor's forms keep the old id, so they are refused.
+    Such a change gives the page a new id. The editor's forms still have the old id, so they are refused.
     """
     return item.item != request.match_info["item"]
 
@@ -72,7 +72,10 @@ async def _render_threads(request: web.Request) -> web.StreamResponse:
 
 
 async def _locate_passages(request: web.Request) -> web.StreamResponse:
-    """Find the passages that some threads quote in a draft's text. The offsets count no white space."""
+    """Find, in a draft's text, the passage that each requested comment thread quotes.
+
+    The returned offsets do not count white space.
+    """
     fields = await request.app[FACE].read_form(request)
     item = await _load_item(request)
     thread_names = set(form_field(fields, "threads").split())
@@ -87,9 +90,10 @@ async def _locate_passages(request: web.Request) -> web.StreamResponse:
 
 
 async def _check_quotable(request: web.Request) -> web.StreamResponse:
-    """Answer with the published versions if they contain the selected words, and else with "".
+    """Check whether the selected words are published, since a comment can quote only published words.
 
-    A comment can quote only published words.
+    The reply's field `base` has the ids of the published versions if they contain the words. If they do not,
+    `base` is "".
     """
     face = request.app[FACE]
     fields = await face.read_form(request)

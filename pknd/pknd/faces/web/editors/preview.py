@@ -27,9 +27,12 @@ from pknd.library.links.resolved import IMG_TAG, PICTURE_TYPES, Links
 from pknd.library.links.titles import name_in_link
 
 _CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
-"""The marker lines of a merge conflict. Markdown would make headings and quotations of them."""
+"""Matches the marker lines of a merge conflict, which Markdown would render as headings or quotations."""
 _MAX_PARTS = 20
-"""The most parts that one request renders. The editor asks again for the others."""
+"""The most text fragments, such as diagrams, that one request renders for the visual editor.
+
+The editor asks for the remaining fragments in another request.
+"""
 
 
 @value_class
@@ -45,7 +48,10 @@ def routes() -> list[web.RouteDef]:
 
 
 async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[PendingFile] = ()) -> Preview:
-    """Render the text of a form. The lines of `attached` name the files that only the browser has."""
+    """Render the text of an editor's form as a preview.
+
+    The field `attached` lists the attached files that the browser has not uploaded yet, one name per line.
+    """
     ref = values.get("item") or values.get("base")
     item = await face.library.items.show(ref, fetch=False, timeout_s=0) if ref else None
     media_type = (item and item.media_type) or "text/markdown"
@@ -87,7 +93,7 @@ async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[
 
 
 def _warn_of_missing_pictures(markup: str, links: Links, resolve_link: LinkResolver) -> list[str]:
-    """Warn of pictures that the text names, and that are neither attached nor in the collection."""
+    """Warn of pictures that the text refers to, but that are neither attached nor in the folder tree."""
     sources = (unescape(match[1]) for match in IMG_TAG.finditer(links.rewrite_html(markup)))
     missing = (
         source

@@ -1,6 +1,6 @@
 """Views that suggest a change, decline a suggestion, and set whether friends can edit a page.
 
-Accepting a suggestion is a merge.
+Accepting a suggestion is a merge, which `pages/versions.py` handles.
 """
 
 from __future__ import annotations

@@ -27,9 +27,9 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
 _ONWARD_TO_TEAMS = "teams"
-"""The value of `onward` by which the user agrees that a question is passed on, also in teams.
+"""The value of the form field `onward` that lets a question be forwarded to friends and within teams.
 
-A tab of an earlier release sends "yes", which covers friends only.
+A tab opened under an earlier release sends "yes" instead, which allows forwarding to friends only.
 """
 
 
@@ -60,7 +60,10 @@ async def _open_new_editor(request: web.Request) -> web.StreamResponse:
 
 
 async def _complete_folders(request: web.Request) -> web.StreamResponse:
-    """List the paths and labels of the folders that a text for the audience `to` can go into."""
+    """List the paths and labels of the folders for a new text, as completions for the editor.
+
+    The query parameter `to` names the text's audience.
+    """
     collections = request.app[FACE].library.collections
     audience = request.query.get("to", "")
     tree_request = TreeRequest(audience if audience in collections.circle_names() else None, limit=1)
@@ -109,7 +112,10 @@ async def _publish_new_item(request: web.Request) -> web.StreamResponse:
 
 
 async def offer_as_new_item(request: web.Request, reason: str) -> web.StreamResponse:
-    """Offer the text and files of another editor's form as a new item."""
+    """Show a submitted edit in the editor for new items, so that the user can keep its text and files.
+
+    `reason` tells the user why the original item cannot be edited.
+    """
 
     overrides = {"base": "", "start": "", "origin": "", "live": "", "place": "/write"}
 
@@ -136,7 +142,10 @@ def _title_from_files(form: EditorForm) -> str | None:
 
 
 def _check_same_readers(text: str, form_audience: str) -> None:
-    """Refuse a text that names other readers than its form: its files would go to those of the form."""
+    """Refuse a text whose front matter names a different audience than the form does.
+
+    The attached files would go to the form's audience, and not to the text's.
+    """
     note = capture_markdown(text, fallback_title="")
     stated_audience = note.circle or note.audience or form_audience
     if form_audience != PRIVATE and stated_audience.casefold() not in (PUBLIC, form_audience.casefold()):

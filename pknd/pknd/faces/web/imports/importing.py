@@ -23,7 +23,7 @@ from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.social.trust.own_circles import PRIVATE
 
 _WAIT_SECONDS = 1.0
-"""The time that a view waits for the import. A small one is done by then, and needs no progress view."""
+"""How long a view waits for a running import. A small import ends in time, and needs no progress view."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -43,7 +43,10 @@ async def _load_tree(face: Face, circle: str | None, path: str) -> TreeView:
 
 
 async def _find_target(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
-    """Find the folder that the address names, and the file that is to get a new version."""
+    """Find the destination of an upload from the URL's query.
+
+    Return the destination folder, and the existing file that the upload is to replace, if any.
+    """
     face = request.app[FACE]
     query = request.query
     item = None
@@ -98,14 +101,20 @@ async def _receive_upload(request: web.Request) -> web.StreamResponse:
 
 
 def _is_webkit(user_agent: str) -> bool:
-    """Recognise Safari and the other browsers on its engine. Chrome only claims to be one."""
+    """Tell whether a browser uses WebKit, as Safari does.
+
+    Chrome's user agent names WebKit too, although Chrome does not use it.
+    """
     return "AppleWebKit/" in user_agent and "Chrome/" not in user_agent
 
 
 async def _show_upload(
     request: web.Request, status: int = 200, refusal: DomainError | None = None
 ) -> web.Response:
-    """Show an upload's plan, progress or report, or the question whether it replaces a file."""
+    """Show the state of an upload: the import's plan, its progress or its report.
+
+    For an upload that is meant to replace a file, ask the user to confirm the replacement.
+    """
     face = request.app[FACE]
     upload = request.app[UPLOADS][request.match_info["key"]]
     if upload.task is not None:

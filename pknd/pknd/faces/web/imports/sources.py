@@ -68,9 +68,10 @@ def routes() -> list[web.RouteDef]:
 
 
 def _form_handler(view: _View, **actions: _FormAction) -> Callable[[web.Request], Awaitable[web.Response]]:
-    """Build the handler for a view's forms. The field `do` names one of `actions`.
+    """Build the handler for all forms of one view.
 
-    The view then shows the action's outcome, or its error beside the typed values.
+    A form's field `do` names which of `actions` to run. The view then shows the action's result. If the
+    action fails, the view shows the error and the values that the user typed.
     """
 
     async def handle(request: web.Request) -> web.Response:
@@ -264,6 +265,7 @@ async def _follow_folder(face: Face, fields: _Fields) -> dict[str, object]:
 
 
 async def _share_kept_back(face: Face, fields: _Fields) -> dict[str, object]:
+    """Share the ticked files of a followed folder, which pkn had held back until the user agrees."""
     # As JSON, since a form changes the line ends in a name.
     try:
         files = tuple(

@@ -1,4 +1,4 @@
-"""Files that a browser uploads for an import: writing them to disk, and keeping them until it has ended."""
+"""Files that a browser uploads for an import. They are written to disk, and kept until the import ends."""
 
 from __future__ import annotations
 
@@ -27,16 +27,16 @@ from pknd.library.publishing.uploads import safe_file_name
 from pknd.storage.store.records.folder_names import readable_name
 
 MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
-"""The limits of one upload. Larger imports belong to `pkn import`, which needs no copy."""
+"""The limits of one upload. For more, the user should run `pkn import`, which reads the files in place."""
 _MAX_FOLDER_DEPTH = 40
 _MAX_IDLE_UPLOADS = 8
 _EXPIRY_SECONDS = 3600.0
 _CHUNK_BYTES, _SPACE_CHECK_BYTES = 256 * 1024, 16 * 1024 * 1024
 """The size of one read, and the number of bytes after which the free disk space is checked again."""
 _FILE_NAME = re.compile(r'form-data; name="[^"]*"; filename="([^"]*)"')
-"""A file part's header as browsers write it (HTML, 4.10.21.8).
+"""Matches the Content-Disposition header of a file in a form, as browsers write it (HTML, 4.10.21.8).
 
-aiohttp finds no name there if the name has two semicolons.
+aiohttp's own parser finds no file name if the name has two semicolons.
 """
 # Its warning would put the name of a private file into the log.
 warnings.simplefilter("ignore", BadContentDispositionHeader)
@@ -44,19 +44,18 @@ warnings.simplefilter("ignore", BadContentDispositionHeader)
 
 @dataclass(slots=True)
 class Upload:
-    """The files of one upload, and the state of their import.
-
-    They are imported by `request`, or the only file becomes the next version of `item`.
-    """
+    """The files of one upload, and the state of their import."""
 
     folder: Path
     request: ImportRequest
+    """The request that imports the files, or plans their import."""
     circle: str | None
     item: str | None = None
+    """The existing item whose next version the only uploaded file is to become, or None for an import."""
     lacks_hidden_files: bool = False
-    """The browser has left out the files of a folder whose names begin with a dot."""
+    """Whether the browser omits hidden files (names that begin with a dot) from an uploaded folder."""
     was_replanned: bool = False
-    """The user asked for the import but changed the folder, and so got a new plan first."""
+    """Whether the user got a new plan in place of the import, because they changed the target folder."""
     has_new_folder_name: bool = False
     """The user has typed the name of a new folder."""
     task: asyncio.Task[None] | None = None
@@ -143,7 +142,7 @@ class Uploads:
                 )
 
     async def _title_folder_by_name(self, circle: str | None, path: str) -> None:
-        """Title a folder by its name, if it has taken the title of its front page."""
+        """Set a folder's title to the folder's name, if the folder shows its front page's title instead."""
         collections = self._face.library.collections
         name = path.rpartition("/")[2]
         [folder] = await collections.list_folders([TreeRequest(circle, folder=path, limit=1)])
@@ -177,10 +176,10 @@ async def uploads_lifespan(app: web.Application) -> AsyncIterator[None]:
 
 
 async def receive_upload(request: web.Request) -> tuple[Path, list[Path]]:
-    """Write the files of a form into a new folder. Return it, and the files and folders at its top.
+    """Write a form's files into a new folder. Return that folder, and the paths of its top-level entries.
 
     Raises:
-        DomainError: the form is not this browser's, is damaged or empty, or does not fit.
+        DomainError: the form has a wrong CSRF token, is damaged or empty, or is too large.
     """
     folders = request.app[FACE].transfer.work.uploads
     folder = await asyncio.to_thread(folders.new_folder)

@@ -1,1 +1,1 @@
-"""The home view, the inbox, watches and served feeds."""
+"""The home view, the inbox, watched pages and folders, and the feeds that pkn serves to feed readers."""

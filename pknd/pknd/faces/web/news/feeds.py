@@ -1,4 +1,7 @@
-"""Routes that serve feeds to programs on this machine. These have no cookie, so each address has a secret."""
+"""Routes that serve feeds to programs on this machine, such as feed readers.
+
+Such a program has no cookie, so each feed's URL contains a secret.
+"""
 
 from __future__ import annotations
 

@@ -76,7 +76,7 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
 
 
 def _search_recipients(face: Face) -> list[str]:
-    """Name all people who may receive the words of a search now."""
+    """List the names of all people to whom a search query may be sent right now."""
     view = face.social.people.view
     peers = face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
     people = {connection.peer.author for connection in peers.values()} - {view.me}
@@ -84,10 +84,10 @@ def _search_recipients(face: Face) -> list[str]:
 
 
 async def needs_personal_home(face: Face) -> bool:
-    """Tell whether the user must see the personal home view rather than a team's.
+    """Tell whether the start page must be the user's personal home view, and not their team's.
 
-    That is so if the user has no name yet, or if a change of rights must not wait until the user opens the
-    inbox.
+    That is so if the user has no name yet. It is also so if there is news about access rights, such as a new
+    role or a member's removal. Such news must not wait until the user opens the inbox.
     """
     news = await face.finding.news.news(limit=1, bundled=True)
     if news.roles or news.refused or news.trusting or not all(change.present for change in news.members):
@@ -96,7 +96,10 @@ async def needs_personal_home(face: Face) -> bool:
 
 
 async def alerts_context(request: web.Request) -> dict[str, Any]:
-    """Gather the context of alerts.html. It names paths and addresses, so a phone gets none of it."""
+    """Gather the template context of alerts.html.
+
+    A phone gets no alerts, because they name file paths and network addresses.
+    """
     if ON_PHONE in request.app:
         return {"problems": (), "alerts": ()}
     services = request.app[FACE].services

@@ -89,7 +89,11 @@ async def _stream_inbox_changes(request: web.Request) -> web.StreamResponse:
 
 
 async def _stream_unread_count(request: web.Request) -> web.StreamResponse:
-    """Stream the unread count, the revision and the tree stamp after every change of the store."""
+    """Stream the inbox's unread count to the browser whenever the store changes.
+
+    Each event also has `Face.revision` and the folder trees' change counter. From these, open views learn
+    whether they are out of date.
+    """
     face = request.app[FACE]
 
     async def read_state() -> str:

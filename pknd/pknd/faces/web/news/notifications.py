@@ -1,4 +1,7 @@
-"""The switch for notifications, and the stream to a browser that shows them in place of the system."""
+"""Routes that switch notifications on or off, and that stream notifications to a browser.
+
+The browser then shows the notifications in place of the operating system.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,8 @@ async def _switch_notifications(request: web.Request) -> web.StreamResponse:
 async def _report_system_problem(request: web.Request) -> web.StreamResponse:
     """Answer with the reason why the operating system may not show notifications, or with "".
 
-    A script asks for this separately, so that no view waits for a service that hangs.
+    The browser's script makes a separate request for this. So no view has to wait if the system's
+    notification service hangs.
     """
     return web.json_response(await request.app[FACE].services.notifications.system_problem())
 

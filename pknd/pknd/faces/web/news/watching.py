@@ -1,4 +1,7 @@
-"""The buttons that watch a page or folder, and the list of everything that the user watches."""
+"""The Watch button of a page or folder, and the list of everything that the user watches.
+
+Changes to a watched page or folder appear in the user's inbox.
+"""
 
 from __future__ import annotations
 
@@ -14,15 +17,13 @@ from pknd.faces.web.face import FACE, Face, form_field, local_address
 
 
 class WatchButton(NamedTuple):
-    """The state of the button that watches a page or folder.
-
-    `fields` are the values of its form. `watched_parent` is a watched folder that contains the page or
-    folder.
-    """
+    """The state of the Watch button of a page or folder."""
 
     fields: dict[str, str | None]
+    """The values of the button's form, which identify the page or folder."""
     is_watched: bool
     watched_parent: Watched | None
+    """A watched folder that contains the page or folder, if there is one."""
 
 
 def routes() -> list[web.RouteDef]:

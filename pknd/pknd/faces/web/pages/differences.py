@@ -12,7 +12,10 @@ from pkn_protocol.values import value_class
 _WORD_OR_SPACE = re.compile(r"\s+|[^\s]+")
 _HUNK_HEADER = re.compile(r"^@@ .* @@")
 _MAX_WORD_PAIRS = 4_000_000
-"""The most pairs of words that are compared for one view. The work grows with the product of both sides."""
+"""The limit on word-by-word comparison for one view, in pairs of an old word and a new word.
+
+The work for a changed block grows with its old word count times its new word count.
+"""
 
 
 @value_class
@@ -33,7 +36,10 @@ class DiffBlock:
 
 
 def suggestion_blocks(comments: Sequence[Comment]) -> dict[str, list[DiffBlock]]:
-    """Return each suggestion's diff blocks, by its comment's id. All share the work limit of one diff."""
+    """Return the diff blocks of each suggested change, by the id of its comment.
+
+    The limit `_MAX_WORD_PAIRS` is divided among all the suggestions.
+    """
     diffs = {comment.id: comment.suggestion.diff for comment in comments if comment.suggestion is not None}
     return {
         comment_id: list(parse_diff_blocks(diff, _MAX_WORD_PAIRS // len(diffs)))
@@ -42,7 +48,10 @@ def suggestion_blocks(comments: Sequence[Comment]) -> dict[str, list[DiffBlock]]
 
 
 def parse_diff_blocks(diff: str, max_pairs: int = _MAX_WORD_PAIRS) -> Iterator[DiffBlock]:
-    """Split a unified diff into blocks, and compare the changed ones word by word up to `max_pairs`."""
+    """Split a unified diff into blocks, and compare each changed block word by word.
+
+    Once `max_pairs` pairs of words are used up, further changed blocks are shown as replaced completely.
+    """
     removed: list[str] = []
     added: list[str] = []
     unchanged: list[str] = []

@@ -1,4 +1,4 @@
-"""The view of a document or a CSV file, the pictures in it, and the button that makes a page of it."""
+"""The view of a document or a CSV file, the document's pictures, and its conversion to an editable page."""
 
 from __future__ import annotations
 
@@ -30,13 +30,12 @@ _TAG = re.compile("<[^<>]*>")
 
 @value_class
 class Document:
-    """A document or table as its view shows it.
-
-    `text` is None for a file without a layout. `warnings` are for the person who shared it.
-    """
+    """A document or table as its view shows it."""
 
     text: FormattedText | None = None
+    """The content as HTML, or None if the file cannot be rendered."""
     warnings: tuple[str, ...] = ()
+    """The warnings from rendering the document. Only the person who shared the file gets them."""
     may_become_page: bool = False
 
 
@@ -79,7 +78,10 @@ def _format_document(markup: str, item: ItemDetail) -> FormattedText:
 
 
 def _add_heading_anchors(markup: str, title: str) -> str:
-    """Give headings ids, below the level of the title. A first one that repeats the title is left out."""
+    """Give each heading an id. If the document has an h1, move all headings one level down.
+
+    So the headings rank below the item's title. The first heading is removed if it only repeats the title.
+    """
     level_shift = "<h1>" in markup
     anchors = list[str]()
 

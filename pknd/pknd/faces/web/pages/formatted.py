@@ -1,7 +1,7 @@
 """Rendering of an item's text as its reader sees it, and of the differences between two such texts.
 
-The result is cached in memory and in the store, under a key of everything that it depends on. So a renamed
-link target or a lost right leads to another cache entry.
+A rendering is cached in memory and in the store. The cache key includes everything that the rendering depends
+on. So the key changes when, for example, a linked page is renamed or the user loses a permission.
 """
 
 from __future__ import annotations
@@ -41,14 +41,14 @@ from pknd.library.versions.incomplete_text import incomplete_item_warning
 
 _FIRST_CONFLICT = Markup('<div class="callout-wordings" id="conflict">')
 _CHARS_PER_LINK = 500
-"""The memory that one link in a cache key is taken to need, in characters."""
+"""The estimated size of one link in a cache key, in characters."""
 
 
 @value_class
 class FormattedText:
-    """An item's text as clean HTML, and the `outline` that lists its headings.
+    """An item's text as sanitised HTML, with its table of contents (`outline`).
 
-    `html` is None if the text is not on this machine, or is only the title.
+    `html` is None if the text is not on this machine, or only repeats the title.
     """
 
     html: Markup | None = None
@@ -58,7 +58,10 @@ class FormattedText:
 async def format_item_text(
     face: Face, item: ItemDetail, *, has_byline: bool = False, with_controls: bool = True
 ) -> FormattedText:
-    """Render an item's text as clean HTML. `with_controls` adds the buttons of tasks and conflicts."""
+    """Render an item's text as sanitised HTML.
+
+    `with_controls` adds the buttons that tick tasks and resolve merge conflicts.
+    """
     if (source_text := item.text) is None or source_text.strip() == item.title:
         return FormattedText()
     items = face.library.items
@@ -121,7 +124,7 @@ async def format_item_text(
 
 
 async def format_web_page(face: Face, item: ItemDetail) -> Markup | None:
-    """Render a bookmark's saved article. Its links can name no item."""
+    """Render the web article that was saved with a bookmark. Links to pkn items are not resolved."""
     if item.page_markdown is None:
         return None
     markup = await render_raw_html(face, replace(item, text=item.page_markdown), "text/markdown")
@@ -163,9 +166,10 @@ async def _has_same_embeds(face: Face, rendering: Rendering) -> bool:
 
 
 async def format_changes(face: Face, before: ItemDetail, after: ItemDetail) -> Markup | None:
-    """Render the text `after` with its changes since `before` marked. Return None if both look the same.
+    """Render the text of `after`, with its differences from `before` marked.
 
-    `Items.show_versions` describes any version, or the merged text that a reader saw.
+    Return None if both look the same. A caller can get either argument from `Items.show_versions`. That
+    method loads any version, or the merge of several versions that a reader saw.
     """
     old, new = [
         await format_item_text(face, item, has_byline=True, with_controls=False) for item in (before, after)

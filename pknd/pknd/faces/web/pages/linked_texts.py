@@ -1,4 +1,4 @@
-"""Resolution of the links in texts and comments, also of links to missing pages and of embedded notes."""
+"""Resolution of the links in texts and comments. This includes links to missing pages, and embedded notes."""
 
 from __future__ import annotations
 
@@ -28,20 +28,29 @@ from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
-"""The time limits to fetch and to render all embedded notes of a text. Later notes stay links."""
+"""The time limits for fetching and for rendering all the notes that one text embeds.
+
+A note that is not loaded in time is shown as a link.
+"""
 _COMMENT_LINK = re.compile(
     r"!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
     r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
     rf'|<a href="(?P<address>{ITEM_LINK.pattern})"[^<>]*>[^<>]*</a>|<[^<>]*>'
 )
-"""A link in a comment. Other tags match too, so that nothing within them is taken for a link."""
+"""Matches a link in a comment.
+
+It also matches any other HTML tag, so that text inside a tag is not mistaken for a link.
+"""
 _WITHIN_LINK = re.compile(r"(?<=\[)(?=\[)|(?=bafyrei)")
 _LINK_BREAKER = "\ufdd0"
-"""A noncharacter that breaks up the links in a comment's code while the others are made."""
-_IMG_WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
-"""A picture whose source the cleaner has removed, because it is no item.
+"""A Unicode noncharacter that keeps link syntax in a comment's code from becoming a link.
 
-The cleaner escapes the quotes in attributes.
+It is inserted before the links are rendered, and removed afterwards.
+"""
+_IMG_WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
+"""Matches an img tag whose `src` the sanitiser has removed, because it did not refer to an item.
+
+The pattern relies on the sanitiser escaping quotation marks in attribute values.
 """
 _ALT_ATTRIBUTE = re.compile(r' alt="([^"]*)"')
 _TEXT_STATE_NOTES = {
@@ -66,7 +75,10 @@ async def _complete_titles(request: web.Request) -> web.StreamResponse:
 
 
 def new_page_addresses(missing: Iterable[str], audience: str, folder: str) -> dict[str, str]:
-    """Map each link to a missing page to the address of an editor that creates it, or to "" if none can."""
+    """Map each link to a missing page to the URL of an editor that creates the page.
+
+    The URL is "" if the page's folder path would be invalid.
+    """
     addresses = {}
     for href in missing:
         parent, slash, title = name_in_link(href, folder).rstrip("/").rpartition("/")
@@ -88,9 +100,9 @@ def links_cache_key(item: ItemDetail) -> Hashable:
 
 
 def _offer_missing_pages(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
-    """Return the addresses that create an item's missing pages.
+    """Map each of an item's links to a missing page to the URL of an editor that creates the page.
 
-    They are "" for a reader whose new page would not become the link's target.
+    All URLs are "" if a page that this user creates would not become the link's target.
     """
     if item.audience in (PUBLIC, TRUSTED, "me") and not (item.decides or item.trust is Trust.SELF):
         return dict.fromkeys(missing, "")
@@ -98,7 +110,7 @@ def _offer_missing_pages(item: ItemDetail, missing: Iterable[str]) -> dict[str, 
 
 
 def clean_html(markup: str, links: Links, resolve_link: LinkResolver | None = None) -> Markup:
-    """Sanitise HTML, resolve its links, and replace missing pictures by a note. This blocks."""
+    """Sanitise HTML, resolve its links, and replace missing pictures by a placeholder. This blocks."""
     safe_html = str(sanitize_html(links.rewrite_html(markup), resolve_link or links.find_url))
     return Markup(_IMG_WITHOUT_SOURCE.sub(_picture_placeholder, safe_html))  # noqa: S704 - the new parts are escaped
 
@@ -122,9 +134,13 @@ async def render_raw_html(
 async def load_embeds(
     face: Face, text: RenderedText, audience: str, *, notes: list[ItemDetail | None] | None = None
 ) -> RenderedText:
-    """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine.
+    """Load the notes that a text embeds, and add them to the text.
 
-    Each loaded note is appended to `notes`, or None in its place if a later try may render it better.
+    `audience` is the text's audience. A reader sees only those embedded notes that are on the reader's own
+    machine.
+
+    Each loaded note is appended to the list `notes`. None is appended instead for a note that may render
+    better on a later try.
     """
     loop = asyncio.get_running_loop()
     deadline = loop.time() + _FETCH_SECONDS
@@ -165,7 +181,10 @@ def _break_links_in_code(text: str) -> str:
 
 
 class CommentLinks:
-    """Template filter that turns the links in an item's comments into HTML. It takes escaped paragraphs."""
+    """Template filter that turns the links in an item's comments into HTML.
+
+    Its input is one paragraph of a comment, already HTML-escaped.
+    """
 
     def __init__(self, links: dict[str, Links], texts: dict[str, str]) -> None:
         self._links = links

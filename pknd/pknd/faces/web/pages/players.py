@@ -12,7 +12,10 @@ from pkn_protocol.control.items import ItemDetail
 from pknd.faces.web.face import Face
 
 _MAX_PREVIEWS = 20
-"""The most players with a preview in one text. Each costs the browser a decoder and some requests."""
+"""The most audio or video players in one text that get a preview.
+
+Each preview costs the browser a decoder and some requests.
+"""
 _PLAYER = re.compile(r'<(?:audio|video) [^<>]*?src="/items/(bafyrei[a-z2-7]{52})/content"[^<>]*>')
 _TAG = re.compile(r"""(<(?>[^<>"]|"[^"]*")*+>)""")
 _NO_LINK_TAG = re.compile(r"<(/?)(?:a|code|pre|math|button|summary|audio|video)[ >]")
@@ -25,9 +28,10 @@ _TIME = re.compile(
 
 
 async def enhance_players(face: Face, item: ItemDetail, text: Markup | None) -> Markup | None:
-    """Add previews to the players in clean HTML, and link its timestamps if it has one recording.
+    """Add previews to the audio and video players in a text's sanitised HTML.
 
-    The renderings are cached without this, since a file may arrive at any time.
+    If the text has one recording, also turn the text's timestamps into links to that recording. These
+    additions are not cached with the rendering, since a media file may arrive at any time.
     """
     embedded_ids = _PLAYER.findall(text or "")
     if text is None or not (embedded_ids or item.recordings):

@@ -37,9 +37,16 @@ _CONTENT_SECONDS = 30.0
 _INLINE_MEDIA_TYPES = ("audio/", "video/", "application/pdf", "application/ogg")
 """The media types, besides pictures, that open in the browser. Everything else is downloaded."""
 _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
-"""The policy that keeps a script in an SVG picture from running when the picture is opened by itself."""
+"""The Content-Security-Policy for an item's content.
+
+It keeps a script in an SVG picture from running when the picture is opened by itself.
+"""
 _PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
-"""The policy for PDFs. WebKit applies it to its own viewer too, which is a small box without its styles."""
+"""The Content-Security-Policy for PDFs.
+
+It allows inline styles, because WebKit applies the policy to its own PDF viewer too. Without its styles, that
+viewer shrinks to a small box.
+"""
 
 
 def routes() -> list[web.RouteDef]:
@@ -169,10 +176,10 @@ async def _show_backlinks(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_similar(request: web.Request) -> web.StreamResponse:
-    """List similar pages.
+    """List the pages that are similar to an item.
 
-    The search costs more than the item's whole view, so that view fetches the list afterwards, with `part` in
-    the query.
+    This search takes longer than all the rest of the item's view. So that view fetches the list afterwards,
+    as an HTML fragment, by adding `part` to the query.
     """
     face = request.app[FACE]
     ref = request.match_info["item"]
@@ -200,7 +207,10 @@ def _other_writers(face: Face, item: ItemDetail) -> list[Writer]:
 
 
 def _view_digests(item: ItemDetail) -> tuple[str, str, str]:
-    """Return three digests of an item's view: of its links, of its comments, and of the rest."""
+    """Return three hashes of an item's data: of its links, of its comments, and of the rest.
+
+    An open view compares them to detect changes.
+    """
     return (
         digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
         digest((item.comments, item.comment_count, item.verdicts, item.sign_offs, item.conversation)),

@@ -1,4 +1,7 @@
-"""Handlers of the forms below an item: comments, verdicts, ratings, tags and sharing."""
+"""Handlers of the forms below an item: comments, ratings, tags, sharing and verdicts.
+
+A verdict is a review mark, such as "Still true".
+"""
 
 from __future__ import annotations
 
@@ -38,11 +41,14 @@ def routes() -> list[web.RouteDef]:
 
 
 FormAction = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
-"""A function that applies a form to an item. It returns the query or fragment of the address to go to."""
+"""A function that applies a submitted form to an item.
+
+It returns a query or #fragment, which is appended to the item's URL for the redirect.
+"""
 
 
 def _item_form_handler(action: FormAction) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
-    """Build a handler that applies a form to an item, and redirects to that part of the item's view."""
+    """Build a handler that runs `action` on a submitted form, and then redirects to the item's view."""
 
     async def handle(request: web.Request) -> web.StreamResponse:
         face = request.app[FACE]
@@ -93,7 +99,10 @@ async def _post_comment(request: web.Request) -> web.StreamResponse:
 
 
 async def _post_comment_as_json(face: Face, ref: str, fields: Mapping[str, Any]) -> web.StreamResponse:
-    """Write a comment for an editor, and answer in JSON. The editor stays open, and keeps refused words."""
+    """Save a comment that was written beside the editor, and answer in JSON.
+
+    So the editor stays open, and keeps the comment's text if the comment is refused.
+    """
     try:
         _, warnings = await _write_comment(face, ref, fields)
     except DomainError as error:
@@ -164,9 +173,9 @@ async def _share_item(request: web.Request) -> web.StreamResponse:
 
 
 def _show_write_conflict(request: web.Request, error: WriteConflict, text: str) -> web.StreamResponse:
-    """Show the text of a refused share or verdict, so that it is not lost.
+    """Show the note that the user typed with a refused share or review mark, so that it is not lost.
 
-    The text is no comment, so the view has no button that sends it.
+    Unlike a refused comment, the note gets no button that sends it again.
     """
     if not text:
         raise error
@@ -204,7 +213,10 @@ async def _post_verdict(request: web.Request) -> web.StreamResponse:
 
 
 async def _list_unconfirmed(request: web.Request) -> web.StreamResponse:
-    """List a circle's texts that need a verdict."""
+    """List a circle's texts that are due for a review.
+
+    These are marked as out of date, or nobody has changed or confirmed them for a year.
+    """
     face = request.app[FACE]
     circle = request.query.get("circle") or None
     list_filter = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)

@@ -1,4 +1,7 @@
-"""The view "Share with…": choose other readers for an item or a folder, read what that means, and confirm."""
+"""The view "Share with…", which changes the audience of an item or a folder.
+
+The user chooses the new audience, sees what will happen, and confirms.
+"""
 
 from __future__ import annotations
 
@@ -137,9 +140,9 @@ async def _change_folder_readers(request: web.Request) -> web.StreamResponse:
 async def _apply_if_confirmed(
     face: Face, ref: str, readers_request: ReadersRequest, fields: Mapping[str, Any]
 ) -> tuple[ReadersChanged, bool]:
-    """Plan a change of readers, and apply it if the form confirms that plan.
+    """Plan a change of audience, and apply the change if the form confirms that same plan.
 
-    Return the plan or the result, and whether the change was applied.
+    Return the result and True if the change was applied. If it was not, return the plan and False.
     """
     change_readers = face.library.audience_changer.change
     planned = await change_readers(ref, replace(readers_request, dry_run=True, others=True))

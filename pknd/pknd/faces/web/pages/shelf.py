@@ -29,7 +29,10 @@ async def _show_recently_viewed(request: web.Request) -> web.StreamResponse:
 
 
 async def _set_mark(request: web.Request) -> web.StreamResponse:
-    """Set or remove an item's pin, template mark or favourite star. The path says which."""
+    """Set or remove an item's pin, template mark or favourite star.
+
+    The URL's path says which of the three is meant.
+    """
     face = request.app[FACE]
     ref = request.match_info["item"]
     fields = await face.read_form(request)

@@ -1,4 +1,7 @@
-"""Views and forms of sign-offs: asking to read, signing, approving, and listing or exporting signatures."""
+"""Views and forms for sign-offs: a member's signed "I have read this", or an admin's approval of a text.
+
+They ask members to read a text, sign or approve it, and list or export the signatures.
+"""
 
 from __future__ import annotations
 
@@ -98,7 +101,11 @@ def _download_response(file: Exported, media_type: str) -> web.Response:
 
 
 async def _show_changes_since(request: web.Request) -> web.StreamResponse:
-    """Compare the text with the one that the user signed, an admin approved, or a request names."""
+    """Show how an item's text has changed since an earlier version.
+
+    The query parameter `what` chooses that version. It can be the version that the user signed, the version
+    that an admin approved, or the version that a request to read refers to.
+    """
     face = request.app[FACE]
     item = await _load_item(request, fetch=True)
     sign_off_state = item.sign_offs

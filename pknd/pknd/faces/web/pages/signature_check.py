@@ -1,4 +1,4 @@
-"""The view that checks a file of signatures. It stores nothing."""
+"""The view that verifies an uploaded file of exported sign-off signatures. It stores nothing."""
 
 from __future__ import annotations
 
@@ -65,7 +65,10 @@ async def _check_upload(request: web.Request) -> CheckedProof:
 
 
 async def _describe_known_person(face: Face, key: str) -> str | None:
-    """Describe the user, a friend or a colleague by their key, ignoring the name in the file."""
+    """Say who owns `key`, if that is the user, a friend or a colleague. Return None for anybody else.
+
+    The name comes from the user's own data. The name in the uploaded file is ignored.
+    """
     known_people = await face.known_people()
     if (person := known_people[key]) is None or person.trust is Trust.BLOCKED:
         return None

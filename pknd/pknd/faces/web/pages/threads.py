@@ -1,4 +1,7 @@
-"""An item's comments in threads: beside their passages, below the text, or folded away."""
+"""Grouping of an item's comments into threads.
+
+A thread is shown beside the passage that it quotes, or below the text, or is collapsed.
+"""
 
 from __future__ import annotations
 
@@ -21,31 +24,32 @@ from pknd.library.remarks.quotes import to_record_quote, with_quote_state
 
 @value_class
 class ThreadedComment:
-    """A comment with its position in a thread.
-
-    `thread_id` is the id of the thread's first comment. `addressee` is the person whom the comment answers.
-    """
+    """A comment with its position in a thread."""
 
     comment: Comment
     author: Speaker
     addressee: Speaker | None
+    """The author of the comment that this comment answers, if any."""
     label: str
+    """The label beside the comment, such as "solution" or "resolved", or ""."""
     thread_id: str
+    """The id of the thread's first comment."""
 
 
 @value_class
 class Threads:
-    """An item's comments, grouped by where the page shows them.
-
-    `folded` and `resolved` appear only on request. `text_parts` has the pieces of the item's HTML, and
-    between them keys of `in_margin`.
-    """
+    """An item's comments, grouped by where the page shows them."""
 
     shown: tuple[ThreadedComment, ...]
+    """The comments that are shown below the text."""
     folded: tuple[ThreadedComment, ...]
+    """The comments that stay collapsed until the user asks for them, such as those of strangers."""
     resolved: tuple[ThreadedComment, ...]
+    """The comments of resolved threads, which also stay collapsed until the user asks for them."""
     in_margin: Mapping[str, Sequence[ThreadedComment]]
+    """The threads that are shown beside the passages that they quote, by thread id."""
     text_parts: Sequence[Markup | tuple[str, ...]]
+    """The item's HTML in pieces. Between the pieces are the ids of the margin threads that belong there."""
 
 
 async def build_threads(
@@ -53,7 +57,8 @@ async def build_threads(
 ) -> Threads:
     """Group an item's comments for display.
 
-    The threads of near people come first, and each answer follows the comment that it answers.
+    Threads by the people closest to the user, such as friends, come first. Each reply follows the comment
+    that it answers.
     """
     quotes = face.library.remarks.quotes
     if html is None:

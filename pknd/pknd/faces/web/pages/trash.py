@@ -1,4 +1,7 @@
-"""Views for deleting: the trash of a circle, retractions, and an admin's erasures."""
+"""Views for deleting: a circle's trash, retractions (deletions that peers follow), and an admin's erasures.
+
+An erasure deletes content for good, on all members' computers.
+"""
 
 from __future__ import annotations
 
@@ -48,9 +51,10 @@ async def _show_trash(request: web.Request) -> web.StreamResponse:
 
 
 async def _delete_item(request: web.Request) -> web.StreamResponse:
-    """Move a circle's item to the trash, or retract any other item or a comment.
+    """Delete an item or a comment.
 
-    For a comment, the form's field `parent_ref` names the item that it belongs to.
+    A circle's item goes to the trash. Any other item, or a comment, is retracted (deleted here and at the
+    peers). For a comment, the form's field `back` names the item that the comment belongs to.
     """
     face = request.app[FACE]
     ref = request.match_info["item"]
@@ -106,7 +110,7 @@ async def _erase_folder(request: web.Request) -> web.StreamResponse:
 
 
 async def _erase_words(request: web.Request) -> web.StreamResponse:
-    """Ask for words to erase, show where they occur, and erase them. They never appear in a URL."""
+    """Ask for words to erase, show where they occur, and erase them. The words never appear in a URL."""
     face = request.app[FACE]
     circle = request.query.get("circle", "")
     if request.method != "POST":

@@ -1,4 +1,4 @@
-"""Removal of erased words from unsent comments, as from drafts.
+"""Removal of erased words from a comment that the user has typed but not sent. Drafts are treated alike.
 
 The browser tab stores such a comment (static/workplace/typed.js).
 """
@@ -31,7 +31,11 @@ def routes() -> list[web.RouteDef]:
 
 
 async def _current_origin(face: Face, ref: str, start: str) -> str:
-    """Encode the page's current text as a draft's base, or return `start` if it has lost words since."""
+    """Return the encoded base (the page's versions and text) against which an unsent comment is checked.
+
+    `start` is the base that the tab has sent. It is returned unchanged if the page has since had words
+    erased, has moved, or is gone. In all other cases the base is built from the page's current text.
+    """
     with suppress(DomainError, ValueError):
         current = await encode_draft_base(
             face, await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
@@ -46,9 +50,11 @@ async def _current_origin(face: Face, ref: str, start: str) -> str:
 async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> web.StreamResponse:
     """Remove erased words from an unsent comment, and return the result as JSON.
 
-    These are the words that its page has lost since the base `start`, and those that the user has erased
-    after the time `since`. The tab gets a base without the page's text. That text stays in `origins`, and so
-    reaches no disk.
+    Two kinds of words are removed. The first are words erased from the comment's page since the state in the
+    form field `start`. The second are words that the user has erased after the time in the field `since`.
+
+    The reply has a new `start`, which leaves out the page's text. That text stays in memory, in the cache
+    `origins`, so that it never reaches a disk.
     """
     face = request.app[FACE]
     ref = request.match_info["item"]

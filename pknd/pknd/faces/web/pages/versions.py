@@ -45,7 +45,10 @@ def may_edit(item: ItemDetail) -> bool:
 
 
 async def mark_as_read(request: web.Request, item: ItemDetail) -> bool:
-    """Record that the user reads an item's current text. Return whether it changed since the last time."""
+    """Record that the user is reading an item's current text.
+
+    Return whether the text has changed since the user last read it.
+    """
     if not is_seen_by_user(request) or item.id not in item.heads or item.text is None:
         return False
     return await request.app[FACE].library.items.read_marks.record_reading(item.item, item.shown)
@@ -54,7 +57,7 @@ async def mark_as_read(request: web.Request, item: ItemDetail) -> bool:
 async def render_item_view(
     request: web.Request, template: str, item: ItemDetail, **context: Any
 ) -> web.Response:
-    """Render a view that belongs to an item, at the item's place in the tree."""
+    """Render a view about an item, such as its history, with the item's position in the folder tree."""
     face = request.app[FACE]
     known_people = await face.known_people_for(item)
     tree = await load_item_tree(face, item, known_people)
@@ -86,9 +89,10 @@ async def _show_history(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_changes(request: web.Request) -> web.StreamResponse:
-    """Compare two versions, by default the current text and the one that the user last read.
+    """Compare two versions of an item. By default, compare the current text with the one last read.
 
-    A link from the inbox has `since`. It numbers the version to compare with if the user has read none here.
+    A link from the inbox has a version number in the query parameter `since`. That version is the starting
+    point if the user has never read the item on this computer.
     """
     face = request.app[FACE]
     ref = request.match_info["item"]
@@ -163,7 +167,11 @@ async def _go_to_conflicts(request: web.Request) -> web.StreamResponse:
 
 
 async def _merge_versions(request: web.Request) -> web.StreamResponse:
-    """Settle a conflict, or merge a version, cutting or suggestion."""
+    """Resolve a merge conflict, or merge something into an item.
+
+    What is merged can be another version, a suggested change, or a cutting (somebody's copy or excerpt of the
+    item).
+    """
     face = request.app[FACE]
     ref = request.match_info["item"]
     fields = await face.read_form(request)
@@ -211,7 +219,7 @@ async def _merge_versions(request: web.Request) -> web.StreamResponse:
 async def _show_conflicts(
     request: web.Request, detail: ItemDetail, merged: Merged, *, in_editor: bool = False
 ) -> web.StreamResponse:
-    """Let the user settle conflicts: by a choice in each place, or in the editor."""
+    """Let the user resolve merge conflicts: by choosing a wording for each conflict, or in the editor."""
     face = request.app[FACE]
     lines = split_lines(merged.text or "")
     if in_editor or len(pairs := find_two_way_conflicts(lines)) != merged.conflicts:

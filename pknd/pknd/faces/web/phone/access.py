@@ -139,7 +139,7 @@ class PhoneAccess:
             await self._close()
 
     async def _serve(self, hosts: list[str], ports: list[int]) -> str:
-        """Listen, with a certificate for these hosts; return its fingerprint."""
+        """Start the HTTPS listener with a certificate for `hosts`. Return the certificate's fingerprint."""
         path = self._env.home / "keys" / "phones.pem"
         fingerprint = await asyncio.to_thread(ensure_certificate, path, [*hosts, HOST], self._env.now())
         self._tls = self._tls or ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -175,7 +175,10 @@ class PhoneAccess:
 
 
 def _choose_listen_host(listen_host: str | None) -> str:
-    """Choose an IPv4 address to listen on, no wider than the one for peers."""
+    """Choose the IPv4 address on which to listen for phones.
+
+    It exposes the daemon to no more networks than `listen_host` does, which is the address for peers.
+    """
     if listen_host is None or ip_address(listen_host).is_unspecified:
         return _ALL_INTERFACES
     return HOST if ":" in listen_host else listen_host

@@ -1,7 +1,9 @@
-"""The routes that a paired browser may use. All others are closed to it, so new ones are too.
+"""The routes that a paired browser may use. Any route that is not listed, such as a new one, is refused.
 
-A route belongs here only if it takes no path of the disk, fetches no address, shows no secret, and changes
-neither settings nor who is trusted or in a circle. Templates hide links to other routes if `on_phone`.
+A listed route must not take a file path, fetch a URL or show a secret. It must not change a setting, whom the
+user trusts, or a circle's members.
+
+Templates hide the links to other routes when their variable `on_phone` is set.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The self-signed certificate for phones. It is reused, since a browser ties the user's consent to it."""
+"""The self-signed TLS certificate for phones.
+
+The certificate is reused, because the user would have to accept each new certificate in the browser.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from pknd.base.disk import replace_file
 
 _LIFETIME = timedelta(days=800)
-"""iOS refuses more than 825 days."""
+"""The certificate's period of validity. iOS refuses a certificate that is valid for more than 825 days."""
 _BACKDATING = timedelta(days=2)
 """Time by which the validity starts early, for a phone whose clock is behind."""
 _RENEWAL_MARGIN = timedelta(days=30)
@@ -29,10 +32,10 @@ _MAX_NAMES = 32
 
 
 def ensure_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
-    """Make sure that the file has a valid key and certificate for the hosts, and return its SHA-256.
+    """Make sure that the file at `path` has a valid key and certificate for the hosts. This blocks.
 
-    This blocks. A new certificate keeps the earlier names, so a laptop that moves between two networks
-    changes it only once.
+    Return the certificate's SHA-256 fingerprint. A new certificate also covers the hosts of the old one. So a
+    laptop that moves between two networks changes its certificate only once.
     """
     now = datetime.fromtimestamp(now_ms / 1000, UTC)
     names = [_alternative_name(host) for host in hosts]

@@ -1,7 +1,7 @@
-"""The list of paired browsers, and the code for pairing the next one.
+"""The list of paired browsers, and the pairing code for the next browser.
 
-The list is in a file beside the keys, which no backup includes. If it were in the database, a restore or a
-repair would bring a removed browser back.
+The list is in a file in the keys folder, and no backup includes that file. If the list were in the database,
+a restore or a repair would bring a removed browser back.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
 
 PAIRING_CODE_SECONDS = 300
-"""Lifetime of a pairing code: time to find the phone, and to get past its warning."""
+"""The lifetime of a pairing code: time to find the phone, and to pass its browser's certificate warning."""
 _CODE_BYTES = 12
 _COOKIE_BYTES = 32
 _LAST_SEEN_STEP_MS = 3600 * 1000
@@ -31,12 +31,13 @@ _MAX_NAME_CHARS = 40
 
 
 class PairedBrowsers:
-    """The paired browsers, by the digests of their cookies. `port` is where they were served, or 0."""
+    """The paired browsers, stored by the hashes of their cookies."""
 
     def __init__(self, env: Environment) -> None:
         self._env = env
         self._path = env.home / "keys" / "phones.json"
         self.port = 0
+        """The port on which the paired browsers were last served, or 0 if there is none yet."""
         self._phones: dict[str, Phone] = {}
         self._code = ""
         self._expires = 0
@@ -104,7 +105,7 @@ class PairedBrowsers:
 
     @contextmanager
     def track_request(self, cookie: str, abort: Callable[[], None]) -> Iterator[None]:
-        """Call `abort` if the browser is removed during a request."""
+        """Track a request during a `with` block, and call `abort` if its browser is unpaired meanwhile."""
         self._open_requests.append(request := (_digest(cookie), abort))
         try:
             yield

@@ -1,4 +1,4 @@
-"""The server for phones: its guard, and the view that pairs a browser."""
+"""The web application for phones: its access check, and the view that pairs a browser."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def phone_application(face: Face, acts: Mutations) -> web.Application:
 
 @web.middleware
 async def _guard_request(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Admit only same-origin requests from a paired browser. No header of a proxy gives any right."""
+    """Admit only same-origin requests from a paired browser. Headers that a proxy adds grant no access."""
     face = request.app[FACE]
     transport = request.transport
     if transport is None:
@@ -79,7 +79,10 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
 
 
 async def _show_pairing_form(request: web.Request) -> web.StreamResponse:
-    """Show the pairing button. The code stays valid, because QR scanners fetch a URL for a preview."""
+    """Show the button that pairs a browser.
+
+    Showing it does not use up the pairing code, because QR scanners fetch a URL to make a preview.
+    """
     face = request.app[FACE]
     if not face.phones.paired.is_valid_code(request.match_info["code"]):
         return await _answer_invalid_code(request)
@@ -108,7 +111,11 @@ async def _pair_browser(request: web.Request) -> web.StreamResponse:
 
 
 async def _answer_invalid_code(request: web.Request) -> web.Response:
-    """Answer an invalid pairing code. A paired browser, which may have it in its history, goes home."""
+    """Answer a request with an invalid pairing code.
+
+    A browser that is already paired is sent to the start page, since it may have opened an old code from its
+    history.
+    """
     face = request.app[FACE]
     is_paired = await face.phones.paired.authenticate(request.cookies.get(_cookie_name(face), ""))
     return redirect_to("/") if is_paired else _render_unpaired(request)

@@ -1,1 +1,1 @@
-"""Views of questions: asking them, their list, and answers with a note."""
+"""Views for asking questions, listing questions, and answering a question with a note."""

@@ -1,4 +1,8 @@
-"""The asker's forms: a search that becomes a question, and the later consent to passing it on."""
+"""Forms for a person who asks a question.
+
+One form turns a search into a question. The other allows readers to forward a question that was asked
+earlier.
+"""
 
 from __future__ import annotations
 

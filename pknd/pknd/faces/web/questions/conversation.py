@@ -16,7 +16,7 @@ from pknd.faces.web.face import Face
 from pknd.faces.web.pages.formatted import format_item_text
 
 _MAX_NOTES = 10
-"""Most notes whose text one view shows. Further notes are links."""
+"""The most answer notes whose text one view shows. Further notes are shown as links."""
 _FETCH_SECONDS = 2.0
 _LONG_NOTE_CHARS = 1_500
 
@@ -32,14 +32,12 @@ class NoteText:
 
 @value_class
 class QuestionContext:
-    """The extra data that a question's view shows.
-
-    `notes` has the answers' notes by item id. `referrals` are the items that pass the question on for the
-    user.
-    """
+    """The extra data that a question's view shows."""
 
     notes: dict[str, NoteText]
+    """The rendered text of each note that was sent as an answer, by the note's item id."""
     referrals: tuple[ItemDetail, ...] = ()
+    """The copies of the question that the user has forwarded to other people."""
     solved: tuple[ItemSummary, ...] = ()
     """Similar questions that are solved, listed while this question waits for an answer."""
     lost_notes: tuple[str, ...] = ()
@@ -64,7 +62,10 @@ async def load_question_context(face: Face, item: ItemDetail) -> QuestionContext
 
 
 def without_preamble(item: ItemDetail) -> ItemDetail:
-    """Take the line "Anna asks:" off a passed-on question, and a quote that only repeats the title."""
+    """Return a forwarded question without its opening line, such as "Anna asks:".
+
+    If the rest only quotes the question's title, the text becomes just that title.
+    """
     preamble = f"{item.speaker} asks:\n\n"
     if item.conversation is None or not (item.speaker and item.text and item.text.startswith(preamble)):
         return item

@@ -1,4 +1,8 @@
-"""Views for answering with a note (choice and preview), and for confirming an introduction."""
+"""Views for answering a question with a note, and for confirming an introduction.
+
+The user chooses a note, previews it, and sends a copy (an enclosure). An introduction is an offer to connect
+directly, between two people whose messages a third person forwards.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,10 @@ from pknd.library.publishing.uploads import replace_names_with_ids
 from pknd.social.trust.own_circles import PRIVATE
 
 _MAX_CANDIDATES, _MAX_OFFERED_NOTES = 100, 6
-"""Many matches may be a team's pages, which cannot be sent."""
+"""The most search hits that are examined, and the most notes that are then offered for sending.
+
+The first limit is much higher, because many hits may be a team's pages, which cannot be sent.
+"""
 
 
 def routes() -> list[web.RouteDef]:

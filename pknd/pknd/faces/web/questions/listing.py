@@ -37,7 +37,10 @@ def needs_user(question: Question) -> bool:
 
 
 async def questions_digest(face: Face) -> str:
-    """Return a digest of the waiting questions, without running the searches for their hints."""
+    """Return a hash of the questions that wait for an answer, by which a view detects changes.
+
+    This skips the searches for helpful notes and experts, which the full list runs for its hints.
+    """
     return digest(await face.finding.questions.list_waiting())
 
 

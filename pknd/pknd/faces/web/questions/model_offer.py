@@ -1,4 +1,4 @@
-"""The offer of search by meaning on a question's page, and the user's answer."""
+"""The offer, on a question's page, to download a model for semantic search, and the user's response."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ def routes() -> list[web.RouteDef]:
 
 
 async def offered_model_bytes(request: web.Request, detail: ItemDetail) -> int | None:
-    """Return the download size of the search model if this question's page offers it, or else None."""
+    """Return the download size of the semantic search model, if this question's page offers the model.
+
+    Return None if the page makes no such offer.
+    """
     is_waiting = detail.conversation is not None and detail.conversation.waits and not detail.trashed
     if not is_waiting or ON_PHONE in request.app:
         return None

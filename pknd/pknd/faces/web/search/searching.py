@@ -44,11 +44,14 @@ _DEFAULT_HITS = 20
 _EXTENDED_HITS = 100
 _LIVE_HITS = 8
 _MAX_PICTURES = 3
-"""Pictures are found by their names alone, and a handbook has dozens called "logo"."""
+"""The most pictures that may take the place of other hits on the first page of results.
+
+Pictures are found by their names alone, and a handbook can have dozens called "logo".
+"""
 _MAX_FOLDERS = 200
 _SearchFunction = Callable[[QueryRequest], Awaitable[QueryResult]]
 _PEOPLE_CACHE_MS = 60_000
-"""Greatest age of the cached list of known people while the user types."""
+"""How long the list of known people is reused for the searches that run while the user types."""
 _MAX_COMMON_TAGS = 8
 _MAX_TAGS = 2_000
 _MAX_LISTED_ITEMS = 30
@@ -81,9 +84,10 @@ class _SearchParams:
     limit: int
     as_typed: bool
     team: str | None
-    """A circle with its sections, or another audience."""
+    """The audience to search in: a circle together with its restricted sections, or any other audience."""
     folder: str | None
     explains: bool
+    """Whether the results explain the ranking of each hit."""
     dated_from: str | None
     dated_until: str | None
 
@@ -306,7 +310,10 @@ async def _save_search(request: web.Request) -> web.StreamResponse:
 
 
 async def _set_team_searches(request: web.Request) -> web.StreamResponse:
-    """Set whether searches go to a team. The form is on its people's page, and beside search results."""
+    """Set whether the user's searches are sent to a team's members.
+
+    The form appears on the team's list of people, and beside search results.
+    """
     face = request.app[FACE]
     fields = await face.read_form(request)
     team = await face.social.circles.set_searches(
@@ -325,9 +332,9 @@ async def _remove_saved_search(request: web.Request) -> web.StreamResponse:
 
 
 def _choose_ordering(request: web.Request, *, is_browser: bool) -> RerankTiming:
-    """Choose when to order the hits by meaning.
+    """Choose when to rerank the hits by meaning (semantic similarity).
 
-    A browser gets the order by words first, and its script then asks for the order by meaning.
+    A browser first gets the hits ranked by their words. Its script then asks for the ranking by meaning.
     """
     if "order" in request.query:
         return RerankTiming.RESUME
@@ -337,7 +344,11 @@ def _choose_ordering(request: web.Request, *, is_browser: bool) -> RerankTiming:
 async def _search_with_prefix(
     face: Face, run_query: _SearchFunction, query_request: QueryRequest, *, typed: str, is_live: bool
 ) -> QueryResult:
-    """Search, and treat the last word as a prefix while the user types or if nothing else is found."""
+    """Run a search whose last word may be unfinished.
+
+    The last word is treated as a prefix while the user is still typing. In a submitted search, it is treated
+    as a prefix only if the word as typed has no literal match.
+    """
     if query_request.as_typed or not may_end_mid_word(typed):
         return await run_query(query_request)
     prefix_request = replace(
@@ -378,7 +389,10 @@ async def _search_text_kinds(search: _SearchFunction, query_request: QueryReques
 async def _limit_pictures(
     search: _SearchFunction, query_request: QueryRequest, result: QueryResult
 ) -> tuple[QueryResult, bool]:
-    """Keep pictures from crowding out the pages. Also tell whether any result was left out."""
+    """Limit the pictures among the hits, so that they do not crowd out the pages.
+
+    Return the new result, and whether any hit was left out.
+    """
     if sum(map(_is_picture, result.hits)) <= _MAX_PICTURES:
         return result, False
     hits = result.hits
@@ -395,9 +409,10 @@ async def _limit_pictures(
 
 
 def _without_episode_files(items: Sequence[ItemSummary]) -> list[ItemSummary]:
-    """Leave out an episode's files if its feed entry is listed, unless their own words match.
+    """Leave out the files of a podcast episode if the episode's feed entry is listed too.
 
-    The entry and its files all open the same page.
+    The entry and its files all open the same page. A file stays if the search matched a passage in the file
+    itself.
     """
     entries = {(item.feed, item.title) for item in items if item.feed and item.kind != "file"}
     return [
@@ -414,7 +429,10 @@ def _is_picture(hit: Hit) -> bool:
 
 
 async def _folder_choices(face: Face, params: _SearchParams) -> list[tuple[str, str]]:
-    """List the folders to choose from: those at the top, and those in and above the chosen one."""
+    """List the folders that the search's folder filter offers, as paths and labels.
+
+    These are the top-level folders, and the subfolders of the chosen folder and of each folder above it.
+    """
     collections = face.library.collections
     labels = dict[str, str]()
     teams: list[str | None] = [name for name in collections.circle_names() if params.team in (None, name)]

@@ -16,12 +16,13 @@ _MAX_HITS = 4
 _MAX_EXPERTS = 3
 _MAX_QUERY_WORDS = 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
-"""A word without punctuation, which a query would read as operators."""
+"""Matches a word without the punctuation marks that the query parser would read as operators."""
 _MENTION = re.compile(r"@\S+")
 _UNFINISHED_WORD = re.compile(r"(?:^|\s)[^\W_]{3,}$")
-"""A plain word at the very end: no filter, no word to leave out, no end of a phrase.
+"""Matches a plain word of at least three characters at the very end of a query.
 
-Two letters begin too many words to say anything.
+A filter, an excluded word and the end of a quoted phrase do not match. A prefix of two letters would match
+too many words to be useful.
 """
 
 
@@ -34,7 +35,7 @@ def routes() -> list[web.RouteDef]:
 
 
 def plain_query(typed: str) -> str:
-    """Make a query without operators from a typed sentence. It is empty if that has no letter or digit."""
+    """Turn a typed sentence into a query without operators. Return "" if no letter or digit remains."""
     words = " ".join(_WORD.findall(_MENTION.sub("", typed.lower()))[:_MAX_QUERY_WORDS])
     return words if any(map(str.isalnum, words)) else ""
 

@@ -39,7 +39,10 @@ _WARNINGS = {
         "Changes from that computer that have not arrived here are deleted for your colleagues too.",
     ),
 }
-"""For each warning, the heading and advice that the page shows in place of the command line's sentence."""
+"""The heading and advice that the page shows for each warning about a device's removal.
+
+They replace the warning's own text, which is worded for the command line.
+"""
 
 
 def routes() -> list[web.RouteDef]:
@@ -96,9 +99,9 @@ async def _rename_device(request: web.Request) -> web.StreamResponse:
 
 
 async def _remove_device(request: web.Request) -> web.StreamResponse:
-    """Ask what happened to a device, show the removal plan, and carry it out.
+    """Ask what happened to a device, show the plan for its removal, and remove it once confirmed.
 
-    The form confirms the plan by sending back its time.
+    To confirm, the form sends back the time at which the plan was made.
     """
     face = request.app[FACE]
     plan = None

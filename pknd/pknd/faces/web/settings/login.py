@@ -1,4 +1,8 @@
-"""Starting pkn at login. Only the `pkn` command knows the service managers, so the daemon runs it."""
+"""Setting up pkn to start at login.
+
+Only the `pkn` command supports the operating systems' service managers. So the daemon runs that command as a
+child process.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,10 @@ async def run_service_command(home: Path, action: Literal["show", "install", "re
 
 
 async def try_install_service(home: Path) -> list[str]:
-    """Make pkn start at login. Return a failure as a warning, since it must not hold up a newcomer."""
+    """Make pkn start at login, and return warnings.
+
+    A failure only causes a warning, since it must not stop a new user's setup.
+    """
     try:
         await run_service_command(home, "install")
     except DomainError as error:

@@ -105,7 +105,10 @@ async def _show_settings(
 
 
 def _firewall_advice(peers: Peers) -> str:
-    """Say how to open an active firewall, unless a peer has already connected through it. This blocks."""
+    """Return instructions for opening the daemon's port in an active firewall. This blocks.
+
+    Return "" if a peer has already connected from outside.
+    """
     addresses = (address.rpartition(":") for address in peers.listen)
     ports = [int(port) for host, _, port in addresses if not is_loopback(host.strip("[]"))]
     if not ports or any(peer.found is Found.INBOUND for peer in peers.peers):
@@ -172,7 +175,11 @@ async def _dismiss_defaults(request: web.Request) -> web.StreamResponse:
 
 
 async def _answer_leads_notice(request: web.Request) -> web.StreamResponse:
-    """Save whether the user names their friends as leads, or record that they have read the default."""
+    """Handle the user's response to the notice about leads (friends of friends, whose items are searched).
+
+    The user can choose whether their own friends are named to others as leads. If the user makes no choice,
+    the notice is only dismissed.
+    """
     face = request.app[FACE]
     if choice := form_field(await face.read_form(request), "give"):
         await face.social.settings.set(GIVE_LEADS, choice)
@@ -182,7 +189,7 @@ async def _answer_leads_notice(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_meaning(request: web.Request) -> web.StreamResponse:
-    """Show the switch of search by meaning, and its progress."""
+    """Show the page that switches semantic search ("search by meaning") on or off, with its progress."""
     face = request.app[FACE]
     status = await face.services.status.status()
     search = request.query.get("search", "")
@@ -201,7 +208,7 @@ async def _change_meaning(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_recognition(request: web.Request, **context: Any) -> web.StreamResponse:
-    """Show the switch of the recognition of recordings and scans, and its progress."""
+    """Show the page that switches transcription and OCR ("recognition") on or off, with their progress."""
     face = request.app[FACE]
     state = await face.library.recognition.state()
     return face.render(request, "recognition.html", state=state, readers=recognition.READERS, **context)

@@ -1,7 +1,8 @@
-"""The home that replaces the running one: from a backup, the recovery words, or another machine.
+"""Building of a new home (data folder), which replaces the home that the daemon runs on.
 
-It is built in a scratch folder while the daemon runs, so a failure changes nothing. Once it is complete the
-daemon stops, and `pknd.main` puts it in place and runs again.
+The new home comes from a backup, from the recovery words, or from another of the user's machines. It is built
+in a temporary folder while the daemon runs, so a failure changes nothing. Once the new home is complete, the
+daemon stops. `pknd.main` then moves the new home into place, and starts the daemon again.
 """
 
 from __future__ import annotations
@@ -42,21 +43,23 @@ _SPACE_HINT = "a restore needs free space of twice the backup's size"
 
 @dataclass(frozen=True, slots=True)
 class RestoreRequest:
-    """The user's request to replace the home.
-
-    `source` is `backup`, `words` or `computer`. `secret` has the recovery words, the passphrase or the
-    invitation.
-    """
+    """The user's request to replace the home (the data folder) by a restored one."""
 
     source: str
+    """Where the new home comes from: `backup`, `words` (the recovery words) or `computer` (another one)."""
     secret: str = field(repr=False)
+    """The recovery words, the backup's passphrase, or the other computer's invitation."""
     new_key: bool
+    """Whether this computer gets a new device key, because another computer may have made the backup."""
     is_home_in_use: bool
-    """Whether the user has already used the running home."""
+    """Whether the user has already chosen a name or written an item in the current home."""
 
 
 class NextHome:
-    """Builder of the replacement home, one at a time. An uploaded backup stays for further tries."""
+    """Builder of the data folder that replaces the current one. Only one restore runs at a time.
+
+    An uploaded backup is kept after a failure, so that the user can try again.
+    """
 
     def __init__(self, env: Environment, stop_daemon: Callable[[], None]) -> None:
         self._env = env
@@ -67,7 +70,7 @@ class NextHome:
         self._joining_seeds: dict[bytes, bytes | None] = {}
         self.backup: Header | None = None
         self.progress: tuple[int, int, str] | None = None
-        """The steps done, their total and the stage's name, or None if no restore is running."""
+        """The restore's state as (steps done, total steps, stage name), or None if no restore runs."""
         self.failure: tuple[RestoreRequest, DomainError] | None = None
 
     async def receive_backup(self, chunks: AsyncIterator[bytes], size: int) -> None:
@@ -109,7 +112,10 @@ class NextHome:
         await self._drop_upload()
 
     async def report(self) -> dict[str, Any] | None:
-        """Return the report of the restore that made the running home, until the user has read it."""
+        """Return the report of the restore that created the current data folder.
+
+        Return None if there was no such restore, or if the user has read the report.
+        """
         stored = await self._env.store.read(WEB_RESTORE_REPORT.get)
         return None if stored is None else dict(json.loads(stored))
 
@@ -144,7 +150,10 @@ class NextHome:
         self._stop_daemon()
 
     def _build_home(self, restore: RestoreRequest, web_secret: bytes, port: int) -> None:
-        """Make the home, and mark it as the next. This blocks, and has an event loop of its own."""
+        """Build the new data folder, and mark it to replace the current one at the next start.
+
+        This blocks, and runs an event loop of its own.
+        """
         env = self._env
         scratch = self._make_scratch()
         home = Home(scratch / "home")
@@ -232,7 +241,10 @@ NEXT_HOME = web.AppKey("next_home", NextHome)
 
 
 def _owner_seed(secret: str, backup: Header) -> bytes:
-    """Check the recovery words that a new key needs, and return their seed. This precedes the unpacking."""
+    """Check that `secret` is the recovery words of the backup's owner, and return their key seed.
+
+    The seed is needed to make a new device key. This check runs before the backup is unpacked.
+    """
     if len(secret.split()) <= RECOVERY_WORD_COUNT // 2:
         hint = "type them, or choose “This same computer” if no other has your pkn"
         raise DomainError("wrong-words", "only your 24 recovery words can make this a new computer", hint)
@@ -243,7 +255,10 @@ def _owner_seed(secret: str, backup: Header) -> bytes:
 
 
 async def _open_on_trial(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
-    """Open the settings and database as a start does, so that those of a newer pkn are refused in time."""
+    """Open a new data folder's settings and database as the daemon would, and run `write` there.
+
+    So data from a newer release of pkn is refused before it replaces the current data.
+    """
     ConfigFile(home.config, {})
     store = Store.open(home.folder)
     try:

@@ -98,7 +98,10 @@ def _zip_export(folder: Path, summary: ExportSummary) -> Path:
 
 @asynccontextmanager
 async def _scratch_folder(face: Face) -> AsyncIterator[Path]:
-    """Make a temporary folder in the home. If the daemon is killed, the store deletes it by its prefix."""
+    """Provide a temporary folder inside the data folder, during an `async with` block.
+
+    If the daemon is killed, the store later finds the leftover folder by its name's prefix, and deletes it.
+    """
     folder = await asyncio.to_thread(tempfile.mkdtemp, None, snapshot_prefix(), face.home)
     try:
         yield Path(folder)

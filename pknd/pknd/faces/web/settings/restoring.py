@@ -1,4 +1,4 @@
-"""Views that restore an earlier home: from a backup, the recovery words, or another machine."""
+"""Views that restore the user's data from a backup, from the recovery words, or from another machine."""
 
 from __future__ import annotations
 
@@ -100,7 +100,10 @@ async def _begin_restore(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_state(request: web.Request) -> web.StreamResponse:
-    """Show the progress or the failure. After a success, the daemon's next run answers with the report."""
+    """Show a restore's progress, its failure, or its final report.
+
+    A successful restore restarts the daemon, so it is the restarted daemon that shows the report.
+    """
     face = request.app[FACE]
     next_home = request.app[NEXT_HOME]
     if next_home.progress:

@@ -1,4 +1,4 @@
-"""The view that shows what an earlier state would share, and resumes sharing."""
+"""The view that lists what will be shared after a restore, repair or recovery, and that resumes sharing."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def _resume_sharing(request: web.Request) -> web.StreamResponse:
 
 
 async def _keep_private(request: web.Request) -> web.StreamResponse:
-    """Import a file as a private item. A followed folder keeps that audience."""
+    """Import a file as a private item. If the file is in a followed folder, it stays private there too."""
     face = request.app[FACE]
     import_request = ImportRequest((form_field(await face.read_form(request), "file"),), "private")
     *_, summary = [step async for step in face.transfer.work.import_paths(import_request)]

@@ -1,6 +1,6 @@
-"""The first visit, where the user joins a team, founds one, or writes notes.
+"""The welcome views of the first visit, where the user joins a team, creates a team, or writes notes.
 
-The form for joining also serves later.
+The form for joining a team is also used after the first visit.
 """
 
 from __future__ import annotations
@@ -35,7 +35,10 @@ from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 from pknd.storage.store.changes import Topic
 
 _FRONT_PAGE_SECONDS = 6.0
-"""Longest wait for a team's front page after joining. A team without one always takes this long."""
+"""The longest wait for a team's front page to arrive after the user has joined.
+
+If the team has no front page, the wait always takes this long.
+"""
 _DEBOUNCE_SECONDS = 0.1
 _UNREACHED_WARNING = "Nobody who can let you in was reached. pkn goes on trying until the invitation expires."
 _FIELDS = ("name", "link", "team", "login", "sure")
@@ -61,7 +64,7 @@ async def _show_welcome(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_join_form(request: web.Request) -> web.StreamResponse:
-    """Show the form for joining, filled in if an invitation file was opened. This dials nobody."""
+    """Show the form for joining, filled in if an invitation file was opened. No peer is contacted."""
     face = request.app[FACE]
     form_values = await _form_defaults(face)
     invitation = face.opened_invitations.get(request.query.get("offer", ""))

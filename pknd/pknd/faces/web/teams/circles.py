@@ -1,4 +1,7 @@
-"""Views of circles: the list, a circle's home, and its people. The browser calls a circle a team."""
+"""Views of circles: their list, a circle's start page, and its people.
+
+The web interface calls a circle a team.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +31,13 @@ from pknd.social.trust.audiences import audience_label, match_circles
 
 _MAX_RECENT_CHANGES = 8
 _MAX_NEWS = 200
-"""Most changed pages that are read for "Since your last visit"."""
+"""The most page changes that are loaded for the list "Since your last visit"."""
 _ACTION_PATTERN = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
 _PendingNotices = dict[str, list[str]]
-"""The warnings from the last action in each circle, kept until its view has shown them."""
+"""The warnings from the user's last action in each circle, by the circle's name.
+
+They are kept until the circle's view has shown them.
+"""
 
 
 def routes() -> list[web.RouteDef]:
@@ -265,9 +271,9 @@ async def _run_action(face: Face, action: str, name: str, circle_request: Circle
 
 
 async def _require_confirmation(face: Face, action: str, name: str, circle_request: CircleRequest) -> None:
-    """Raise an error that asks for confirmation before an admin is named or a circle deleted.
+    """Raise an error that asks for confirmation before a member is made admin or a circle is deleted.
 
-    The service itself asks no script for this confirmation.
+    The check is here because the circle service does not ask for it, so that scripts need not confirm.
     """
     circle = await face.social.circles.circle(name)
     if action == "delete":
@@ -289,7 +295,10 @@ async def _require_confirmation(face: Face, action: str, name: str, circle_reque
 
 
 def _trusted_people(known_people: KnownPeople) -> list[Person]:
-    """List the people who can be added to a circle. The name of anybody else is only claimed."""
+    """List the people whom the user trusts, and so can add to a circle.
+
+    Other people are not offered, because their names are unconfirmed.
+    """
     return [person for person in known_people.people if person.trust is Trust.TRUSTED]
 
 

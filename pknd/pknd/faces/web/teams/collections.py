@@ -1,4 +1,7 @@
-"""Views of a collection: a folder with its front page, recent changes, and moves."""
+"""Views of a collection (the folder tree of a team or a person).
+
+They show a folder with its front page, list recent changes, and move pages and folders.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ _MAX_LISTED_ENTRIES = 100
 _CHANGES_PER_PAGE = 50
 _MAX_NAMED_UNMOVED = 10
 _MAX_POSITIONS = 500
-"""Most neighbours that the move form offers as positions."""
+"""The most entries of a folder that the move form lists, for placing the moved entry among them."""
 _FETCH_SECONDS = 2.0
 
 
@@ -48,7 +51,7 @@ def routes() -> list[web.RouteDef]:
 async def folder_context(
     face: Face, tree_request: TreeRequest, known_people: KnownPeople, *, skip: int = 0
 ) -> dict[str, Any]:
-    """Gather what the templates in collection/ show of one folder."""
+    """Gather the template context with which the templates in collection/ show one folder."""
     tree = TreeView(
         await face.library.collections.branch(replace(tree_request, limit=_MAX_LISTED_ENTRIES), skip=skip),
         known_people,
@@ -148,7 +151,10 @@ async def _subfolders(face: Face, circle: str) -> dict[str, list[Folder]]:
 
 
 async def _target_circles(face: Face, circle: str | None, item: ItemDetail | None) -> list[Circle]:
-    """List the team and the sections between which the user may move a page or a folder."""
+    """List the circles to which the user may move a page or a folder from `circle`.
+
+    These are the team that `circle` belongs to, and that team's restricted sections.
+    """
     circles = await face.writable_circles()
     current = next((candidate for candidate in circles if candidate.name == circle), None)
     if current is None or not (current.admin or (item and item.decides and not item.joint)):
@@ -164,7 +170,7 @@ async def _target_circles(face: Face, circle: str | None, item: ItemDetail | Non
 async def _handle_move(request: web.Request) -> web.StreamResponse:
     """Move a page or a folder, by the form or by drag and drop.
 
-    A drag names the view that it was made in, and gets JSON as its reply.
+    A drag-and-drop request sends the current view's URL in the field `viewed`, and gets a JSON reply.
     """
     face = request.app[FACE]
     item = request.query.get("item")
@@ -225,7 +231,10 @@ async def _handle_move(request: web.Request) -> web.StreamResponse:
 async def _read_destination(
     face: Face, item: str | None, source: TreeRequest, form: Mapping[str, Any]
 ) -> str | None:
-    """Read from the form an item's new folder, or a folder's new path."""
+    """Read a move's destination from the form.
+
+    For an item, that is the folder to move the item into. For a folder, it is the folder's new path.
+    """
     if "parent" in form:
         parent = await resolve_typed_folder(face, source.circle, form_field(form, "parent"))
         new_path = typed_path(f"{parent}/{form_field(form, 'name')}")
@@ -257,7 +266,10 @@ def unmoved_warnings(unmoved: Sequence[UnmovedItem]) -> list[str]:
 async def _address_after_move(
     face: Face, known_people: KnownPeople, viewed_url: str, new_path: str
 ) -> str | None:
-    """Find another address for the view of a folder that has moved, or has lost its last item."""
+    """Return the URL to go to if a move has made the viewed folder disappear, or else None.
+
+    A folder disappears when it is moved, or when its last item is moved out.
+    """
     if not viewed_url.startswith("/folder?"):
         return None
     tree_request = folder_request(dict(parse_qsl(viewed_url.partition("?")[2])), known_people)
@@ -270,7 +282,7 @@ async def _address_after_move(
 async def first_existing_folder(
     face: Face, known_people: KnownPeople, tree_request: TreeRequest, *paths: str
 ) -> tuple[str, str]:
-    """Choose the first of some folders that exists, or else the top. Return its path and its address."""
+    """Return the path and URL of the first folder in `paths` that exists, or else of the tree's root."""
     for path in (*paths, TOP):
         tree = TreeView(
             await face.library.collections.branch(replace(tree_request, folder=path, limit=1)), known_people

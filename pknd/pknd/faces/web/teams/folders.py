@@ -23,7 +23,10 @@ from pknd.faces.web.teams.collections import first_existing_folder, folder_reque
 from pknd.library.reading.folders import MAX_FOLDER_NAME_CHARS
 
 _PROGRESS_DELAY_SECONDS = 0.5
-"""A small folder is done by then, and needs no view of its progress."""
+"""How long to wait for a background job before its progress is shown.
+
+The job for a small folder ends in time, and needs no progress view.
+"""
 _MAX_RUNS = 16
 FinishHandler = Callable[[web.Request, Sequence[UnmovedItem]], Awaitable[web.StreamResponse]]
 
@@ -56,7 +59,7 @@ _RUNS: web.AppKey[LRUCache[str, tuple[BulkRun, asyncio.Task[None]]]] = web.AppKe
 
 
 async def bulk_run_context(app: web.Application) -> AsyncIterator[None]:
-    """Hold the application's bulk runs, and stop them when it closes."""
+    """Give an application its registry of `BulkRun` jobs, and stop the jobs when the application closes."""
     app[_TASKS], app[_RUNS] = Tasks(), LRUCache(_MAX_RUNS)
     yield
     await app[_TASKS].stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)
@@ -111,9 +114,9 @@ async def _create_folder(request: web.Request) -> web.StreamResponse:
 
 
 async def _trash_folder(request: web.Request) -> web.StreamResponse:
-    """Show the plan for trashing a folder, and carry it out once confirmed.
+    """Show what moving a folder to the trash would do, and do it once the user confirms.
 
-    The confirmation does not count if the folder has other pages by then.
+    The confirmation does not count if the folder's set of pages has changed meanwhile.
     """
     face = request.app[FACE]
     tree = await _writable_tree(request)

@@ -41,9 +41,10 @@ def routes() -> list[web.RouteDef]:
 async def preview_readable_items(
     request: web.Request, action: str, fields: Mapping[str, Any]
 ) -> web.StreamResponse | None:
-    """Show the items that a new friend will read, with a form that sends the fields on to `action`.
+    """Show which of the user's items a new friend will be able to read.
 
-    Return None if there are none, or if the user has seen the preview.
+    The page has a form that continues the original request, by posting `fields` to the URL `action`. Return
+    None if there are no such items, or if the user has already seen this preview.
     """
     face = request.app[FACE]
     if "previewed" in fields or not (readable := await face.social.people.summarise_readable()).items:
@@ -53,7 +54,11 @@ async def preview_readable_items(
 
 
 async def _invite_or_connect(request: web.Request) -> web.StreamResponse:
-    """Make or accept an invitation. A personal one waits for the user's choice about their earlier notes."""
+    """Create or accept an invitation.
+
+    If the invitation makes somebody a friend, first show which of the user's existing notes that friend could
+    read. The user can then choose to make those notes private.
+    """
     face = request.app[FACE]
     handler = _create_invitation if request.path == "/invitations" else _connect
     fields = await face.read_form(request)
@@ -148,6 +153,7 @@ async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.Strea
 
 
 async def _give_up_join(request: web.Request) -> web.StreamResponse:
+    """Stop trying to reach the inviter of an invitation that the user has accepted."""
     face = request.app[FACE]
     await face.read_form(request)
     joining = await face.network.joins.give_up(int(request.match_info["number"]))
@@ -155,7 +161,7 @@ async def _give_up_join(request: web.Request) -> web.StreamResponse:
 
 
 def _is_invitation(text: str) -> bool:
-    """Tell an invitation, also a damaged one, from an address."""
+    """Tell whether a text is an invitation, even a damaged one, and not a peer's network address."""
     try:
         read_invitation(text)
     except BadInvitation as error:
@@ -164,7 +170,7 @@ def _is_invitation(text: str) -> bool:
 
 
 def qr_code(text: str) -> Markup:
-    """Draw the QR code, black on white in the dark theme too."""
+    """Draw a text as a QR code in SVG. The code is black on white, even in the dark theme."""
     import segno
 
     code = segno.make(text, error="l", micro=False)

@@ -1,4 +1,7 @@
-"""The view of a team's mailbox. Its form also serves for joining, and for bringing a team back."""
+"""The view of a team's mailbox (encrypted files on a shared drive, through which the team syncs).
+
+The same form is used to join a team through its mailbox, and to restore a team from its mailbox.
+"""
 
 from __future__ import annotations
 

@@ -115,7 +115,10 @@ async def _show_person(request: web.Request) -> web.StreamResponse:
 
 
 async def _compare_fingerprints(request: web.Request) -> web.StreamResponse:
-    """Show both fingerprints, to read to each other, and the items that trust would let the person read."""
+    """Show the key fingerprints of the user and another person, so that the two can compare them aloud.
+
+    Also show which items that person could read once the user trusts them.
+    """
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
     me, readable = await asyncio.gather(

@@ -1,4 +1,4 @@
-"""A collection's recent changes, as lines of a list. Many similar changes by one person make one line."""
+"""The list of recent changes in a folder tree. Many similar changes by one person are bundled in one line."""
 
 from __future__ import annotations
 
@@ -10,18 +10,20 @@ from pknd.faces.web.face import Face
 from pknd.library.reading.recent_changes import EDITED, MOVED, Change
 
 _MIN_BUNDLED_PAGES = 4
-"""So many pages that one person added, moved or deleted are likely one action, such as a folder's move."""
+"""The least number of pages that one person must add, move or delete to get a single bundled line.
+
+So many changes probably come from one action, such as moving a folder.
+"""
 
 
 class ChangeLine(NamedTuple):
-    """One line in the list of recent changes.
-
-    `place` has the titles of the folder, and `pages` counts the changes that the line stands for.
-    """
+    """One line in the list of recent changes."""
 
     change: Change
     pages: int
+    """The number of page changes that the line stands for."""
     place: str
+    """The label of the folder where the change happened, made from the folder titles along its path."""
 
 
 class ChangeLines(NamedTuple):

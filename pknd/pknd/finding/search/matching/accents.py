@@ -1,4 +1,4 @@
-"""Expansion of a query by its words' spellings with and without accents (SPEC, Search, Accents)."""
+"""Expansion of a query, so that its words match with and without accents (SPEC, Search, Accents)."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from pknd.storage.store.index.index import IndexReader
 
 
 def with_accent_variants(query: Query, langs: Collection[str], index: IndexReader | None) -> Query:
-    """Add to each query word the stems of its spellings with and without accents.
+    """Extend a query so that each word also matches its spellings with and without accents.
 
-    With an `index`, accented spellings are added only if it has them.
+    If an `index` is given, an accented spelling is added only if the index contains it.
     """
     stems: dict[str, frozenset[int]] = {}
     spellings: list[str] = []
@@ -45,7 +45,10 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
 
 
 def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexReader) -> set[int]:
-    """Return the indexed stems of the accented spellings of `words`. The word lists have no accents."""
+    """Return the stems of the accented spellings of `words`, as far as the index has these stems.
+
+    This is needed because the index stores its word lists without accents.
+    """
     candidates = [spelling for word in words for spelling in accented_spellings(word, langs)]
     indexed = index.indexed_stems(spelling.stem for spelling in candidates)
     return {
@@ -60,9 +63,12 @@ def _is_indexed(spelling: Respelling, index: IndexReader) -> bool:
 
 
 def _is_plausible_spelling(spelling: Respelling) -> bool:
-    """Tell whether an accented spelling is a real word, or its letters without accents are no word.
+    """Tell whether a guessed spelling with accents is worth searching for.
 
-    `arteria` is right as it is, and its false spelling with í has the stem of `arte`.
+    It is if the accented spelling is a real word, or if the spelling without accents is not one.
+
+    For example, `arteria` is correct without an accent. Its false spelling with í would wrongly match `arte`,
+    which has the same stem.
     """
     plain = without_accents(spelling.word)
     is_plain_word = _is_word(plain, spelling.lang) or _is_word(plain, "en")

@@ -39,9 +39,15 @@ from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, stored_from_row
 
 _MAX_MATCHES = 1_000
-"""Maximum number of matches examined for one question. Lower ones share only common words with it."""
+"""Maximum number of matches examined for one question.
+
+Matches that rank lower share only common words with the question.
+"""
 _MAX_COMPARED_BY_MEANING = 64
-"""Number of top keyword matches that are compared by meaning, in addition to the nearest documents."""
+"""Number of top keyword matches whose embeddings are compared with the question's embedding.
+
+The question's nearest neighbours in the vector index are compared as well.
+"""
 _MAX_SOLVED_QUESTIONS = 3
 _QUESTION_LENGTHS_SQL = (
     "SELECT doc, length FROM record JOIN document ON doc = record.rowid WHERE kind = 'question'"
@@ -50,15 +56,15 @@ _OPERATORS_TO_SPACES = str.maketrans('"*-', "   ")
 
 
 class _ParsedQuestion(NamedTuple):
-    """Question parsed as a query, with the documents that contain each of its terms.
-
-    `docs_by_term` and `statistics` leave out the stored questions, which `question_docs` lists.
-    """
+    """Question parsed as a query, with the documents that contain each of its terms."""
 
     query: Query
     statistics: Statistics
+    """Word statistics of the index, counted without the documents that are questions."""
     docs_by_term: Sequence[Uint32Array]
+    """For each term, the documents that contain it, except the documents that are questions."""
     question_docs: Uint32Array
+    """The indexed documents that are questions."""
 
 
 def find_answering_notes(
@@ -72,8 +78,8 @@ def find_answering_notes(
 ) -> list[LocalHit]:
     """List the notes that pass `is_eligible` and may answer the question `title`, the best first.
 
-    Given the question's `embedding`, notes are judged by meaning. Only notes without vectors or in other
-    languages are then judged by their words.
+    If the question's `embedding` is given, English notes that have vectors are scored by meaning. All other
+    notes are scored by the words that they share with the question.
     """
     parsed = _parse_question(db, index, title, lang)
     if parsed is None:

@@ -98,10 +98,11 @@ def _is_still_pending(db: sqlite3.Connection, comment: AnalysedComment) -> bool:
 
 
 class TextIndexer:
-    """Background indexer of texts, a few at a time. Queries meanwhile use the words already in the index.
+    """Background indexer of texts, a few at a time. Queries meanwhile use the words already indexed.
 
-    If a text does not match the sketch that its author published, all that author's sketches are ignored from
-    then on, and the callback `on_false_sketch` is awaited.
+    It also checks each text against its sketch, the compact list of words that the author published with the
+    text. If the two do not match, all of that author's sketches are ignored from then on, and the callback
+    `on_false_sketch` is awaited.
     """
 
     def __init__(
@@ -175,7 +176,8 @@ class TextIndexer:
     ) -> list[Record]:
         """Index a batch of comments and texts. Return the records that newly expose a dishonest author.
 
-        Such a record's sketch does not match its text. All sketches by its author are ignored from now on.
+        In such a record, the sketch (the published list of words) does not match the text. All sketches by
+        the record's author are ignored from now on.
         """
         index_comments(db, comments)
         if changes:

@@ -45,12 +45,21 @@ from pknd.storage.store.records.version_list import VersionIds
 from pknd.storage.store.rows import select_in
 
 _MAX_COMMENT_LOOKUPS = 1000
-"""Maximum number of matching comments to look up one by one. Strangers can write more than that. It is then
-quicker to scan all comments by people within the horizon."""
+"""Maximum number of matching comments to look up one by one.
+
+Strangers can write more matching comments than that. It is then quicker to scan all comments by the people
+within the horizon (the user's network of trust).
+"""
 _MAX_TERMS = 64
-"""Comments are not searched for a query with more terms. No comment has them all, and each costs a lookup."""
+"""Maximum number of terms in a query for which comments are searched.
+
+No comment has all the terms of a longer query, and each term costs a lookup.
+"""
 _MAX_ITEMS = 100
-"""Maximum number of items that comments add or rank higher. The best are taken."""
+"""Maximum number of items that are added to the results, or ranked higher, because of a comment.
+
+The items with the best comments are taken.
+"""
 _SELECT_VISIBLE_COMMENTS = (
     "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
 )
@@ -59,18 +68,20 @@ _Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
 
 @value_class
 class ScoredComment:
-    """Comment that matches a query, with the `score` that it gives the item that it is on.
-
-    `trust_factor` weighs the trust in its author, and is already included in `score`. `introducer` is the
-    trusted person through whom the user knows the author. A trusted author is their own introducer. It is
-    None for the user's own comments and for those in the user's circles.
-    """
+    """Comment that matches a query, with its score."""
 
     rowid: int
     score: float
+    """The score that the commented item gets from this comment."""
     trust_factor: float
+    """Factor for the user's trust in the comment's author. It is already included in `score`."""
     has_all_words: bool
     introducer: AuthorId | None
+    """The trusted person through whom the user knows the comment's author.
+
+    If the user trusts the author directly, this is the author. It is None for the user's own comments, and
+    for comments written in the user's circles.
+    """
 
 
 CommentsByItem: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
@@ -89,9 +100,13 @@ def merge_comment_matches(
     text_of: TextLoader,
     rank_weights: Weights = DEFAULT_WEIGHTS,
 ) -> tuple[list[LocalHit], CommentsByItem]:
-    """Merge matches in comments into `hits`. An item is added, or rescored if its comment scores higher.
+    """Search the comments, and merge the items that they are on into `hits`.
 
-    Return the new hits, and each item's comments that have a query word (quoted phrases are not checked).
+    An item that is not yet a hit is added. An item that is already a hit gets its comment's score, if that is
+    higher.
+
+    Return the merged hits, and for each item the comments that have a query word. These comments are not
+    checked for quoted phrases.
     """
     scores = matching_comments(index, query, statistics) if len(query.terms) <= _MAX_TERMS else None
     if not scores:
@@ -159,9 +174,10 @@ def _group_by_item(
 def _best_comment_per_item(
     by_item: CommentsByItem, hits: Sequence[LocalHit]
 ) -> list[tuple[Cid, ScoredComment]]:
-    """List the items with a comment that has all query words, as (item id, best such comment), best first.
+    """List (item id, best comment) for each item with a comment that has all query words.
 
-    A comment with an `introducer` counts only if `may_bring_up` allows it. That keeps spam out.
+    The list is sorted by score, the best first. To keep spam out, a comment that has an `introducer` (the
+    friend who connects the user to its author) must also pass `may_bring_up`.
     """
     hit_items = {hit.stored.record.item_id for hit in hits}
     new_item_counts = Counter(

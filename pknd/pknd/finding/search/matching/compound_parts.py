@@ -24,11 +24,15 @@ from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
 _COMPOUNDING_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
 _MIN_PART_CHARS, _MIN_STEM_CHARS = 3, 5
-"""Minimum lengths of a part and a stem. Shorter stems occur by chance, as `reis` does in Einkaufspreis."""
+"""Minimum lengths of a compound's part, and of a stem that is searched for inside compounds.
+
+Shorter stems occur inside words by chance, as `reis` does in "Einkaufspreis".
+"""
 _INFLECTION_ENDING = re.compile("[aeo]?[nrst]?")
 _MAX_COMPOUNDS = 40
 """Maximum number of compounds that one query word matches. The shortest are taken first."""
 _CHANGES_PER_RELOAD = 32
+"""Number of index changes after which the cached long words are reloaded, while texts await indexing."""
 _MAX_EXAMINED_WORDS = 2000
 _PART_SCORE_SHARE = 0.5
 """Score of a match inside a compound, as a share of the score of a match of the whole word."""
@@ -46,7 +50,10 @@ class CompoundFinder:
     def widen_query(
         self, db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], limit: int
     ) -> Query | None:
-        """Let a query's words match their compounds too. Return None if that could add no result."""
+        """Extend a query so that each word also matches the compounds that contain it.
+
+        Return None if the extended query could find nothing new.
+        """
         compounding_langs = _COMPOUNDING_LANGUAGES.intersection(map(primary, langs))
         if not (compounding_langs and query.content_terms and query.unquoted):
             return None
@@ -114,9 +121,10 @@ def find_compound_hits(
     text_of: TextLoader,
     limit: int,
 ) -> dict[int, LocalHit]:
-    """Find the hits that match a query word only inside a compound, and return them by document number.
+    """Find the hits that match a query word only inside a compound. Return them by document number.
 
-    Only new hits and hits whose score rises are returned. They stay below hits with the whole words.
+    Only new hits and hits whose score rises are returned. Their scores stay below those of the hits that have
+    the query's words as whole words.
     """
     whole_word_docs = set(index.documents_with_all(term.stems for term in query.content_terms))
     compound_docs = (

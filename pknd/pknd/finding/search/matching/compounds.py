@@ -32,11 +32,17 @@ _MAX_PAIRED_WORDS = 32
 _MIN_PART_CHARS = 3
 _MAX_WORD_CHARS = 32
 _MAX_EXAMINED_TEXTS = 1000
-"""Maximum number of texts with both parts of a compound, newest first, to check for adjacent parts."""
+"""Maximum number of texts that are checked for whether a compound's two parts are adjacent.
+
+Of the texts that have both parts, the newest are checked.
+"""
 _MAX_FOUND_TEXTS = 40
 _VERB_WITH_PARTICLE = re.compile("([a-z]{3,12})(in|on|up|out|off|down|over)s?")
 _MAX_READ_TEXTS, _MAX_READ_CHARS = 60, 300_000
-"""Limits on the newest texts read to find a verb's particle ("log in"). The index omits it as a stop word."""
+"""Maximum number and total length of the texts that are read to find a phrasal verb such as "log in".
+
+Texts must be read because the index omits "in" as a stop word. The newest texts are read first.
+"""
 
 
 def add_joined_spellings(index: IndexReader, query: Query, langs: Collection[str]) -> Query:
@@ -62,16 +68,15 @@ def add_joined_spellings(index: IndexReader, query: Query, langs: Collection[str
 
 @value_class
 class SplitCompound:
-    """Query `word` that some documents write as two words: "windtunnel" as "wind tunnel".
-
-    `docs` are those documents, and `stems` the stems of the two words. A verb with a particle ("log in") has
-    only one stem, so the regular expression `pattern` finds it instead.
-    """
+    """Query word that some documents write as two words: "windtunnel" as "wind tunnel"."""
 
     word: str
     stems: tuple[int, ...]
+    """The stems of the two words. A phrasal verb ("log in") has only the stem of the verb."""
     docs: tuple[int, ...]
+    """The documents that write the word as two."""
     pattern: re.Pattern[str] | None = None
+    """Regex that finds a phrasal verb in a text, since its one stem is not enough. None for other words."""
 
 
 def find_split_compounds(
@@ -82,9 +87,9 @@ def find_split_compounds(
     unknown_words: Collection[str],
     text_of: TextLoader,
 ) -> list[SplitCompound]:
-    """Find query words that stored texts write as two words, so that "windtunnel" finds "wind tunnel".
+    """Find query words that stored texts write as two words, so "windtunnel" finds "wind tunnel".
 
-    In a long query, only the `unknown_words` words are tried, which are those that the index lacks.
+    `unknown_words` are the query's words that the index lacks. In a long query, only these words are tried.
     """
     words = [
         term.word
@@ -156,8 +161,8 @@ def add_split_compound_hits(
 ) -> list[LocalHit]:
     """Add to `hits` the documents that write a query word as two: "wind tunnel" for "windtunnel".
 
-    `compounds` lists these words and documents. `ranker` ranks (document, score) pairs the way `hits` were
-    ranked.
+    `compounds` lists such query words, each with its documents. `ranker` turns (document, score) pairs into
+    ranked hits, by the same rules that ranked `hits`.
     """
     if not compounds:
         return hits

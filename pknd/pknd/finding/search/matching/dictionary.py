@@ -21,15 +21,18 @@ def correctly_spelt_words(words: Collection[str], lang: str) -> set[str]:
 
 
 def has_exact_form(word: str, lang: str) -> bool:
-    """Tell whether the dictionary has a normalised word in this very form."""
+    """Tell whether the dictionary of `lang` has exactly this normalised word, without stemming."""
     return f'"{word}"'.encode() in _word_list(lang)
 
 
 @cache
 def _word_list(lang: str) -> bytes:
-    """Load a dictionary as words between quotes, up to 6 MB. The library would keep tens of MB of objects.
+    """Load a dictionary as one byte string of up to 6 MB, in which each word is in double quotes.
 
-    All stay loaded, since the accents of a single word can need six of them.
+    The `spellchecker` library's own loader would keep tens of MB of objects.
+
+    Every loaded dictionary stays cached, since checking the accents of a single word can need six
+    dictionaries.
     """
     raw_json = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
     return raw_json.translate(None, b"0123456789:,\n").replace(
@@ -38,5 +41,8 @@ def _word_list(lang: str) -> bytes:
 
 
 def _lookup_key(word: str, lang: str) -> str:
-    """Return the text to look for in the word list: the word, or its stem if inflected forms are missing."""
+    """Return the string to search for in the dictionary of `lang`, to check the spelling of `word`.
+
+    It is the whole word, or only the word's stem if the dictionary lacks inflected forms.
+    """
     return f'"{stemmer(STEMMERS[lang])(word)}' if lang in _LANGUAGES_WITHOUT_FORMS else f'"{word}"'

@@ -1,6 +1,6 @@
 """Exact matching of quoted phrases and codes. A code is an email address or an identifier such as "v1.2".
 
-Only the few passages that the index names for a phrase or code are checked.
+The index tells which passages of a text may contain a phrase or code, and only those few are checked.
 """
 
 from __future__ import annotations
@@ -27,19 +27,28 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 _CODE = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
 _CODE_MARKER = re.compile(r"[\d.@/:_]")
-"""Characters that mark a code. A hyphen does not: it joins ordinary words, which people also write apart."""
+"""Characters that show that a word is a code, such as "v1.2".
+
+The hyphen is not among them, because it also joins ordinary words that some people write with a space.
+"""
 _OPTION = re.compile(r"(?<!\S)--?\w+")
 _MAX_CODES = 3
 _MAX_TERMS = 16
-"""Maximum number of terms in a query whose codes are matched exactly. In a longer one a code is a detail."""
+"""Maximum number of terms in a query for which codes, such as "v1.2", are matched exactly.
+
+In a longer query, a code matters little.
+"""
 
 
 class ExactPattern(NamedTuple):
-    """Phrase or code to match exactly: its normalised words, their hashes, and a test for a text."""
+    """Phrase, or code such as "v1.2", that a text must contain exactly."""
 
     words: tuple[str, ...]
+    """The normalised words of the phrase or code."""
     hashes: bytes
+    """The hashes of the words, by which the index finds candidate passages."""
     occurs_in: Callable[[str], object]
+    """Function that tells whether a text contains the phrase or code."""
 
 
 def phrase_pattern(words: tuple[str, ...]) -> ExactPattern:
@@ -68,7 +77,10 @@ def _codes_in(query_text: str) -> tuple[ExactPattern, ...]:
 
 
 def as_typed_pattern(query: Query) -> ExactPattern:
-    """Make a pattern for a query's words in their order, and for options such as `-n` with dashes."""
+    """Make a pattern that matches all of a query's words in the typed order.
+
+    If the query has command-line options such as `-n`, a text must contain them with their dashes.
+    """
     phrase = phrase_pattern(query.words)
     if "-" not in query.text:
         return phrase
@@ -83,7 +95,7 @@ def as_typed_pattern(query: Query) -> ExactPattern:
 
 
 def is_in_passages(pattern: ExactPattern, item: Item, passages: Sequence[str]) -> bool:
-    """Tell whether consecutive passages have a phrase or code, as written or as readers see them."""
+    """Tell whether a phrase or code occurs in consecutive passages, with or without their markup."""
     if pattern.occurs_in(source := "".join(passages)):
         return True
     strip_markup = markup_stripper(item.payload.type) if item.payload else None
@@ -102,7 +114,11 @@ def split_paragraphs(text: str) -> list[str]:
 def find_passages(
     pattern: ExactPattern, item: Item, passages: PassageIndex, starts: PassageStarts, text: str
 ) -> tuple[int, int] | None:
-    """Return the numbers of the first and last passage of a phrase's or code's first occurrence, or None."""
+    """Find the first occurrence of a phrase or code in `text`.
+
+    Return the numbers of the passages in which the occurrence begins and ends, or None if there is no
+    occurrence.
+    """
     for first, last in passages.find(pattern.hashes, starts) if pattern.hashes else ():
         edges = pairwise(starts.chars[first : last + 2].tolist())
         if is_in_passages(pattern, item, [text[start:end] for start, end in edges]):
@@ -111,9 +127,10 @@ def find_passages(
 
 
 def is_indexed_text(text: str, starts: PassageStarts) -> bool:
-    """Tell whether the index's passage offsets `starts` fit `text`, judging by its length.
+    """Tell whether the passage offsets from the index (`starts`) are valid for `text`.
 
-    They may not fit, since an import may have read the text without its byte order mark.
+    Only the length of the text is compared. The offsets can be invalid because an import may have indexed the
+    text without its byte order mark.
     """
     length: int = starts.chars.item(-1)
     return len(text) == length or (
@@ -156,7 +173,10 @@ def check_phrases(
 
 
 def _scan_for_pattern(item: Item, text: str | None, pattern: ExactPattern) -> bool | None:
-    """Search the title, excerpt and `text` without the index. Return None if missing text may match."""
+    """Search an item's title, its excerpt and `text` for `pattern`, without using the index.
+
+    Return None instead of False if the text is missing or incomplete, since the missing part might match.
+    """
     if pattern.occurs_in(item.title) or pattern.occurs_in(item.excerpt):
         return True
     if text and is_in_passages(pattern, item, split_paragraphs(text)):

@@ -1,7 +1,8 @@
 """Rescoring of the best matches by their full texts, if stored locally (SPEC, Search, The text score).
 
-A sketch gives only a rough count of a word, such as "three or four" or "five or more". The text gives the
-exact count, which decides the order of the top results.
+The first score comes from an item's sketch, a compact list of its words. A sketch gives only a rough count of
+a word, such as "three or four" or "five or more". The text gives the exact count, which decides the order of
+the top results.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import StoredRecord
 
 MAX_RESCORED_HITS = 20
-"""Number of top matches to rescore. On two test collections, 40 and 100 gave the same top ten."""
+"""Number of top matches to rescore.
+
+On two test collections, rescoring 40 or 100 matches gave the same top ten results.
+"""
 MAX_TEXT_BYTES = 64 * 1024
 """Size of the largest text that is rescored. Reading it takes a few milliseconds."""
 MAX_TOTAL_BYTES = 512 * 1024
@@ -43,9 +47,10 @@ def rescore_by_full_texts(
     doubted: Collection[AuthorId] = (),
     index: IndexReader | None = None,
 ) -> list[LocalHit]:
-    """Rescore the top `hits` by their full texts instead of their summaries. `hits` must be best first.
+    """Rescore the top `hits` by their full texts instead of their summaries.
 
-    `doubted` are authors caught publishing a false sketch. Their items are not rescored.
+    `hits` must be sorted, the best first. `doubted` are the authors who published a false sketch (list of a
+    text's words). Their items are not rescored.
     """
     bytes_left = MAX_TOTAL_BYTES
     vectors = dict[int, TermVector]()

@@ -33,13 +33,16 @@ from pknd.storage.store.records.lookup import StoredRecord
 _MIN_ROOT_CHARS = 3
 _MAX_OTHER_ROOTS = 4
 _MAX_FALSE_MATCHES = 200
-"""Maximum number of false matches whose texts one query reads. Later ones must pass by their word lists."""
+"""Number of false matches (hash collisions) after which a query stops reading texts to check them.
+
+A later match is accepted only if its title or its stored word list has a query word.
+"""
 
 
 class CollisionCheck:
-    """Check of one query's matches for hash collisions.
+    """Checker that detects which matches of one query are only hash collisions.
 
-    Most matches pass by their stored word lists, so their texts are not read.
+    For most matches, the word list stored with the document confirms a query word, so the text is not read.
     """
 
     def __init__(self, query: Query) -> None:
@@ -113,7 +116,10 @@ class CollisionCheck:
         return words.union(*map(umlauts, words))
 
     def _word_roots(self, lang: str) -> set[str]:
-        """Return substrings shared by nearly all forms of the words: `boundar` for boundary, boundaries."""
+        """Return substrings that nearly all inflected forms of the query's words contain.
+
+        An example is `boundar`, for "boundary" and "boundaries".
+        """
         if lang not in self._roots:
             words = self._words.union(self._query.expansion_words[:_MAX_OTHER_ROOTS])
             stems = (

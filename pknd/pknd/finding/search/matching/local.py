@@ -44,25 +44,30 @@ from pknd.storage.store.records.lookup import (
 _ROW_BATCH_SIZE = 64
 """Number of scored documents whose rows are loaded in one batch. Filters drop some of them."""
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
+"""Empty default for the `withheld` arguments, which list the items whose authors did not supply the text."""
 _ROUNDING_MARGIN = 1e-9
 _SPARE_PASSERS_BY = 20
-"""Number of passers-by's matches that are ranked beyond the limit. After that only known people's are."""
+"""Number of matches by unknown strangers ("passers-by") that are ranked in addition to the query's limit.
+
+Once there are that many, further matches are ranked only if the user knows their authors.
+"""
 _MAX_TEXTS_READ = 1000
-"""Maximum number of texts read to check phrases. Later matches stay unconfirmed."""
+"""Maximum number of texts that one query reads to check quoted phrases.
+
+Later matches that would need their text are returned with `confirmed` set to False.
+"""
 
 
 @value_class
 class LocalHit:
-    """Item that matches a query in the local index.
-
-    `confirmed` is False if the query's quoted phrases could not be checked, as when the text is missing.
-    `rank` includes trust, age and ratings for the user's own query, but not for a peer's.
-    """
+    """Item that matches a query in the local index."""
 
     stored: StoredRecord
     text_score: float
     confirmed: bool
+    """False if the query's quoted phrases could not be checked, as when the item's text is missing."""
     rank: Rank
+    """The final score. It includes trust, age and ratings, unless the query comes from a peer."""
 
     def with_score(self, score: float) -> LocalHit:
         return LocalHit(self.stored, score, self.confirmed, self.rank.with_text(score))
@@ -90,9 +95,10 @@ def statistics_of(
     index: IndexReader | None = None,
     excluded: ExcludedDocuments | None = None,
 ) -> Statistics:
-    """Count the documents, and those with each query word, to rank the user's own search results.
+    """Compute the word statistics that rank the user's own search results.
 
-    `excluded` are documents not to count. The counts cover sealed items, so they must never go to peers.
+    The statistics count all documents, and the documents with each query word. `excluded` are documents not
+    to count. The counts include encrypted items, so they must never be sent to peers.
     """
     return _compute_statistics(db, query, index, excluded, public_only=False)
 
@@ -103,9 +109,12 @@ def statistics_for_peers(
     index: IndexReader | None = None,
     excluded: ExcludedDocuments | None = None,
 ) -> Statistics:
-    """Count the public documents, and those with each query word, to send to peers along with a query.
+    """Compute the word statistics that are sent to peers along with a query.
 
-    Released peers rank their answers by these counts, which are rounded. `excluded` are not counted.
+    The statistics count all public documents, and the public documents with each query word. The counts are
+    rounded. `excluded` are documents not to count.
+
+    Peers that run a released version of pkn rank their answers by these counts.
     """
     return _compute_statistics(db, query, index, excluded, public_only=True).as_told()
 
@@ -153,14 +162,21 @@ def search_index(
     scored: Iterable[tuple[int, float]] | None = None,
     outsiders: OutsiderRanker | None = None,
 ) -> list[LocalHit]:
-    """Search the index, and return the exact best `limit` hits by rank that pass the `filters`.
+    """Search the index, and return the `limit` best ranked hits that pass the filter `wanted`.
 
-    The rank combines text score, trust, ratings, and age at `filters.now`, as weighted by `rank_weights`.
-    `distances` gives the steps of trust from the user to each author, and `weights` the strength of that
-    trust. `withheld` maps row numbers to the ids of items that rank lower, as their author failed to supply
-    the text. `scored`, if given, has (document, text score) pairs to rank instead of searching the index.
+    The result is exact, not an approximation. A hit's rank combines its text score, trust, ratings, and its
+    age at `wanted.now`. `rank_weights` says how much each of these counts.
 
-    `outsiders` ranks passers-by last. The best of them with all the words may then follow as an extra hit.
+    `distances` gives the number of trust steps from the user to each author. `weights` gives the strength of
+    the trust in each author.
+
+    `withheld` lists the items whose authors failed to supply the text, as ids by row number. These items rank
+    lower.
+
+    If `scored` is given, its (document, text score) pairs are ranked, and the index is not searched.
+
+    If `outsiders` is given, hits by unknown strangers rank last. The best such hit that has all query words
+    is then returned even if it exceeds `limit`.
     """
     weights = {} if weights is None else weights
     ratings = (
@@ -219,9 +235,13 @@ def search_index(
 
 
 class _TopHits:
-    """Heap of the best `limit` hits so far. It tells early which documents cannot get in, to skip them.
+    """Heap of the best `limit` hits so far.
 
-    `rank_factor` is a function that gives a database row's rank factor for trust in the author and for age.
+    It can tell that a document will not be among them before the document is loaded, so the search can skip
+    it.
+
+    `rank_factor` is a function that takes a document's database row. It returns the factor by which trust in
+    the author and the document's age change the rank.
     """
 
     def __init__(
@@ -231,7 +251,7 @@ class _TopHits:
         self._limit = limit
         self.ratings = ratings
         self.narrowed_filter: ItemFilter | None = None
-        """A narrower filter for the remaining matches."""
+        """Filter that replaces the query's filter once enough hits by strangers have been ranked."""
         self._max_unrated_factor = weights.most(rated=False)
         self._max_rated_factor = weights.most(rated=ratings.has_ratings)
         self._heap: list[tuple[float, int, LocalHit]] = []
@@ -301,9 +321,13 @@ def rank_hit(
 
 
 def may_be_spam(db: sqlite3.Connection, stored: StoredRecord, distances: Mapping[AuthorId, int]) -> bool:
-    """Tell whether an item may be spam: a stranger's sketch lists many words, with no local text to check.
+    """Tell whether an item may be a stranger's keyword spam.
 
-    Always False for a user who trusts nobody, since all other authors are strangers to that user.
+    It may be if its sketch (the published list of its words) is very long, and the text is not stored
+    locally, so the sketch cannot be checked.
+
+    The result is always False for a user who trusts nobody, since all other authors are strangers to that
+    user.
     """
     record = stored.record
     return (
@@ -317,7 +341,8 @@ def may_be_spam(db: sqlite3.Connection, stored: StoredRecord, distances: Mapping
 def is_withheld(db: sqlite3.Connection, stored: StoredRecord, withheld: Mapping[int, Cid]) -> bool:
     """Tell whether an item's text is still missing after its author failed to supply it.
 
-    `withheld` maps the row numbers of such items to their ids. The id is checked too, as rows are reused.
+    `withheld` maps the row numbers of such items to their ids. The id is compared too, because SQLite reuses
+    row numbers.
     """
     return withheld.get(stored.rowid) == stored.record.id and not is_complete(db, stored.rowid)
 
@@ -330,9 +355,10 @@ def _filter_matches(
     text_of: TextLoader,
     top_hits: _TopHits,
 ) -> Iterator[LocalHit]:
-    """Turn (document, text score) `matches`, best first, into hits that pass the filters and quoted phrases.
+    """Yield a hit for each match that passes `filters` and has the query's quoted phrases.
 
-    Skip documents that cannot rank among `top_hits`, the top hits so far.
+    `matches` are (document, text score) pairs, the best first. A document is skipped if it cannot rank among
+    `top_hits`, the best hits so far.
     """
     ordered = iter(matches)
     needs_text = bool(query.phrases or query.excluded_phrases)

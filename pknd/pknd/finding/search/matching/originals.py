@@ -1,4 +1,4 @@
-"""Removal of a file from search results when the page converted from it is a hit too."""
+"""Removal of a file from search results, if a page that was converted from the file is a hit too."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _MADE_FROM = re.compile(r"(?m)^[*_]Made from \[(.{1,600}?)\]\(")
 def drop_original_files(
     db: sqlite3.Connection, hits: Sequence[LocalHit], text_of: TextLoader
 ) -> list[LocalHit]:
-    """Drop each file whose converted page is also a hit. That page names the file in its last line."""
+    """Drop each hit that is a file, if a page that was converted from the file is a hit too.
+
+    Such a page names its original file in its last line.
+    """
     file_names = {
         hit.stored.record.item_id: name
         for hit in hits

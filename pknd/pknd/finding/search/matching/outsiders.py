@@ -1,6 +1,7 @@
-"""Ranking of items by authors beyond the horizon (SPEC, Search, The final rank).
+"""Ranking of items by authors outside the user's network of trust (SPEC, Search, The final rank).
 
-An item that a friend supplied ranks by that friend. Other strangers rank last, as passers-by.
+If a friend supplied such an item, the item is ranked by the user's trust in that friend. The items of all
+other strangers, called passers-by, rank last.
 """
 
 from __future__ import annotations
@@ -20,16 +21,23 @@ from pknd.storage.store.records.supplied import copy_of
 
 @value_class
 class OutsiderRanker:
-    """Adjuster of the ranks of hits whose authors are beyond the user's horizon."""
+    """Ranker of the hits whose authors are outside the user's network of trust (the horizon)."""
 
     db: sqlite3.Connection
     view: PeopleView
     weights: Weights
     with_leads: bool = True
-    """Whether the peer who named a lead counts as the supplier of the lead's items. Only queries set this."""
+    """Whether an item by a lead (a friend of a friend or colleague) ranks as if it had been supplied.
+
+    The supplier is then the friend or colleague who told the user of the lead. Only search queries turn this
+    on.
+    """
 
     def adjust_rank(self, rank: Rank, stored: StoredRecord, supplier: AuthorId | None = None) -> Rank:
-        """Adjust a hit's rank if its author is beyond the horizon. `supplier` has just sent the hit."""
+        """Adjust a hit's rank if its author is outside the user's network of trust.
+
+        `supplier` is the person whose computer has just sent the hit, if any.
+        """
         record = stored.record
         view = self.view
         if record.author in view.search_distances or record.audience in view.circles:

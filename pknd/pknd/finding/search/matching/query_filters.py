@@ -1,6 +1,7 @@
-"""Filters of a query: read from options and from words such as `tag:physics`, and applied to peers' answers.
+"""Filters of a query, which come from options and from query words such as `tag:physics`.
 
-The store applies the same filters in SQL (`store.records.lookup.filter_clauses`) to the records it holds.
+This module parses the filters, and applies them to peers' answers. For stored records, the store applies the
+same filters in SQL (`store.records.lookup.filter_clauses`).
 """
 
 from __future__ import annotations
@@ -65,7 +66,10 @@ def _filters_as_typed(request: QueryRequest, typed: TypedFilters) -> dict[str, s
 def may_find_leads(
     db: sqlite3.Connection, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
 ) -> bool:
-    """Tell whether the summaries of leads can be results of the user's query. Raises DomainError."""
+    """Tell whether a query may find items by leads (friends of the user's friends or colleagues).
+
+    Only the summaries of such items are stored. Raises DomainError.
+    """
     if not (view.leads and request.leads):
         return False
     try:
@@ -85,9 +89,10 @@ def build_filter(
     now: int,
     names: Mapping[AuthorId, str],
 ) -> ItemFilter:
-    """Combine a request's filter options with the filters `typed` in its query. `now` is in ms.
+    """Combine a request's filter options with the filters that were `typed` in its query text.
 
-    `names` are those of the authors of recent results.
+    `now` is in ms. `names` has the names of the authors of recent results, so that a filter can name these
+    authors.
 
     Raises:
         DomainError: a filter has an unknown or invalid value, or two filters contradict each other.
@@ -130,7 +135,7 @@ def build_filter(
 
 
 def passes_filter(filters: ItemFilter, record: Record) -> bool:
-    """Tell whether a record passes a query's filters, such as author or tag. It need not be stored."""
+    """Tell whether a record, stored or not, passes a query's filters, such as author or tag."""
     item = record.body
     if not isinstance(item, Item) or not record.understood:
         return False
@@ -166,9 +171,10 @@ def _record_date(record: Record) -> str:
 
 
 def find_obsolete_ids(db: sqlite3.Connection, records: Iterable[Record]) -> set[Cid]:
-    """Return the ids of the unstored `records` that are locally known to be retracted or replaced.
+    """Return the ids of those `records` that the local store knows to be retracted or replaced.
 
-    A peer that answers with such a record is out of date or dishonest.
+    The `records` themselves need not be stored. A peer that answers with an obsolete record is out of date or
+    dishonest.
     """
     return {
         record.id
@@ -196,8 +202,10 @@ def _parse_since(text: str | None, now: int) -> int | None:
 def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a newer stored version replaces `record`.
 
-    The newer version must be by the same author or, for a page, by anyone whom the user knows. A version
-    lists only the nearest versions before it, so the same author's timestamps are compared as well.
+    The newer version must be by the same author. For a page, it may also be by anyone whom the user knows.
+
+    A version lists only the most recent of the versions that it replaces. So a version by the same author
+    also counts if it merely has a later timestamp.
     """
     row = db.execute(
         "SELECT 1 FROM replaced JOIN record ON record.rowid = replaced.record"

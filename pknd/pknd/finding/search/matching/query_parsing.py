@@ -34,18 +34,29 @@ MAX_CORRECTED_WORDS = 3
 _MAX_STEMS = 6
 """Number of candidate stems examined for one correction, the likeliest first."""
 _MAX_DOCUMENTS = 6
-"""Maximum number of a stem's documents, newest first, that are read to find how the word is spelt."""
+"""Maximum number of documents that are read to find how a word with a given stem is spelt.
+
+The newest documents with the stem are read first.
+"""
 MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS = 3, 3
-"""Limits on the number and length of prefixes in a peer's query. Two hundred prefixes would take seconds."""
+"""Maximum number and minimum length of the word prefixes (`postg*`) in a peer's query.
+
+Expanding two hundred prefixes would take seconds.
+"""
 _MAX_FILTERED_DOCUMENTS = 200
 _MAX_CONTEXT_TERMS = 8
 _MAX_SCANNED_CHARS = 20_000
 _MIN_CHARS_WITHOUT_CONTEXT = 5
-"""Shorter words are corrected only if the correction occurs with another query word. Any such string is one
-letter away from some word."""
+"""Minimum length of a word that is corrected regardless of the query's other words.
+
+Any shorter string is one letter away from some word. So a shorter word is corrected only if a document has
+both the correction and another query word.
+"""
 _MIN_CHARS_WITHOUT_DICTIONARY = 7
-"""Minimum length of a word to correct in a language without a dictionary. Shorter correct words are too often
-one letter away from another word."""
+"""Minimum length of a word that is corrected in a language for which there is no dictionary.
+
+A shorter word is too often spelt correctly and still one letter away from another word.
+"""
 
 
 def unknown_words(query: Query, index: IndexReader) -> list[str]:
@@ -61,14 +72,13 @@ def unknown_words(query: Query, index: IndexReader) -> list[str]:
 
 
 class SpellingCandidate(NamedTuple):
-    """Spelling suggestion for a query word. `lang` is the language of the text that has the suggested word.
-
-    `fits_context` is true if some document has both the suggested word and another word of the query.
-    """
+    """Spelling suggestion for a query word, with the facts that decide whether to apply it."""
 
     suggestion: Suggestion
     lang: str
+    """Language of the text in which the suggested word was found."""
     fits_context: bool
+    """Whether some document has both the suggested word and another word of the query."""
 
 
 def suggest_spellings(
@@ -157,14 +167,16 @@ def _searchable_texts(db: sqlite3.Connection, stored: StoredRecord, text_of: Tex
 
 @value_class
 class ParsedQuery:
-    """Parsed and expanded query, with spelling `suggestions`. The `corrections` are applied to `query`."""
+    """Parsed and expanded query, with its spelling suggestions."""
 
     query: Query
     split_compounds: Sequence[SplitCompound] = ()
     suggestions: tuple[Suggestion, ...] = ()
+    """All spelling suggestions, whether applied or not."""
     corrections: tuple[Suggestion, ...] = ()
+    """The spelling suggestions that have been applied to `query`."""
     widened_query: Query | None = None
-    """Query that also matches the compounds containing its words, or None if there are no such compounds."""
+    """Copy of `query` whose words also match the compounds that contain them, or None if there are none."""
     unknown_words: Collection[str] = ()
     """The typed words that the index lacks."""
 
@@ -230,7 +242,10 @@ def parse_and_expand(
 
 
 def _possible_typos(query: Query, unknown: Sequence[str]) -> list[str]:
-    """Return the `unknown` words that could be corrected. Checking all would double the cost of an answer."""
+    """Return those of the `unknown` words that could be corrected automatically.
+
+    Looking for spellings of all unknown words would double the time that it takes to answer a query.
+    """
     unquoted_words = {term.word for term in query.unquoted}.intersection(unknown)
     return [
         word
@@ -240,9 +255,10 @@ def _possible_typos(query: Query, unknown: Sequence[str]) -> list[str]:
 
 
 def _pick_corrections(query: Query, candidates: Sequence[SpellingCandidate]) -> tuple[Suggestion, ...]:
-    """Pick the spelling suggestions to apply automatically: those whose typed word is in no dictionary.
+    """Pick the spelling suggestions to apply automatically.
 
-    The dictionaries are those of English, the query's language and the languages of the suggested words.
+    A suggestion is applied only if the word that the user typed is in no dictionary. The dictionaries
+    consulted are those of English, of the query's language, and of the suggested words' languages.
     """
     if not candidates:
         return ()

@@ -1,4 +1,7 @@
-"""Lookup of the ratings that affect an item's rank: those by people within the horizon (SPEC, Search)."""
+"""Lookup of the ratings that affect an item's rank (SPEC, Search).
+
+These are the ratings by people within the horizon, which is the user's network of trust.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +21,14 @@ _Rating: TypeAlias = tuple[bytes, int]
 """Author and value of a rating."""
 _Row: TypeAlias = tuple[bytes, bytes, int, int, int | None]
 _MAX_RATINGS_PER_ITEM = 50
-"""Number of ratings of one item that are always read directly. Strangers can add more. For such items, a
-query reads in total as many ratings as the user has known people. That costs about as much as loading all
-ratings by those people, which the query then does, once."""
+"""Number of ratings up to which an item's ratings are always looked up for that item alone.
+
+Strangers can give an item more ratings than that. For such items, a query has a total budget of one rating
+per person whom the user knows.
+
+Using up the budget costs about as much as loading all ratings by those people. So when the budget is
+exceeded, the query loads all their ratings, once.
+"""
 _MAX_SCANNED_RATINGS = 2000
 """Maximum number of ratings that a query scans to learn which documents are rated."""
 
@@ -51,7 +59,7 @@ class Ratings:
         raters = db.execute("SELECT DISTINCT author FROM rating") if self._known_people else ()
         self._raters = [author for (author,) in raters if author in self._known_people]
         self.has_ratings = bool(self._raters)
-        """Whether somebody within the horizon has rated anything."""
+        """Whether anybody in the user's network of trust has rated anything."""
         self._read_budget = len(self._known_people)
         self._ratings_by_item: Mapping[bytes, list[_Rating]] | None = None
         self._rated_items: set[bytes] = set()
@@ -60,8 +68,9 @@ class Ratings:
         self._rated_in_batch: Collection[int] | None = None
 
     def for_record(self, record: Record) -> list[tuple[float, int]]:
-        """Return (weight, value) of each rating of an item by a person within the horizon or in its circle.
+        """Return (weight, value) for each rating that affects the rank of a record's item.
 
+        A rating counts if the rater is in the user's network of trust, or is a member of the item's circle.
         The author's own rating is left out.
         """
         if not self.has_ratings:
@@ -79,7 +88,7 @@ class Ratings:
         self._rated_in_batch = None
 
     def may_be_rated(self, doc: int) -> bool:
-        """Tell whether a person within the horizon may have rated `doc`.
+        """Tell whether somebody in the user's network of trust may have rated the document `doc`.
 
         Always True if there are too many ratings to scan.
         """

@@ -1,7 +1,10 @@
 """Exclusion of strangers' items from the word counts that search ranking uses (SPEC, Search).
 
-Otherwise a stranger could make every word look frequent, and so change the ranking of other people's items.
-Summaries whose texts are never supplied are excluded too, since anyone could use them in the same way.
+If these items counted, a stranger could make every word look frequent, and so change the ranking of other
+people's items.
+
+An item is also excluded if only its summary was published and its text is never supplied. Anyone could use
+such summaries to distort the counts too.
 """
 
 from __future__ import annotations
@@ -24,21 +27,28 @@ from pknd.storage.store.rows import select_in
 _Row: TypeAlias = tuple[int, int, int]
 _MAX_CACHED_FREQUENCIES = 4096
 MIN_NEAR_ITEMS = 50
-"""Minimum number of items by people within the horizon. Fewer give poor statistics, so all items are used."""
+"""Minimum number of items that must remain when strangers' items are excluded.
+
+Fewer items give poor statistics, so nothing is excluded then.
+"""
 
 
 @value_class
 class ExcludedDocuments:
-    """Documents that are excluded from ranking statistics, such as strangers' items.
-
-    `mask[n]` is true if document n is excluded. `all_totals` and `public_totals` give the count and mean
-    length of
-    all remaining documents and of the public ones. Each is None if too few remain, and then excludes nothing.
-    """
+    """Documents that are excluded from ranking statistics, such as strangers' items."""
 
     mask: NDArray[np.bool_]
+    """For each document number, whether the document is excluded."""
     all_totals: IndexTotals | None
+    """Count and mean length of the remaining documents.
+
+    It is None if too few documents remain. The statistics over all documents then exclude nothing.
+    """
     public_totals: IndexTotals | None
+    """Count and mean length of the remaining public documents.
+
+    It is None if too few of them remain. The statistics over public documents then exclude nothing.
+    """
     _frequencies: dict[tuple[frozenset[int], bool], int] = field(default_factory=dict)
 
     def totals(self, *, public_only: bool) -> IndexTotals | None:
@@ -75,10 +85,12 @@ class ExclusionCache:
     def find_excluded(
         self, db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int] = frozenset()
     ) -> ExcludedDocuments | None:
-        """Find documents to exclude from ranking statistics: those by authors not in `near` (the horizon).
+        """Find the documents to exclude from ranking statistics.
 
-        Also exclude the `withheld` document numbers, whose text no peer supplies. Return None if there is
-        nothing to exclude, or if too few documents would remain.
+        `near` are the people in the user's network of trust. Documents by all other authors are excluded. So
+        are the document numbers in `withheld`, whose text no peer supplies.
+
+        Return None if there is nothing to exclude, or if too few documents would remain.
         """
         # Compare the change counter, not the number of documents, which an edit need not change.
         change_count = index_change_count(db)
@@ -128,7 +140,10 @@ def _totals_if_enough(totals: IndexTotals) -> IndexTotals | None:
 
 
 def _subtract_totals(totals: IndexTotals, count: int, length: int) -> IndexTotals:
-    """Recompute the document count and mean length (`totals`) without `count` documents of a total length."""
+    """Recompute the document count and mean length in `totals`, with some documents taken out.
+
+    `count` is the number of documents taken out, and `length` is their total length.
+    """
     documents = totals.documents - count
     remaining_length = round(totals.mean_length * totals.documents) - length
     return IndexTotals(documents, remaining_length / documents if documents else 1.0)

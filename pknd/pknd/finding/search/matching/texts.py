@@ -1,4 +1,7 @@
-"""Loading of item texts, in which search checks quoted phrases and picks the passages to show."""
+"""Loading of the texts of items.
+
+Search needs the texts to check quoted phrases, and to pick the passages to show.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +28,19 @@ from pknd.storage.store.records.recognised import searchable_words
 from pknd.storage.store.sources.web_pages import web_page_text
 
 FIRST_READ_BYTES = 512 * 1024
-"""Bytes of a text that are read at first. The rest is read if the index points there."""
+"""Number of bytes that are read from a text at first.
+
+The rest of the text is read only if the index shows a match in it.
+"""
 
 
 MAX_CACHED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
 TextLoader = Callable[[sqlite3.Connection, StoredRecord], str | None]
-"""Function that returns an item's visible text, at most its first `FIRST_READ_BYTES`, or None if missing."""
+"""Function that returns an item's visible text, or None if the text is missing.
+
+Of a long text, it returns only the first `FIRST_READ_BYTES`.
+"""
 
 
 class PartialText(str):
@@ -47,13 +56,20 @@ class TextPrefix(PartialText):
 
 
 class ScannedPages(PartialText):
-    """Recognised (OCR) words of a document whose file is missing. Its sketch covers its typed pages."""
+    """Text that OCR recognised in the scanned pages of a document whose file is not stored locally.
+
+    The text is incomplete: the document's other pages are known only from its sketch (the published word
+    list).
+    """
 
     __slots__ = ()
 
 
 def is_searchable(text: str | None) -> bool:
-    """Tell whether the locally available text has all the words that any peer's index could have for it."""
+    """Tell whether the local `text` of an item is complete enough to search without asking a peer.
+
+    It is if it has all the words that any peer could have indexed for the item.
+    """
     return text is not None and (isinstance(text, TextPrefix) or not isinstance(text, PartialText))
 
 
@@ -63,7 +79,11 @@ def load_full_text(db: sqlite3.Connection, text: str) -> str:
 
 
 class ItemTextReader:
-    """Reader of item texts for search. `for_peers` omits saved web pages, so they are not quoted to peers."""
+    """Reader of item texts for search.
+
+    With `for_peers`, the saved copies of web pages are left out, so that no passage from them is sent to a
+    peer.
+    """
 
     def __init__(self, files: BlockFiles, *, for_peers: bool = False) -> None:
         self._for_peers = for_peers
@@ -117,9 +137,9 @@ def _recognised_text(db: sqlite3.Connection, stored: StoredRecord, recognised: R
 
 
 def indexed_item(db: sqlite3.Connection, stored: StoredRecord) -> Item:
-    """Return an item's body with the language in which it was indexed.
+    """Return an item's body, with `lang` set to the language in which the item was indexed.
 
-    For a recording that is the language of its recognised words.
+    A recording is indexed in the language of its transcript.
     """
     if (item := body_of(stored.record)).lang is not None or recognition_kind_of(stored.record) is None:
         return item

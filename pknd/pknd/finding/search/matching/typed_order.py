@@ -1,6 +1,7 @@
-"""Matches of a query as it was typed: whole titles, words in their order, and pasted commands.
+"""Matching of a query exactly as it was typed: whole titles, words in their order, and pasted commands.
 
-Stems cannot find all of these, since they lack stop words and order (SPEC, Search, The typed order).
+The index of stems cannot find all such matches, since it has neither stop words nor word order (SPEC, Search,
+The typed order).
 """
 
 from __future__ import annotations
@@ -31,11 +32,18 @@ from pknd.storage.store.index.term_vectors import (
 from pknd.storage.store.records.lookup import StoredRecord
 
 _IN_TEXT_BOOST, _IN_TITLE_BOOST, _WHOLE_TITLE_BOOST = 2.0, 2.5, 5.0
-"""Score boosts, as multiples of the terms' weights. A title with the words in any order has 4.2 already."""
-_MAX_EXAMINED_TEXTS = 64
-"""Number of texts with all the query's words, newest first, that are checked for the word order.
+"""Score boosts for a query found as typed: in the text, in the title, or as the whole title.
 
-There is no limit for a query with dashes, since these may exclude the very text that it was pasted from.
+Each is a multiple of the summed weights of the query's terms. For comparison, a title that has the query's
+words in any order scores 4.2 times that sum without a boost.
+"""
+_MAX_EXAMINED_TEXTS = 64
+"""Maximum number of texts that are checked for the query's word order.
+
+Of the texts that have all the query's words, the newest are checked.
+
+There is no limit for a query with dashes, such as a pasted command. A dash excludes the word after it, so the
+ordinary search would miss the very text from which the command was copied.
 """
 _MIN_SCORE = 1e-6
 
@@ -84,9 +92,12 @@ class WordOrderBooster:
         text_of: TextLoader,
         ranker: Ranker,
     ) -> list[LocalHit]:
-        """Boost the hits that contain the query as typed, and add the items that only this boost brings up.
+        """Boost the hits that contain the query as typed.
 
-        `ranker` takes a query and `scored` documents, and returns ranked hits.
+        Also add the items that contain the query as typed but are not yet among the `hits`.
+
+        `ranker` is a function that takes a query and (document, score) pairs as `scored`, and returns ranked
+        hits.
         """
         query = self._query
         hits = [*hits, *self._find_phrase_hits(db, index, hits, ranker)]
@@ -124,7 +135,10 @@ class WordOrderBooster:
     def _word_order_candidates(
         self, db: sqlite3.Connection, index: IndexReader, known_docs: set[int]
     ) -> set[int]:
-        """Pick the documents that may have the query's words in a row, from `known_docs` and the index."""
+        """Pick the documents that may have the query's words consecutively and in the typed order.
+
+        The candidates come from `known_docs`, which are already hits, and from the index.
+        """
         query = self._query
         hashes = self._pattern.hashes
         if self._is_phrase or not self._order_matters:
@@ -152,7 +166,10 @@ class WordOrderBooster:
         hits: Sequence[LocalHit],
         ranker: Ranker,
     ) -> list[LocalHit]:
-        """Find phrases that stems miss: phrases of stop words, and phrases whose stems depend on accents."""
+        """Find hits for the quoted phrases that a search by stems misses.
+
+        Such a phrase consists only of stop words, or has words whose stems change with their accents.
+        """
         query = self._query
         if not (hashes := max(map(phrase_hashes, query.phrases), key=len, default=b"")):
             return []

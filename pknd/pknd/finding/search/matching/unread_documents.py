@@ -41,35 +41,43 @@ from pknd.storage.store.records.recognised import searchable_words
 BATCH_DOCUMENTS = 500
 """Maximum number of documents in one batch."""
 BATCH_BYTES = 1024 * 1024
-"""Rough limit on the text in one batch. A batch that drops postings rewrites many chunks of the index."""
+"""Rough limit on the size of all texts in one batch.
+
+A batch must stay small, because removing its old index entries rewrites many chunks of the index.
+"""
 _SAMPLE_PARAGRAPHS = 50
 
 
 @value_class
 class PendingDocument:
-    """Current state of a document that waits to be reindexed.
-
-    `is_fully_indexed`: the index has all words of its text. `is_on_disk`: the text is stored locally. `text`:
-    the raw text. `outdated`: its index entries were made by older rules. `extracted`: the text extracted from
-    its file, such as a PDF. `earlier_extraction`: the text that was extracted before. `recognised`: the words
-    recognised in its file.
-    """
+    """Current state of a document that waits to be reindexed."""
 
     doc: int
     record: Record
     public: bool
     is_fully_indexed: bool
+    """Whether the index has all words of the document's text."""
     is_on_disk: bool
+    """Whether the document's text or file is stored locally."""
     doubted: bool
+    """Whether the author was caught publishing a false sketch (list of a text's words)."""
     text: str | None
+    """The raw text of the document."""
     extracted: DocumentText | None = None
+    """The text extracted from the document's file, such as a PDF."""
     outdated: bool = False
+    """Whether the document's index entries were made by older rules."""
     earlier_extraction: DocumentText | None = None
+    """The text that an earlier indexing run extracted from the document's file."""
     recognised: RecognisedText = NO_RECOGNISED_TEXT
+    """The words that OCR or speech recognition found in the document's file."""
 
     @property
     def file_to_extract(self) -> Payload | None:
-        """The document's file, such as a PDF, if text must be extracted from it. That may take seconds."""
+        """The document's file, such as a PDF, if its text has yet to be extracted. Else None.
+
+        The extraction may take seconds.
+        """
         item = self.record.body
         needs_extraction = self.is_on_disk and self.extracted is None
         return (
@@ -79,10 +87,7 @@ class PendingDocument:
 
 @value_class
 class IndexChange:
-    """Update of a document's index entries: a full rewrite, or the terms `added` and `dropped`.
-
-    `is_sketch_false` is true if the sketch of words in the record does not match the real text.
-    """
+    """Update of a document's index entries: either a full rewrite, or terms to add and to drop."""
 
     document: PendingDocument
     text: IndexedText | None = None
@@ -90,6 +95,7 @@ class IndexChange:
     added: IndexedTerms | None = None
     dropped: Sequence[int] = ()
     is_sketch_false: bool = False
+    """Whether the record's sketch (its published list of words) does not match the real text."""
 
 
 def load_pending_documents(
@@ -97,7 +103,8 @@ def load_pending_documents(
 ) -> list[PendingDocument]:
     """Load the next documents that wait to be reindexed, newest first.
 
-    Documents that need text extraction come last, one at a time. `slow_docs` remembers them between calls.
+    Documents whose text must be extracted from a file are loaded last, one per call. Their numbers are kept
+    in the set `slow_docs` between calls.
     """
     while documents := _load_batch(db, files, slow_docs, only_these=False):
         slow_docs.update(document.doc for document in documents if document.file_to_extract is not None)
@@ -113,7 +120,11 @@ def load_pending_documents(
 def _load_batch(
     db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, only_these: bool
 ) -> list[PendingDocument]:
-    """Load the newest waiting documents: those in `docs` if `only_these` is true, else all but those."""
+    """Load a batch of the documents that wait to be reindexed, newest first.
+
+    If `only_these` is true, only documents in `docs` are loaded. If it is false, the documents in `docs` are
+    skipped.
+    """
     rows = db.execute(
         "SELECT doc, outdated, public, doc IN (SELECT doc FROM whole_document),"
         " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
@@ -177,7 +188,10 @@ def _with_language(record: Record, recognised: RecognisedText) -> Record:
 
 
 def compute_changes(documents: Sequence[PendingDocument]) -> list[IndexChange]:
-    """Work out the index update for each document, and check its sketch against its real text."""
+    """Work out the index update for each document.
+
+    Also check that the document's sketch (its published list of words) matches its real text.
+    """
     if not documents:
         return []
     claimed_sketches = [_trusted_sketch(document) for document in documents]
@@ -205,9 +219,11 @@ def _trusted_sketch(document: PendingDocument) -> bytes:
 
 
 def _analyse(document: PendingDocument) -> tuple[IndexedText | None, list[int] | None]:
-    """Split a document's text into word stems. Return (stems to index, stems to check its sketch against).
+    """Split a document's text into word stems. Return (stems to index, stems for the sketch check).
 
-    Both are None if there is no text. The second is None if the sketch is not to be checked.
+    That check compares the text with its sketch, the list of words that the author published.
+
+    Both results are None if there is no text. The second result is None if no check is needed.
     """
     item = document.record.body
     source = (document.extracted.text if document.extracted else None) or document.text
@@ -311,7 +327,11 @@ def apply_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> Non
 
 
 def _record_to_index(document: PendingDocument) -> Record:
-    """Return the record to index. Text extracted from its file, such as a PDF, replaces its sketch."""
+    """Return the record from which a document is indexed.
+
+    If text was extracted from the document's file, such as a PDF, that text is indexed. The record is then
+    returned without its sketch (the published list of words).
+    """
     return document.record if document.extracted is None else without_sketch(document.record)
 
 

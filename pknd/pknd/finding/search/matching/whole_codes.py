@@ -1,6 +1,7 @@
 """Score boost for exact matches of an email address or identifier, such as "bob@example.org" or "v1.2".
 
-The index of every machine splits these into separate words. So exact matches are checked in the passages.
+Every machine's index splits such a string into separate words. So an exact match must be checked in the text
+itself.
 """
 
 from __future__ import annotations
@@ -15,7 +16,10 @@ from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import TextLoader, no_text
 
 _BOOST_FACTOR = 2.0
-"""Boost as a multiple of the best text score, if the query is only the code. It beats age and distance."""
+"""Boost for a query that is only one address or identifier, as a multiple of the best text score.
+
+It is large enough to outweigh an item's age and a lower trust in its author.
+"""
 
 
 def boost_exact_codes(
@@ -25,9 +29,10 @@ def boost_exact_codes(
     text_of: TextLoader,
     ranker: Ranker,
 ) -> list[LocalHit]:
-    """Boost the hits that contain an email address or identifier ("v1.2") exactly as the query has it.
+    """Boost the hits that contain an email address or identifier ("v1.2") exactly as in the query.
 
-    `ranker` runs a search. It is used to find more such hits, with the identifier as a phrase.
+    `ranker` is a function that runs a search. It is called with the identifier as a quoted phrase, to find
+    exact matches that are not yet among `hits`.
     """
     hits_by_row = {hit.stored.rowid: hit for hit in hits}
     best_score = max((hit.text_score for hit in hits), default=0.0)

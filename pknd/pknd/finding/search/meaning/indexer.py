@@ -1,4 +1,4 @@
-"""Embedding of queued documents: first the summaries of all of them, then their passages."""
+"""Embedding of the queued documents: first the summaries of all documents, and then their passages."""
 
 from __future__ import annotations
 
@@ -30,15 +30,21 @@ from pknd.storage.store.store import Store
 PASSAGE_CHARS = 1000
 """Target length of a passage: about 160 words."""
 _MIN_SECTION_CHARS = 250
-"""A shorter section shares a passage with the next one."""
+"""Minimum length of a section that gets a passage of its own. A shorter one is joined to the next section."""
 _MIN_SENTENCE_CHARS, _MAX_SENTENCE_CHARS = 60, 400
 """Length limits of a sentence. Shorter sentences are joined, and longer ones are split."""
 _SENTENCE_END = re.compile(r"[.!?…]\s+|[。！？]|\n\s*\n|\n(?= *(?:[-*+|#]|\d+\. ))")
 _HEADING = re.compile(r"^#{1,6} ", re.MULTILINE)
 _BATCH_DOCUMENTS, _BATCH_CHARS = 36, 50_000
-"""Maximum documents and characters embedded for one transaction: a few seconds of work."""
+"""Maximum numbers of documents and of characters in one batch, which takes a few seconds to embed.
+
+Each batch is stored in one transaction.
+"""
 _SUMMARIES_PER_REQUEST, _PASSAGES_PER_REQUEST = 9, 3
-"""Summaries or passages per request to the model. Fewer are slower, and more keep a query waiting."""
+"""Number of summaries, and number of passages, in one request to the model.
+
+Smaller requests make indexing slower. Larger requests make a user's query wait longer for the model.
+"""
 
 
 @value_class
@@ -72,9 +78,10 @@ def _find_sentence_end(text: str, start: int) -> int:
 
 
 def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ()) -> Sequence[Sentence]:
-    """Return the leading sentences that form one passage to embed. It ends at a size limit or a heading.
+    """Return the first few `sentences`, which form the next passage to embed.
 
-    It also ends at an offset in `unchanged`, where a passage begins whose old embedding can be reused.
+    The passage ends at a size limit, or before a heading. It also ends before a sentence whose offset is in
+    `unchanged`, because an already embedded passage begins there and can be reused.
     """
     size = 0
     for count, sentence in enumerate(sentences):
@@ -88,19 +95,19 @@ def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ())
 
 @dataclass(slots=True)
 class _Document:
-    """Document whose embedding is in progress. `remaining` has the sentences still to embed.
-
-    `vectors` has the encoded vectors made so far, and `sentences` the encoded data of their sentences.
-    `unchanged` maps text offsets to passages already embedded for an earlier version.
-    """
+    """Document whose embedding is in progress."""
 
     queued: QueuedDocument
     title: str
     excerpt: str
     remaining: Sequence[Sentence] = ()
+    """The sentences that have yet to be embedded."""
     vectors: list[bytes] = field(default_factory=list)
+    """The encoded vectors made so far: first the summary's, then one for each passage."""
     sentences: bytes = b""
+    """The sentences embedded so far, encoded as rows of `sentence_dtype`."""
     unchanged: dict[int, PassageEmbedding] = field(default_factory=dict)
+    """Embeddings of passages that can be reused from an earlier version, by offset in the new text."""
 
     def add_passage(self, passage: PassageEmbedding, width: int) -> None:
         rows = [
@@ -194,7 +201,10 @@ def _reuse_vectors(db: sqlite3.Connection, store: Store, document: _Document, wi
 
 
 async def _embed_passages(model: Model, documents: Sequence[_Document]) -> None:
-    """Embed the next passage of each document. Sentences that do not fit the model wait for the next call."""
+    """Embed the next passage of each document.
+
+    Sentences that exceed the model's input length are left for the next call.
+    """
     texts = [
         [
             document.title,

@@ -1,4 +1,4 @@
-"""Running embedding model, with its worker process, its calibration and its vector index."""
+"""An embedding model in use, with its worker process, its calibration and its vector index."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _ANSWER_TIMEOUT_SECONDS = 3.0
 """Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
 _FAR_BATCH_SIZE = 8
 _MAX_FAR_VECTORS = 2000
-"""Maximum number of cached vectors of far (remote) results: 3 MB with the named models."""
+"""Maximum number of cached vectors of remote search results.
+
+They take 3 MB with the models that pkn offers.
+"""
 _DECOY_COUNT = 32
 _UNRELATED_TEXTS = (
     "The soup needs more salt and a little pepper.",
@@ -51,7 +54,7 @@ class Model:
         # threads, requests to a stalled process would hold up the whole daemon.
         self._thread = ThreadPoolExecutor(1, "pkn-embed")
         self._backlog: Future[None] | None = None
-        """Future that completes when the worker has finished the requests that made a query time out."""
+        """Future that completes once the worker process has caught up after a query timed out."""
         self._far_vector_cache = Memo(_MAX_FAR_VECTORS)
         self.index: VectorIndex
         self._calibration: Calibration
@@ -73,7 +76,10 @@ class Model:
         return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
 
     async def embed_query(self, text: str) -> QueryEmbedding:
-        """Embed a query. Raises TimeoutError if the model is too slow, or still busy after a timeout."""
+        """Embed a query.
+
+        Raises TimeoutError if the model is too slow, or is still busy with a request that timed out earlier.
+        """
         [embedded] = await self._embed_with_timeout([["", text]])
         return QueryEmbedding(text, embedded.vector, self.index, self._calibration)
 
@@ -82,7 +88,10 @@ class Model:
         return all(self._far_vector_cache.slot(record.id).value is not None for record in records)
 
     async def embed_far_results(self, records: Sequence[Record]) -> dict[Cid, Floats]:
-        """Embed the titles and excerpts of remote results, outside the index. Raises like `embed_query`."""
+        """Embed the titles and excerpts of remote search results, without adding them to the index.
+
+        Raises TimeoutError in the same cases as `embed_query`.
+        """
         slots = {record.id: self._far_vector_cache.slot(record.id) for record in records}
         vectors = {cid: slot.value for cid, slot in slots.items() if slot.value is not None}
         while batch := [record for record in records if record.id not in vectors][:_FAR_BATCH_SIZE]:
@@ -111,19 +120,22 @@ class Model:
         return answer.result()
 
     def embedding_of_item(self, db: sqlite3.Connection, doc: int) -> QueryEmbedding | None:
-        """Make a query for similar items from a document's stored vectors, without the worker process."""
+        """Make a query embedding that finds items similar to the document `doc`.
+
+        It is built from the document's stored vectors, so the worker process is not needed.
+        """
         vectors = self.index.load_vectors(db, [doc]).get(doc)
         if vectors is None:
             return None
         return QueryEmbedding(None, normalise(vectors.mean(axis=0)), self.index, self._calibration)
 
     def embedding_of_question(self, db: sqlite3.Connection, doc: int) -> QueryEmbedding | None:
-        """Make a query from the stored vector of a question's title and excerpt."""
+        """Make a query embedding from the stored vector of a question's title and excerpt."""
         vectors = self.index.load_vectors(db, [doc]).get(doc)
         return None if vectors is None else QueryEmbedding(None, vectors[0], self.index, self._calibration)
 
     async def close(self) -> None:
-        """End the process. Waiting requests fail."""
+        """End the worker process. Requests that are still waiting fail."""
         self._thread.shutdown(wait=False)
         await asyncio.to_thread(self._embedder.worker.close)
 

@@ -1,4 +1,7 @@
-"""One-time offer of the English embedding model, shown beside a question that the user asks or reads."""
+"""One-time offer to turn on search by meaning with the English embedding model.
+
+The offer is shown beside a question that the user asks or reads.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,13 @@ class ModelOffers:
 
 
 def _load_offer_state(db: sqlite3.Connection, ref: str) -> tuple[bytes | None, Cid | None]:
-    """Return the stored offer, and the item's id if it is a question with which the model would help."""
+    """Return the saved state of the offer, and the id of the item `ref` if the model would help.
+
+    The state is None before any offer. It is a question's id while that question's page shows the offer, and
+    b"" once the offer is over.
+
+    The returned id is None unless the item is an English question, and most stored texts are English.
+    """
     record = find_item(db, ref).record
     model_helps = (
         record.kind == "question"

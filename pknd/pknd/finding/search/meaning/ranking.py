@@ -35,32 +35,32 @@ from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
 Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
-"""Function that turns (document, keyword score) pairs into hits, with phrases and trust applied."""
+"""Function that turns (document, keyword score) pairs into hits.
+
+It checks the query's quoted phrases, and includes the trust in each author in the rank.
+"""
 _MIN_VECTOR_COVERAGE = 0.9
 _TIE_BREAK_FACTOR = 1.0001
 _MIN_COSINE = -1.0
 _ANSWERING_WORD_SHARE = 2 / 3
-"""A passage with this share of a question's words is taken to answer it."""
+"""Share of a question's words that a passage must contain to count as an answer to the question."""
 
 
 @value_class
 class Calibration:
-    """Measurements of an embedding model, used to tell real matches from chance similarity.
-
-    `nonsense_vector` is the mean vector of nonsense texts. A hit should be closer to the query than this
-    vector is. `min_cosine` is the minimum cosine similarity for a hit that has no word of the query.
-    """
+    """Measurements of an embedding model, used to tell real matches from chance similarity."""
 
     nonsense_vector: Floats
+    """Mean vector of some nonsense texts. A hit should be more similar to the query than this vector is."""
     min_cosine: float
+    """Minimum cosine similarity for a hit that has no word of the query."""
     multilingual: bool
 
 
 class QueryEmbedding:
-    """Embedding `vector` of a search query, with methods to rank hits by their similarity to it.
+    """Embedding of a search query, with methods that rank hits by their similarity to the query.
 
-    `text` is the query, or None in a search for items similar to a given item.
-    `score_parts` maps each hit's id to its (keyword score, meaning score).
+    `text` is the query's text. It is None in a search for items similar to a given item.
     """
 
     def __init__(
@@ -69,6 +69,7 @@ class QueryEmbedding:
         self._vector = vector
         self.index = index
         self.is_long = text is None or is_question(text)
+        """Whether the query is a question or a whole item, rather than a few keywords."""
         self._may_be_foreign = calibration.multilingual and text is not None and self.is_long
         self._min_cosine = max(calibration.min_cosine, float(vector @ calibration.nonsense_vector))
         self._blend: Blend | None = None
@@ -76,8 +77,12 @@ class QueryEmbedding:
         self._cosines: dict[int, float] = {}
         self._far_cosines: dict[Cid, float] = {}
         self._keyword_scores: dict[tuple[Cid, float], float] = {}
-        """The keyword score behind each blended score. Several peers may each give a hit another one."""
+        """The original keyword score of each hit, by (record id, blended score).
+
+        The blended score is part of the key because several peers may give the same hit different scores.
+        """
         self.score_parts: dict[Cid, tuple[float, float]] = {}
+        """The (keyword score, meaning score) of each hit, by record id."""
 
     def blend_hits(
         self,
@@ -92,10 +97,12 @@ class QueryEmbedding:
         doubted: Collection[AuthorId],
         limit: int,
     ) -> list[LocalHit]:
-        """Extend the keyword `hits` by up to `limit` items nearest in meaning, and rank all by both scores.
+        """Add items that are near in meaning to the keyword `hits`, and rank all by keywords and meaning.
 
-        `doubted` are authors caught publishing a false sketch. Their items are not added, since their
-        excerpts may be false too.
+        At most `limit` items are added.
+
+        `doubted` are the authors who published a false sketch (list of a text's words). Their items are not
+        added, since their excerpts may be false too.
         """
         self._cosines = {}
         self.score_parts = {}
@@ -113,13 +120,16 @@ class QueryEmbedding:
         return self._blend_all(db, hits, coverage, float(self._vector @ self.index.mean()))
 
     def has_vector(self, stored: StoredRecord) -> bool:
-        """Tell whether a hit has been compared by its stored vectors."""
+        """Tell whether a hit has stored vectors that have been compared with the query."""
         return stored.rowid in self._cosines
 
     def blend_with_far_hits(
         self, db: sqlite3.Connection, hits: Sequence[LocalHit], far_vectors: Mapping[Cid, Floats | None]
     ) -> list[LocalHit]:
-        """Rank all hits again, with the vectors of remote hits. A hit with None gains nothing by meaning."""
+        """Rank all hits again, now that the vectors of the remote hits (`far_vectors`) are known.
+
+        A remote hit whose vector is None gets no score for meaning.
+        """
         cosines = {
             cid: float(vector @ self._vector) for cid, vector in far_vectors.items() if vector is not None
         }
@@ -136,7 +146,10 @@ class QueryEmbedding:
     def _blend_all(
         self, db: sqlite3.Connection, hits: Sequence[LocalHit], coverage: float, mean_cosine: float
     ) -> list[LocalHit]:
-        """Set up the blend of both scores, and rank by it. `coverage` is the share of hits with vectors."""
+        """Set the weights of keyword score and meaning score, and rank `hits` by the weighted sum.
+
+        `coverage` is the share of the hits that have vectors.
+        """
         cosines = [cosine for hit in hits if (cosine := self._cosine(hit.stored)) is not None]
         if not cosines:
             return [*hits]
@@ -166,7 +179,10 @@ class QueryEmbedding:
         return sum(parts)
 
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
-        """Return the query's cosine similarity to the nearest documents, and to `docs` with vectors."""
+        """Return the cosine similarities between the query and some documents, by document number.
+
+        The result covers the query's nearest neighbours, and those of `docs` that have vectors.
+        """
         self._cache_cosines(db, {*docs, *next(self.index.nearest(db, self._vector))})
         return self._cosines
 
@@ -190,8 +206,8 @@ class QueryEmbedding:
     ) -> Passage | None:
         """Choose the passage to show for a hit: the one nearest in meaning, or `keyword_passage`.
 
-        `keyword_passage` wins if the query is short or has a quoted phrase, or if it has most of the query's
-        words.
+        `keyword_passage` is chosen if the query is short or has a quoted phrase. It is also chosen if it
+        contains most of the query's words.
         """
         if keyword_passage is not None:
             marked = {keyword_passage.text[start:end].casefold() for start, end in keyword_passage.marks}
@@ -209,9 +225,10 @@ class QueryEmbedding:
         )
 
     def _offsets_to_best_sentence(self, db: sqlite3.Connection, doc: int) -> list[int]:
-        """Find the sentence nearest in meaning to the query, within the document's nearest passage.
+        """Find the sentence of a document that is nearest in meaning to the query.
 
-        Return the text offsets of that passage's sentences, from the first up to and including this one.
+        Only the passage nearest in meaning is searched. Return the text offsets of that passage's sentences,
+        up to and including the best sentence.
         """
         vectors = self.index.load_vectors(db, [doc]).get(doc)
         width = self.index.width
@@ -223,9 +240,9 @@ class QueryEmbedding:
         return list(map(int, rows["start"][: best + 1]))
 
     def _boost_nearest(self, hits: list[LocalHit]) -> None:
-        """Raise the text score of the hit nearest in meaning, so that it reaches place 3 (`SURE_PLACE`).
+        """Raise the text score of the hit nearest in meaning, so that it ranks third (`SURE_PLACE`).
 
-        Low trust in its author can still rank it lower.
+        The hit can still rank lower if the user has little trust in its author.
         """
         hits.sort(key=lambda hit: -hit.rank.score)
         position = max(range(len(hits)), key=lambda at: self._cosine(hits[at].stored) or _MIN_COSINE)

@@ -33,7 +33,10 @@ if TYPE_CHECKING:
 
 _MODEL_CHANGED = "the model has changed"
 _MAX_DISK_SHARE = 0.98
-"""Embedding stops at this share of `max_disk`, so that vectors never cause items' contents to be evicted."""
+"""Share of the setting `max_disk` at which embedding stops.
+
+It is below 1, so that vectors never force pkn to evict the contents of items.
+"""
 
 
 class MeaningSearch:
@@ -53,7 +56,10 @@ class MeaningSearch:
         return self._config.config.meaning == OFF
 
     def on_config_changed(self, config: Config) -> None:
-        """Apply the setting `meaning`. Retry a failed model on any config change, which may be the fix."""
+        """Apply the setting `meaning` after a change of the configuration.
+
+        If the model has failed, try it again, since any changed setting may have fixed the problem.
+        """
         if self._session is not None and self._session.setting == config.meaning:
             self._session.try_again()
         else:
@@ -86,10 +92,10 @@ class MeaningSearch:
         return self._session
 
     async def embed_query(self, query: str) -> tuple[QueryEmbedding | None, str]:
-        """Embed a query's words, leaving out filters such as `tag:x` and excluded words.
+        """Embed a query's words, without its excluded words and without filters such as `tag:x`.
 
-        Return (embedding, ""), or (None, reason) if the model cannot. Return (None, "") if search by meaning
-        is off or does not apply to the query.
+        Return (embedding, "") on success, and (None, reason) if the model fails or is not ready. Return
+        (None, "") if search by meaning is off or does not apply to the query.
         """
         if self._session is None or len(query) > MAX_QUERY_CHARS:
             return None, ""
@@ -105,7 +111,10 @@ class MeaningSearch:
         return (None, f"searched by words only: {result}") if isinstance(result, str) else (result, "")
 
     def embedding_of_item(self, db: sqlite3.Connection, doc: int) -> QueryEmbedding | None:
-        """Make a query for items similar to the stored `doc`. Return None without a model or vectors."""
+        """Make a query embedding that finds items similar to the stored document `doc`.
+
+        Return None if no model is running, or if the document has no vectors.
+        """
         model = None if (session := self._session) is None else session.model
         return None if model is None else model.embedding_of_item(db, doc)
 
@@ -117,7 +126,10 @@ class MeaningSearch:
     async def embed_far_results(
         self, embedding: QueryEmbedding, records: Sequence[Record]
     ) -> dict[Cid, Floats] | str:
-        """Embed remote results with the model that made `embedding`, or return the reason why that failed."""
+        """Embed remote search results, using the same model that made the query's `embedding`.
+
+        On failure, return a message that says why.
+        """
 
         async def embed(model: Model) -> dict[Cid, Floats] | str:
             return (
@@ -135,7 +147,10 @@ class MeaningSearch:
         return None if isinstance(result, str) else result
 
     def embedding_of_question(self, db: sqlite3.Connection, doc: int, lang: str) -> QueryEmbedding | None:
-        """Return a stored question's embedding, or None if no model suits `lang` or it is not ready."""
+        """Return the embedding of the stored question `doc`, whose language is `lang`.
+
+        Return None if no running model suits that language, or if the question has not been embedded yet.
+        """
         model = self._model_for(lang)
         return None if model is None else model.embedding_of_question(db, doc)
 

@@ -1,4 +1,7 @@
-"""Life cycle of the model that the setting `meaning` names: download, check, embedding, and retries."""
+"""Life cycle of the embedding model: download, check, embedding of texts, and retries after a failure.
+
+The setting `meaning` says which model to use.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ from pknd.storage.store.store import Store
 
 T = TypeVar("T")
 _MIN_BACKOFF_SECONDS, _MAX_BACKOFF_SECONDS = 10.0, 24 * 3600.0
-"""Limits of the backoff after a failure. It grows fourfold, since each try may download the whole model."""
+"""Shortest and longest delay before a failed model is tried again.
+
+The delay grows fourfold with each failure, since each try may download the whole model.
+"""
 _DISK_CHECK_SECONDS = 60.0
 DISK_FULL_MESSAGE = "max_disk or the disk is full, so new texts are found by their words only"
 
@@ -87,7 +93,10 @@ class ModelSession:
             return str(error)
 
     async def _is_reloading(self) -> bool:
-        """Tell whether the model will be ready soon, since it is only being reloaded, as after a restart."""
+        """Tell whether a model that was in use before is being loaded again, as after a restart.
+
+        Such a model will be ready soon.
+        """
         if self._load_finished.is_set() or (self.download is not None and self.download.received_bytes):
             return False
         return await self._store.read(embeddings.model_fingerprint) is not None

@@ -13,13 +13,12 @@ from pknd.finding.search.meaning.vectors import sentence_dtype
 
 @value_class
 class PassageEmbedding:
-    """Embedding of one passage: its `vector` as bytes, and in `signs` a coarse vector for each sentence.
-
-    A coarse vector has one bit per dimension.
-    """
+    """Embedding of one passage and of its sentences."""
 
     vector: bytes
+    """The passage's vector, with one byte per dimension."""
     signs: NDArray[np.uint8]
+    """A coarse vector for each sentence of the passage, with one bit per dimension."""
 
 
 def find_unchanged_passages(
@@ -29,10 +28,12 @@ def find_unchanged_passages(
     width: int,
     new: Sequence[tuple[int, str]],
 ) -> dict[int, PassageEmbedding]:
-    """Find the passages that are the same in the `old` and `new` text. Map new offsets to their embeddings.
+    """Find the passages of the `old` text that are unchanged in the `new` text.
 
-    Both texts are lists of (offset, sentence). `vectors` and `sentences` are the stored embeddings of the old
-    passages and sentences. `width` is the number of dimensions of a vector.
+    Return the embedding of each such passage, by the passage's offset in the new text.
+
+    Both texts are lists of (offset, sentence). `vectors` has the stored embeddings of the old passages, and
+    `sentences` those of the old sentences. `width` is the number of dimensions of a vector.
     """
     rows = np.frombuffer(sentences, sentence_dtype(width))
     if rows["start"].tolist() != [start for start, _ in old]:

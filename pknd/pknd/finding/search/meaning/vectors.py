@@ -1,7 +1,7 @@
 """Stored embedding vectors, and nearest-neighbour search over them.
 
-Each dimension takes one byte on disk, and only its sign bit in memory. The sign bits select the candidates,
-and the bytes give their cosine similarities.
+On disk, a vector has one byte per dimension. In memory, only the sign bit of each dimension is kept. A search
+selects candidates by the sign bits, and then computes their cosine similarities from the bytes.
 """
 
 from __future__ import annotations
@@ -19,10 +19,16 @@ from pknd.storage.store.index.index import index_totals
 
 Floats: TypeAlias = NDArray[np.float32]
 _CANDIDATES_PER_ROUND = (256, 2048, 16384)
-"""Number of candidate vectors in each round. A later round runs if filters leave too few."""
+"""Number of candidate vectors in each round of a nearest-neighbour search.
+
+The next round runs only if the query's filters leave too few candidates.
+"""
 _READ_BATCH_SIZE = 256
 _MAX_STALE_SHARE = 0.25
-"""Share of replaced and deleted rows at which the sign bits in memory are reloaded."""
+"""Limit on the share of vectors in memory whose documents were replaced or deleted.
+
+Above the limit, all sign bits are reloaded from disk.
+"""
 
 
 def pack_vector(vector: Floats) -> bytes:
@@ -38,9 +44,10 @@ def normalise(vectors: Floats) -> Floats:
 
 
 def sentence_dtype(width: int) -> np.dtype[Any]:
-    """Return the NumPy dtype of a stored sentence: its offset, its passage's number, and a coarse vector.
+    """Return the NumPy dtype in which the embedding of a sentence is stored.
 
-    That vector has `width` bits. A bit is set where the sentence's embedding exceeds the passage's mean.
+    The fields are the sentence's offset, the number of its passage, and a coarse vector of `width` bits. A
+    bit is set if the sentence's embedding in that dimension exceeds the mean over the passage's sentences.
     """
     return np.dtype([("start", "<u4"), ("vector", "<u2"), ("signs", "u1", (-(-width // 8),))])
 
@@ -67,7 +74,10 @@ class VectorIndex:
         self._sum = np.zeros(self.width, np.float32)
 
     def load_vectors(self, db: sqlite3.Connection, docs: Collection[int]) -> dict[int, Floats]:
-        """Return each document's unit vectors: first that of its summary, then one for each passage."""
+        """Load the vectors of each document, scaled to length 1.
+
+        A document's first vector is that of its summary. One vector for each passage follows.
+        """
         stored = embeddings.vectors_of(db, docs) if self._is_current(db) else {}
         vectors = self._unpack_vectors(stored.values())
         by_doc = {}
@@ -81,7 +91,10 @@ class VectorIndex:
             return self._sum / np.float32(max(1, len(self._docs)))
 
     def nearest(self, db: sqlite3.Connection, vector: Floats) -> Iterator[list[int]]:
-        """Yield batches of documents, those nearest to `vector` first. Some may have been deleted."""
+        """Yield batches of document numbers, starting with the batch nearest to `vector`.
+
+        A batch may include documents that have been deleted.
+        """
         self.refresh(db)
         with self._lock:
             docs = self._docs

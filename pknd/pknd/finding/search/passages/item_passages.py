@@ -39,7 +39,7 @@ from pknd.storage.store.records.lookup import StoredRecord
 _BATCH_SIZE = 20
 """Number of texts that are in memory at the same time."""
 _MAX_TYPED_OCCURRENCES = 8
-"""Maximum number of occurrences of a word's typed form that are compared with the best window."""
+"""Maximum number of places with a query word exactly as typed that `_choose_window` tries as the snippet."""
 _MIN_SNIPPET_CHARS = 140
 """Minimum length of a snippet. A shorter one is extended by the passage that follows it."""
 
@@ -140,7 +140,11 @@ def _choose_window(
     query: Query,
     weights: Sequence[float],
 ) -> tuple[int, int]:
-    """Choose the range of passages that matches best. Prefer an equal one with a word exactly as typed."""
+    """Choose the window (range of consecutive passages) that matches a query best.
+
+    If another window matches the same terms and has a word exactly as typed, prefer that window. Return the
+    numbers of the first and the last passage.
+    """
     starts = indexed_text.starts
     first, last = best = best_window(positions, stems, starts, query, weights)
     window_text = indexed_text.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
@@ -166,7 +170,7 @@ def _choose_window(
 def _needs_full_text(
     indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
 ) -> bool:
-    """Tell whether the passage to show may lie beyond the part of a long text that has been loaded."""
+    """Tell whether the rest of a partly loaded text must be read to show the best passage."""
     chars = indexed_text.starts.chars.item
     if len(indexed_text.text) == chars(-1):
         return False
@@ -184,7 +188,11 @@ def _needs_full_text(
 def _choose_span(
     indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
 ) -> tuple[int, int] | None:
-    """Choose the range of passages to read: the best window's, unless only others have a phrase or code."""
+    """Choose the range of passages from which a hit's snippet is made.
+
+    Normally this is `window`, the range that matches the query's words best. If `window` lacks an exact
+    phrase or identifier from `patterns`, and other passages have it, those passages are chosen instead.
+    """
     starts = indexed_text.starts
     chars = indexed_text.starts.chars.item
     for pattern in patterns:
@@ -211,7 +219,11 @@ def _choose_span(
 
 
 def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Sequence[int]) -> TextPart:
-    """Cut out a range of passages, and note which of its tokens have the stems at `positions`."""
+    """Return the text of the passages from number `first` to just before number `after`.
+
+    The result also lists the tokens in that text that match the query. `positions` says where the query's
+    stems occur in the whole text.
+    """
     starts = indexed_text.starts
     text = indexed_text.text[starts.chars.item(first) : starts.chars.item(after)].strip()
     tokens = text.split()
@@ -231,7 +243,10 @@ def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Seq
 def add_section_name(
     db: sqlite3.Connection, stored: StoredRecord, passage: Passage, text: str, item: Item
 ) -> Passage:
-    """Add its section to a passage. The passage's offset must refer to the text `without_title_heading`."""
+    """Label a passage with the name of the section that it is in.
+
+    `passage.start` must be an offset in the text as `without_title_heading` returns it.
+    """
     passages = passages_of(db, stored, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return passage

@@ -16,7 +16,10 @@ from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 
 _MAX_CHARS_BEFORE_MARK = 120
-"""Maximum text before the first highlight. More would push it below the two lines that the browser shows."""
+"""Maximum number of characters in a snippet before its first highlighted word.
+
+More would push that word out of the two lines that the browser shows.
+"""
 _EXTRA_CHARS = 480
 """Extra characters read after a passage, since removing markup makes room for more words."""
 
@@ -26,15 +29,19 @@ _TAG = re.compile(r"<[^<>]*>")
 
 
 class TextPart(NamedTuple):
-    """Part of an item's text, or its excerpt. `matching_tokens` are those with a query word, if known."""
+    """Part of an item's text, or the item's excerpt, from which a snippet is made."""
 
     text: str
     item: Item
     matching_tokens: Collection[str] | None = None
+    """The tokens of `text` that contain a query word, or None if they are not known."""
 
 
 def plain_passages(parts: Sequence[TextPart], query: Query, weights: Sequence[float]) -> list[Passage | None]:
-    """Find each part's best passage, and remove its markup. `weights` belong to the query's terms."""
+    """Find the best matching passage in each of `parts`, and remove the passage's markup.
+
+    `weights` has one weight for each of the query's terms.
+    """
     parts = [_shorten_part(part, query, weights) for part in parts]
     plain = [_plain_text(part) for part in parts]
     matching = [_find_matching_tokens(part, text, query) for part, text in zip(parts, plain, strict=True)]
@@ -90,10 +97,10 @@ def _highlight_passage(
 
 
 def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:
-    """Cut a passage for a search result out of `text`, around a given sentence, and highlight query words.
+    """Make a search result's snippet around one sentence of `text`, and highlight the query's words.
 
-    `starts` are the offsets of consecutive sentences. The last of them is always shown, and earlier ones if
-    there is room. The passage stops at the next heading.
+    `starts` are the offsets of consecutive sentences. The last of these sentences is always shown. The
+    earlier ones are shown if there is room. The snippet stops at the next heading.
     """
     start = starts[-1]
     strip_markup = markup_stripper(item)

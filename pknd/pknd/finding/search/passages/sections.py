@@ -16,11 +16,18 @@ from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
 _BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
-"""Edge of a block, since a browser finds words only within one. Possible leftover markup counts too."""
+"""Regex for a boundary between blocks of text, such as paragraphs or table cells.
+
+A browser can scroll to a run of words only if the run lies within one block. Characters that may be leftover
+markup count as boundaries too.
+"""
 _WORDS_BEFORE = 2
 _MAX_TARGET_WORDS = 7
 _NEAR_HEADING_CHARS = 200
-"""A page opens at its title or a heading if the passage begins within this many characters after it."""
+"""Distance in characters within which a passage counts as near the title or heading above it.
+
+The link to such a passage opens the page at that title or heading.
+"""
 _MAX_WINDOW_CHARS = 4000
 
 
@@ -35,10 +42,12 @@ def words_around(text: str, start: int, end: int) -> str:
 def with_section(
     passage: Passage, text: str, item: Item, starts: PassageStarts, passage_number: int
 ) -> Passage:
-    """Label a passage with the heading above it, or with its page number or its time in a recording.
+    """Label a passage with the heading above it, with its page number, or with its time in a recording.
 
-    `passage_number` is its number in the index. Its `target` words are kept only if they would lead a browser
-    there.
+    `passage_number` is the passage's number in the index.
+
+    `passage.target` has the words that a browser scrolls to. They are removed unless they would lead the
+    browser to this passage.
     """
     if isinstance(text, Transcript):
         return with_timestamp(
@@ -88,7 +97,10 @@ def with_page_number(passage: Passage, item: Item, page: int) -> Passage:
 
 
 def first_mark_offset(passage: Passage, text: str, begin: int) -> int:
-    """Find the offset of a passage's first marked word in the plain text that has it, from `begin` on."""
+    """Return the offset in `text` of the first highlighted word of `passage`.
+
+    `text` is the plain text that contains the passage. The search starts at the offset `begin`.
+    """
     start, end = passage.marks[0] if passage.marks else (0, 0)
     leading_words = passage.text[:start].split()
     pattern = r"\s*".join(map(re.escape, leading_words)) + rf"\s*({re.escape(passage.text[start:end])})"
@@ -104,7 +116,7 @@ def with_timestamp(passage: Passage, seconds: int) -> Passage:
 def url_fragment(passage: Passage) -> str:
     """Make the URL fragment that opens a page at a passage.
 
-    A browser that does not find the passage's words goes to its heading.
+    If the browser does not find the passage's words, it goes to the heading above the passage.
     """
     if passage.seconds is not None:
         return f"t={passage.seconds}"

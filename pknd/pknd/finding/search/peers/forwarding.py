@@ -24,13 +24,14 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
 _TIMEOUT_SHARE = 0.6
-"""Share of the asker's timeout that is given to the peers to which the query is forwarded."""
+"""Timeout of a forwarded query, as a share of the timeout that the original asker set."""
 
 
 class Forwarder:
-    """Service that passes a peer's query on to other peers, once, within its limits on hops, peers and bytes.
+    """Service that forwards a peer's query to other peers.
 
-    Only public hits are sent back to the asker. Sealed records are never relayed.
+    Each query is forwarded only once, and within the query's limits on hops, peers and bytes. Only public
+    hits are sent back to the asker. Encrypted records are never relayed.
     """
 
     def __init__(
@@ -98,11 +99,13 @@ class Forwarder:
             fan_out.give_up()
 
     def choose_peers(self, connection: Connection, ask: m.Ask) -> Sequence[Connection]:
-        """List the peers that a query has not reached, starting with those that know other authors.
+        """List the peers to which a query can be forwarded: those that it has not reached yet.
 
-        A stranger's query is not forwarded. Otherwise any stranger could send queries to all of the user's
-        peers. No query is forwarded to colleagues: their public items are stored locally, and the asker has
-        not chosen them.
+        Peers that know other authors than the user does come first.
+
+        A stranger's query is not forwarded, or any stranger could send queries to all of the user's peers. No
+        query is forwarded to colleagues, because their public items are stored locally, and the asker did not
+        choose to ask them.
         """
         view = self._people.view
         seen_hashes = set(ask.seen)
@@ -131,9 +134,10 @@ class Forwarder:
 def _score_hits(
     db: sqlite3.Connection, peer_hits: Sequence[PeerHit], ask: m.Ask
 ) -> list[tuple[PeerHit, float]]:
-    """Return the hits that match and may be passed on, with their text scores.
+    """Score the peers' hits for a forwarded query. Return (hit, text score) pairs.
 
-    They are sorted so that the best of several hits for one item comes last.
+    Hits that do not match, are not public or are obsolete are dropped. If an item has several hits, its best
+    hit comes last in the list.
     """
     query, statistics = query_of(ask)
     obsolete_ids = find_obsolete_ids(db, (hit.record for hit in peer_hits))

@@ -1,4 +1,4 @@
-"""Query to one peer: the message, its answers, and the signed records behind them."""
+"""Query to one peer: building the message, reading the answers, and fetching the hits' records."""
 
 from __future__ import annotations
 
@@ -33,33 +33,34 @@ _MAX_MARKS = 32
 
 @value_class
 class PeerHit:
-    """Record from a peer's answer to a query, with a verified signature and the passage that the peer chose.
-
-    `confirmed` is True if the peer says that the text has the query's quoted phrases. `author_records` are
-    the `device` record behind the signature, and any profile. They are absent if `record` is stored.
-    """
+    """Hit from a peer's answer to a query: a record whose signature has been verified."""
 
     record: Record
     passage: Passage | None
+    """The snippet of the text that the peer chose to show."""
     author_records: tuple[Record, ...] = ()
+    """The record that authorises the signing device, and the author's profile if there is one.
+
+    It is empty if `record` is already stored locally.
+    """
     confirmed: bool = False
+    """Whether the peer says that the text has the query's quoted phrases."""
     detail: m.HitDetail | None = None
 
 
 @value_class
 class AnswerPart:
-    """Verified part of a peer's answer, with the time of its arrival.
-
-    `has_more`: a second part follows. `is_partial`: one of the peer's own peers did not answer.
-    `is_cut_by_budget`: the query's budget left out one of them.
-    """
+    """Verified part of a peer's answer, with the time of its arrival."""
 
     hits: Sequence[PeerHit]
     time: int
     is_forwarded: bool = False
     has_more: bool = False
+    """Whether a second part of the answer follows."""
     is_partial: bool = False
+    """Whether the peer forwarded the query to somebody who did not answer."""
     is_cut_by_budget: bool = False
+    """Whether the query's budget was too small for the peer to forward it to all its own peers."""
 
 
 def build_ask_message(
@@ -105,15 +106,16 @@ def build_ask_message(
 
 
 def seen_hash(device: DeviceId, query_id: bytes) -> bytes:
-    """Hash a device id for a query's list of devices already asked, which prevents asking them again.
+    """Hash a device id for the list of already asked devices that a query carries.
 
-    Only a peer that already knows the id can recognise the hash.
+    The list prevents a device from being asked twice. Only a peer that already knows a device's id can
+    recognise its hash.
     """
     return blake2b(device, digest_size=8, key=query_id, person=_SEEN_HASH_DOMAIN).digest()
 
 
 def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
-    """Extract from a peer's search request the query, and the word frequencies by which to rank the hits."""
+    """Convert a peer's search request to a query and to the word statistics for ranking its hits."""
     terms = tuple(Term(term.word, heard(term.stems)) for term in ask.terms)
     excluded = tuple(Term(term.word, frozenset(term.stems)) for term in ask.excluded)
     frequencies = tuple(term.frequency for term in ask.terms)
@@ -127,13 +129,14 @@ def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
 async def ask_peer(
     env: Environment, connection: Connection, message: m.Ask, *, timeout_s: float
 ) -> AsyncGenerator[AnswerPart, None]:
-    """Ask a peer, and yield its hits in up to two parts.
+    """Send a query to a peer, and yield the peer's answer in up to two parts.
 
-    The first part is from the peer's own disk, the second from its peers. Records that are not stored locally
-    are fetched from the peer and verified.
+    The first part has hits from the peer's own disk. The second has hits from those to whom the peer
+    forwarded the query. Records that are not stored locally are fetched from the peer and verified.
 
     Raises:
-        ConnectionClosed, TimeoutError: the peer did not answer.
+        ConnectionClosed,
+        TimeoutError: the peer did not answer.
     """
 
     async def verify_part(reply: m.Message | None, *, is_forwarded: bool) -> AnswerPart | None:
@@ -173,9 +176,9 @@ def build_answer_hit(
 
 
 def trim_to_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
-    """Return the first hits that the query's limit and its budget of bytes allow.
+    """Return as many of the first `hits` as fit the query's limits on hits and on bytes.
 
-    The answering side sends no more, and the asking side reads no more.
+    Both sides apply these limits: the answering peer to what it sends, and the asking peer to what it reads.
     """
     fitting_hits: list[m.AnswerHit] = []
     size = 64
@@ -243,7 +246,11 @@ def decode_valid_records(blocks: Iterable[bytes]) -> list[Record]:
 def _verify_fetched(
     blocks: Sequence[bytes], requested_ids: set[Cid]
 ) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
-    """Return the requested records that are valid and public, each with its `author_records`."""
+    """Decode fetched records, and keep those that were requested and are valid and public.
+
+    Return pairs of (record, author records) by record id. The author records are as in
+    `PeerHit.author_records`.
+    """
     records = decode_valid_records(blocks)
     device_records = {
         (record.author, record.body.device): record for record in records if isinstance(record.body, Device)

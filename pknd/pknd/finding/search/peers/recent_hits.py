@@ -1,4 +1,7 @@
-"""Cache of the hits that peers supplied recently. A search stores nothing, but its results must open."""
+"""In-memory cache of the hits that peers supplied recently.
+
+A search does not store its hits on disk. The cache lets the user open a result nevertheless.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ class RecentHits(FIFOCache[Cid, HitSource]):
     def __init__(self) -> None:
         super().__init__(MAX_RECENT_HITS)
         self.claimed_names: Mapping[AuthorId, str] = {}
-        """The names that the authors claim. It is replaced as a whole, so any thread may read it."""
+        """The names that the hits' authors give themselves in their profiles.
+
+        The mapping is replaced and never modified, so any thread may read it.
+        """
 
     def remember(self, hits: Mapping[Cid, HitSource]) -> None:
         self.update(hits)
@@ -32,7 +38,11 @@ class RecentHits(FIFOCache[Cid, HitSource]):
 def add_hit_sources(
     sources: dict[Cid, HitSource], part: AnswerPart, connection: Connection, view: PeopleView
 ) -> None:
-    """Record the supplier of each public hit. Prefer a nearer peer, then one that did not just forward it."""
+    """Record in `sources` which peer supplied each public hit in a part of an answer.
+
+    If several peers supply a hit, prefer the peer with the fewest trust steps from the user. At equal steps,
+    prefer a peer that has the hit itself to one that only forwarded it.
+    """
     peer = connection.peer
     distance = view.search_distances.get(peer.author, float("inf")), part.is_forwarded
     for hit in part.hits:

@@ -1,4 +1,4 @@
-"""Waiting for peers' answers to a query, whether asked or forwarded (SPEC, Search, Waiting)."""
+"""Waiting for peers' answers to the user's query, or to a forwarded query (SPEC, Search, Waiting)."""
 
 from __future__ import annotations
 
@@ -24,13 +24,19 @@ from pknd.storage.environment import Environment
 class _MissedDeadline:
     waited_ms: float
     is_repeated: bool
-    """Whether the peer fell silent again after a late answer. Such a peer must not delay every query."""
+    """Whether the peer has missed a deadline again, after it had answered late.
+
+    Its late answers then no longer make queries wait for it, or it would delay every query.
+    """
     has_answered: bool = False
     request: asyncio.Task[None] | None = None
 
 
 class UnresponsivePeers:
-    """Tracker of connections that missed a deadline. Each keeps one request open, to notice recovery."""
+    """Tracker of the peers that missed a query's deadline.
+
+    One request to each such peer is left open, so that an answer shows when the peer has recovered.
+    """
 
     def __init__(self) -> None:
         self.requests = Tasks()
@@ -53,7 +59,11 @@ class UnresponsivePeers:
             missed.has_answered = not missed.is_repeated
 
     def abandon(self, connection: Connection, request: asyncio.Task[None]) -> None:
-        """Cancel a request that no query waits for, but keep one open to each unresponsive peer."""
+        """Cancel a request whose query has ended.
+
+        If the peer is unresponsive and has no other open request, leave the request open instead, to notice
+        when the peer recovers.
+        """
         missed = self._missed_deadlines.get(connection)
         if missed is None or missed.request is not None:
             request.cancel()
@@ -100,7 +110,10 @@ class QueryFanOut:
             self.pending.add(connection)
 
     async def next_part(self, seconds: float) -> tuple[Connection, AnswerPart | None]:
-        """Take the next part of any answer, or None for a peer that failed. Raises TimeoutError."""
+        """Wait up to `seconds` for the next part of any peer's answer. Return (connection, part).
+
+        The part is None if the request to that peer failed. Raises TimeoutError.
+        """
         async with asyncio.timeout(seconds):
             connection, part = await self._inbox.get()
         if part is not None:

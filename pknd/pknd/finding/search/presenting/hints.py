@@ -1,4 +1,4 @@
-"""Hints for the user when the wording of a query is the reason that it finds little or nothing."""
+"""Hints that tell the user when a query finds little or nothing because of how it is worded."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ _STAR_BEFORE_WORD = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
 
 
 def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False) -> str:
-    """Say what a query excludes, why it matches nothing, or why its `*` does not work."""
+    """Return a hint on the wording of a query, or "" if there is none.
+
+    The hint says which words the query excludes, why it matches nothing, or why a `*` in it does not work.
+    """
     if _STAR_INSIDE_WORD.search(query.text) or (not has_results and _STAR_BEFORE_WORD.search(query.text)):
         return "* works only at the end of a word, as in postg*"
     parts = (wanted_text(query.text), *excluded_parts(query.text)) if is_sent_to_peers else ()
@@ -47,7 +50,8 @@ def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False)
 def has_poor_results(query: Query, hits: Sequence[Hit]) -> bool:
     """Tell whether a query's results are poor. A query with a quoted phrase never counts as poor.
 
-    Poor means that no hit shows more than half of the query's words, in its title, section and passage.
+    Results are poor if no hit shows more than half of the query's words. A hit shows the words in its title,
+    its section heading and its snippet.
     """
     if query.phrases or not hits or code_patterns(query):
         return not (query.phrases or hits)

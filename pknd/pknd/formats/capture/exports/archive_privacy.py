@@ -40,7 +40,10 @@ _ARCHIVE_SUFFIXES = (".zip", ".tar", ".tgz", ".7z", ".rar", ".iso", ".dmg", ".lz
 _EXPORT_SUFFIXES = (".enex", ".jex", ".one", ".mbox", ".pst", ".ctb", ".ctd", ".jsonlz4")
 _COMPRESSED_PICTURES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
 _ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
-"""Regex for a first line that rules out an export, so that most notes skip the format detection."""
+"""Regex for a first line that no export begins with.
+
+Most notes match it, and so skip the format detection.
+"""
 
 
 def make_private_if_archive(parsed: ParsedContent, path: Path) -> ParsedContent:
@@ -60,9 +63,10 @@ def is_archive_or_export(path: Path) -> bool:
 
 
 def mark_private(parsed: ParsedContent, description: str, advice: str = "") -> ParsedContent:
-    """Return a copy of an imported file's content that is marked private, with a warning for the user.
+    """Mark the parsed content of an imported file as private, and add a warning. Return a copy.
 
-    The warning has the `description` of the file, such as "an archive", and the `advice` on how to import it.
+    The warning includes `description`, which says what the file is, such as "an archive". It also includes
+    `advice`, which says how to import the file properly.
     """
     reason = Notice(f"{description} may hold private notes", code=NoticeCode.UNREAD_ARCHIVE)
     options = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
@@ -88,9 +92,10 @@ def mark_export_part_private(
 
 
 def private_export_omission(export: DetectedExport) -> OmissionKind:
-    """Build the message for an import's report that files from another program's export were kept private.
+    """Build the message that tells the user that the files of an export were kept private.
 
-    It reads like "files of an export of Slack: kept private, because…".
+    The message goes into the import's report. It reads like "files of an export of Slack: kept private,
+    because…".
     """
     origin = f"of an export of {export.program.name}"
     outcome = f"kept private, because it may hold {export.program.private_content}"
@@ -117,9 +122,12 @@ def is_kept_private(parsed: ParsedContent) -> bool:
 
 
 def _describe_archive(path: Path, head: bytes) -> tuple[str, str] | None:
-    """Describe an archive or export for a warning, such as "an archive that pkn does not understand".
+    """Return (description, advice) for the warning about an archive or export.
 
-    Also return advice on importing it, or "". Return None for other files. `head` is the file's first bytes.
+    An example description is "an archive that pkn does not understand". The advice says how to import the
+    file, and may be "".
+
+    Return None if the file is neither an archive nor an export. `head` has the file's first bytes.
     """
     name = path.name.lower()
     text = decode_head(head)

@@ -36,6 +36,7 @@ _UNSAFE_NAME_CHARS = re.compile(r"[\x00-\x1f\x7f/\\]+")
 _UNSAFE_HREF_CHARS = re.compile(r"[\s%()<>#?\"'\[\]]")
 _MAX_TITLE_CHARS = 80
 _BEGINNING_CHARS = 500
+"""Number of characters from the start of a note that its `NoteSummary` keeps."""
 _PRIVATE_ENTRIES = OmissionKind("private entry", "private entries", "kept private, as in the old program")
 TRASHED_ENTRIES = OmissionKind("entry in the trash", "entries in the trash", "left out")
 ORPHAN_FILES = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
@@ -60,7 +61,8 @@ class Note:
 class NoteSummary:
     """Title, creation time and first words of a converted note.
 
-    If an export has no note ids, an import uses these to find the item made earlier from the same note.
+    Some exports give their notes no ids. A repeated import then uses this summary to find the item that an
+    earlier import made from the same note.
     """
 
     path: str
@@ -88,7 +90,7 @@ class ConversionOutput:
     data_files: set[str] = field(default_factory=set)  # Data files that may contain private notes.
     omissions: Omissions = field(default_factory=Omissions)
     outline: list[tuple[int, str, str]] = field(default_factory=list)
-    """Page tree of the exporting program, as (depth, title, path) in the order of its navigation."""
+    """The page tree as the exporting program showed it, as a list of (depth, title, path)."""
     private: dict[str, str] = field(default_factory=dict)  # Paths that stay private, each with the reason.
     key_namespace: str | None = None  # Set if another archive of this name may have the same keys.
     former_addresses: Sequence[str] = ()  # As in ImportRequest.

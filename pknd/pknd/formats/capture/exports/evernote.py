@@ -33,7 +33,10 @@ _ATTACHMENTS_FOLDER = "attachments"
 _NOTE_LINK = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
 _NEXT_FIELD = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
 _MAX_XML_ERRORS = 1000
-"""Limit on the XML errors skipped. Evernote itself writes some notes that are not well-formed."""
+"""Maximum number of XML errors to skip in one file.
+
+Evernote itself writes some notes that are not well-formed.
+"""
 _FIELDS = frozenset(
     {
         *("title", "created", "tag", "source-url", "mime", "file-name"),
@@ -146,7 +149,7 @@ def notebook_name(path: Path) -> str:
 
 
 class _NotebookReader:
-    """Handler of XML parser events that writes each note and attachment of a notebook as a file."""
+    """Handler of XML parser events, which writes a notebook's notes and attachments as files."""
 
     def __init__(self, notebook: str, out: ConversionOutput) -> None:
         self._notebook = notebook
@@ -172,10 +175,11 @@ class _NotebookReader:
         )
 
     def recover_from_error(self, line: int, *, within_note: bool) -> bytes:
-        """Report an XML error at `line`, and prepare to continue after it with a new parser.
+        """Report an XML error at `line`, and prepare to continue after the error with a new parser.
 
-        `within_note` is True if reading goes on in the same note. Return the start tags to feed the new
-        parser first, such as `<en-export><note>`.
+        `within_note` is True if reading continues inside the damaged note.
+
+        Return the start tags that the new parser must be given first, such as `<en-export><note>`.
         """
         self.close()
         if "note" not in self._open_tags:
@@ -312,9 +316,10 @@ class _NotebookReader:
         self._notes_by_time[str(note.created)].append((path, note.title))
 
     def _convert_element(self, element: Element, path: str, used_ids: set[str]) -> str | None:
-        """Convert an Evernote-specific element, such as a checkbox, to Markdown. Return None for plain HTML.
+        """Convert an Evernote-specific element, such as a checkbox, to Markdown.
 
-        `path` is the note's file. `used_ids` collects the ids of the attachments and task lists in its text.
+        Return None for a plain HTML element. `path` is the note's output file. If the element is an
+        attachment or a task list, its id is added to `used_ids`.
         """
         name = str(element.tag).rpartition("}")[2]
         if name == "en-media":

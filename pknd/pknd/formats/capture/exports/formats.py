@@ -57,10 +57,10 @@ _DAMAGED_FORMAT = ExportFormat("Damaged export", "damaged", "note", _reject_dama
 
 
 def detect_export_format(path: Path) -> ExportFormat | None:
-    """Detect the export format of a file or folder. Return None for an ordinary one. Blocking.
+    """Detect which export format a file or folder has. Return None if it has none. Blocking.
 
     Raises:
-        OSError: a failed read leaves it open.
+        OSError: a read failed, so the format cannot be determined.
     """
     if path.is_dir():
         export = find_unpacked_export(path)
@@ -75,7 +75,10 @@ def detect_export_format(path: Path) -> ExportFormat | None:
 
 
 def detect_text_export(text: str) -> tuple[SourceProgram | None, ExportFormat | None]:
-    """Detect from the start of a file's text which program exported it, and the format if pkn reads it."""
+    """Detect from the start of a file's text which program exported the file.
+
+    Return (program, format). The format is None if pkn cannot import it. Both are None if no program matches.
+    """
     matches = (
         (program, sign.format) for program, sign in _TEXT_SIGNS if re.match(sign.start, text, re.DOTALL)
     )

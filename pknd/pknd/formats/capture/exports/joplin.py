@@ -49,7 +49,7 @@ class _ArchiveIndex:
     paths: dict[str, str] = field(default_factory=dict)  # the output path of each note and attachment
 
     def notebook_path(self, notebook_id: str) -> list[str]:
-        """Return the names from the top notebook down to the given one, such as ["Work", "Trips"]."""
+        """Return the names of a notebook's ancestors and its own name, such as ["Work", "Trips"]."""
         names: list[str] = []
         while notebook_id in self.notebooks and len(names) < _MAX_LEVELS:
             name, notebook_id = self.notebooks[notebook_id]

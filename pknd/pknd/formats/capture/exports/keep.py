@@ -1,6 +1,7 @@
-"""Import of Google Keep's notes from a Takeout archive: one JSON file each, beside the attachments.
+"""Import of Google Keep's notes from a Takeout archive. Each note is a JSON file, beside its attachments.
 
-The name of the folder depends on the user's language, so a note is recognised by its fields.
+The name of Keep's folder depends on the user's language. So a note is recognised by its JSON fields, not by
+its path.
 """
 
 from __future__ import annotations
@@ -35,10 +36,16 @@ GOOGLE_KEEP_NOTE = re.compile(
 _READ_BYTES = 1024 * 1024
 _MAX_ENTRIES = 200_000
 _MAX_SEARCHED_BYTES = 256 * 1024 * 1024
-"""Maximum bytes of a Takeout archive searched for a Keep note. An archive of photos may be 50 GB."""
+"""Maximum number of bytes that are read from a Takeout archive to find out whether it has Keep notes.
+
+A limit is needed because an archive of photos may be 50 GB.
+"""
 _MAX_COMPRESSION_RATIO = 300
 _MAX_SAMPLED_FILES = 3
-"""Maximum number of JSON files examined per folder, since Google Photos has one for every picture."""
+"""Maximum number of JSON files that are examined in each folder.
+
+A limit is needed because Google Photos writes a JSON file for every picture.
+"""
 
 
 class _BoundedGzipFile(gzip.GzipFile):

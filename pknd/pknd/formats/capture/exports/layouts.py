@@ -24,31 +24,38 @@ from pknd.formats.capture.files.unreadable import is_other_users_file
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 
 _SAMPLED_FILES = 3
-"""Number of files sampled at each end of a folder listing. Google Photos has a JSON file per picture."""
+"""Number of files whose content is checked, from each end of a sorted list of candidates.
+
+Checking all would be slow, since Google Photos writes a JSON file for every picture.
+"""
 _SAMPLED_FILES_LATER = 50
-"""Number of files sampled for a layout's later markers, which few folders reach."""
+"""Replacement for `_SAMPLED_FILES` once a folder has matched the first marker file of an export layout.
+
+It can be larger, because few folders get that far.
+"""
 _MAX_WRAPPER_FOLDERS = 3
 _MAX_COUNTED_NAMES = 5000
 _USER_TEXT_SUFFIXES = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
 _VAULT_MARKERS = (".obsidian", MANIFEST_NAME)
-"""Names that mark a folder as the user's own notes, even if its pages once came from an export."""
+"""Names of files and subfolders that show that a folder holds the user's own notes.
+
+Such a folder is not treated as an export, even if its pages once came from one.
+"""
 _LAYOUTS = signs_of(ExportLayout)
 _ANY_MARKER = re.compile("|".join(sorted({layout.markers[0][0].partition("/")[0] for _, layout in _LAYOUTS})))
 
 
 @value_class
 class DetectedExport:
-    """Export of another program, detected in `folder`.
-
-    `members` are the names in the folder that match its layout. `extra_names` are the names that count as
-    part of it just because they lie in the same folder.
-    """
+    """Export of another program, detected in `folder`."""
 
     program: SourceProgram
     layout: ExportLayout
     folder: str
     members: frozenset[str]
+    """The names in the folder that match the patterns of `layout`."""
     extra_names: frozenset[str]
+    """The names that count as part of the export just because they lie in its folder."""
     fills_folder: bool  # The folder has nothing else.
     error: OSError | None = None  # It is an export only if this unreadable file has the layout's mark.
 
@@ -95,7 +102,10 @@ class FileTree:
         return exports
 
     def find_sole_export(self, folder: str) -> DetectedExport | None:
-        """Find the export that fills a folder, or a subfolder that is its only entry. Blocking."""
+        """Find the export that makes up the whole content of a folder, if any. Blocking.
+
+        If the folder contains nothing but one subfolder, look in that subfolder.
+        """
         for _ in range(_MAX_WRAPPER_FOLDERS + 1):
             if exports := self.find_exports_in(folder):
                 return next((export for export in exports if export.fills_folder), None)
@@ -129,7 +139,7 @@ class FileTree:
         return len(members) > len(other_names) and all(next(marker_names, None) for _ in notes)
 
     def _walk_names(self, folder: str, names: Iterable[str]) -> Iterator[str]:
-        """Yield `names` from a folder, and then the names in those subfolders, breadth first."""
+        """Yield `names`, which are entries of `folder`, and then the names below them, breadth first."""
         queue = [(folder, name) for name in sorted(names)]
         for parent, name in islice(queue, _MAX_COUNTED_NAMES):
             yield name
@@ -139,7 +149,10 @@ class FileTree:
     def _find_marker_paths(
         self, folder: str, names: Iterable[str], layout: ExportLayout, errors: list[OSError]
     ) -> list[str]:
-        """List the paths that match a layout's marker files. Return [] if any marker is missing."""
+        """List the paths of the marker files, which identify an export of this `layout`.
+
+        Return [] if any required marker file is missing.
+        """
         marker_paths: list[str] = []
         for pattern, content in layout.markers:
             paths = self._glob(folder, self.list_names(folder) if marker_paths else names, pattern)
@@ -155,9 +168,10 @@ class FileTree:
         return marker_paths
 
     def _may_contain(self, path: str, content: str, errors: list[OSError]) -> bool:
-        """Tell whether a file's start matches the regex `content`, or may match but is unreadable.
+        """Tell whether the start of a file matches the regex `content`.
 
-        Such a read error is added to `errors`. A file that belongs to another account does not match.
+        An unreadable file counts as a match, and its read error is added to `errors`. But a file that is
+        unreadable because it belongs to another user account does not match.
         """
         try:
             return re.search(content, self._read_head_text(path), re.DOTALL | re.MULTILINE) is not None
@@ -188,7 +202,7 @@ class FileTree:
 
 
 def disk_tree(top: str) -> FileTree:
-    """Return a view of the files below the folder `top` that does not follow links."""
+    """Return a `FileTree` of the files below the folder `top`. Symbolic links are not followed."""
 
     def is_readable(path: str, *refused_marks: str, is_folder: bool = False) -> bool:
         name = os.path.split(path)[1]
@@ -230,9 +244,9 @@ def zip_tree(archive: ZipFile) -> FileTree:
 
 
 def find_unpacked_export(folder: Path) -> DetectedExport | None:
-    """Find the unpacked export that fills a folder on the disk, if any. Blocking.
+    """Find the unpacked export that makes up the whole content of a folder, if any. Blocking.
 
-    Raises OSError if a failed read leaves the answer unknown.
+    Raises OSError if a read fails, so that the answer is unknown.
     """
     export = disk_tree(top := f"{folder}/").find_sole_export(top) if folder.is_dir() else None
     if export and export.error:

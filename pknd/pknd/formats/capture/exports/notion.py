@@ -1,6 +1,7 @@
-"""Import of Notion's exports: zips of pages in Markdown or HTML, and of databases in CSV.
+"""Import of Notion's exports: zips with pages in Markdown or HTML, and databases in CSV.
 
-The id that Notion adds to each file name identifies the page, and is removed from names and links.
+Notion adds a page's id to its file name. The import identifies the page by this id, and removes the id from
+file names and links.
 """
 
 from __future__ import annotations
@@ -41,9 +42,9 @@ _LINK_TARGET = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
 _PAGE_URL = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
 _PROPERTY_VALUE = re.compile(r"(?m)\| ([^|\n]{1,100}) \|$")
 _MAX_TABLE_BYTES = 4 * 1024 * 1024
-"""Maximum number of bytes read from a database's CSV file to build its page."""
+"""Maximum number of bytes read from a database's CSV file, to build the page that shows it as a table."""
 _MAX_ROWS, _MAX_TABLE_CHARS = 1000, 200_000
-"""A page with a longer table is too slow to edit."""
+"""Maximum numbers of rows and of characters in a table. A page with a longer table is too slow to edit."""
 _PRIVATE_ROWS = OmissionKind(
     "row of a database", "rows of databases", "left out of the table, because the row's page may be private"
 )
@@ -82,7 +83,7 @@ def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, No
 class _WorkspaceWriter:
     """Writer that converts the files of a Notion export into Markdown pages and attachments.
 
-    A `name` is a file's name in the zip. A `path` is its output path.
+    Throughout this class, `name` means a file's name in the zip, and `path` means the path of an output file.
     """
 
     def __init__(self, entries: dict[str, tuple[ZipFile, ZipInfo]], out: ConversionOutput) -> None:
@@ -93,26 +94,37 @@ class _WorkspaceWriter:
             if (full_table := f"{name.removesuffix('.csv')}_all.csv") in entries
         }
         self._entries = {name: entries[name] for name in sorted(entries) if name not in views}
-        """Sorted, so that namesakes get the same numbers in a zip and in a folder."""
+        """The export's files, by name.
+
+        They are sorted, so that files with the same title are numbered alike, whether the export is a zip or
+        a folder.
+        """
         self._source_folders = set(map(dirname, entries))
         self._out = out
         self._output_paths: dict[str, str] = {}
         self._output_folders: dict[str, str] = {}
-        """By each name that a page's folder may have, the path of that page without its suffix."""
+        """The output folder for a page's subpages and attachments, by the folder's name in the export.
+
+        The output folder is the page's output path without `.md`. Notion names such a folder in several ways,
+        so each possible name is a key.
+        """
         self._database_pages: dict[str, str] = {}
-        """The path of each table's page."""
+        """The output path of the page that shows a database as a table, by the name of its CSV file."""
         self._columns: dict[str, list[str]] = {}
         self._row_pages: dict[str, dict[str, list[str]]] = {}
-        """The paths of the written pages, by folder and title."""
+        """The output paths of the pages that are rows of a database, by folder and then by title."""
         self._row_values: dict[str, set[str]] = {}
-        """The short values of each row's properties, by the path of its page."""
+        """The short property values of each database row, by the output path of the row's page."""
         self._private_titles: dict[str, str] = {}
-        """The titles of the pages that narrow their readers, by path."""
+        """The titles of the private pages, and of others with a restricted audience, by output path."""
         self._linked_from: dict[str, set[str]] = {}
         self._page_titles: dict[str, str] = {}
         """The titles of all pages, by path."""
         self._row_shown_in: dict[str, set[str]] = {}
-        """The pages whose tables have a row, by the path of its page."""
+        """For each database row, the paths of the pages that show the row in a table.
+
+        The key is the output path of the row's own page.
+        """
         self._pages_with_rows: set[str] = set()
         """The names of the HTML pages that show rows of a database."""
         for name in sorted(self._entries, key=lambda name: (name.count("/"), name.endswith(".csv"))):
@@ -165,7 +177,10 @@ class _WorkspaceWriter:
             out.pages -= {self._output_paths[name] for name in names_without_id}
 
     def _keep_rows_private(self) -> None:
-        """Make a database private, with its rows and subpages, if only private pages show it."""
+        """Make a database private if all the pages that show it are private.
+
+        The database's rows and their subpages become private with it.
+        """
         tables = {path: name for name, path in self._database_pages.items()}
         # An HTML export may have no CSV file.
         databases = {
@@ -202,7 +217,11 @@ class _WorkspaceWriter:
                 self._out.private[path] = "only private pages show it or its database"
 
     def _hide_private_titles(self, path: str) -> None:
-        """Rewrite a shared page without the titles that Notion has put into relations and links to rows."""
+        """Remove the titles of private pages from the output file `path`, which is not private.
+
+        Notion writes such titles into relations (properties that link to other pages), and into links to
+        database rows.
+        """
         file = self._out.folder / path
 
         def hide(link: re.Match[str]) -> str:
@@ -257,7 +276,7 @@ class _WorkspaceWriter:
             self._output_folders |= dict.fromkeys(names, path.removesuffix(".md"))
 
     def _has_link_into(self, name: str, folder: str) -> bool:
-        """Tell whether a page links to a file in the folder beside it."""
+        """Tell whether the page `name` links to a file in `folder`, a folder next to the page."""
         data = read_entry(*self._entries[name], self._out.name) if name.endswith(_PAGE_SUFFIXES) else b""
         return any(f"{opener}{PurePosixPath(folder).name}/" in unquote(data) for opener in '("')
 
@@ -280,8 +299,9 @@ class _WorkspaceWriter:
     def _convert_page(self, name: str, *, is_final: bool = True) -> str:
         """Convert a page to Markdown.
 
-        A page that shows database rows is converted twice. Its omissions are reported only if `is_final` is
-        true.
+        A page that shows database rows is converted twice, since the private rows are known only after all
+        pages have been read. `is_final` is false in the first pass, which reports no omissions for such a
+        page.
         """
         path = self._output_paths[name]
         data = read_entry(*self._entries[name], self._out.name)
@@ -316,7 +336,7 @@ class _WorkspaceWriter:
     def _is_row_hidden(self, row: str, table: str) -> bool:
         """Tell whether a table must leave out a row, because the row's page is private.
 
-        A row stays if it is private only because its table is.
+        The row is not left out if its page is private only because the whole table is private.
         """
         return row in self._private_titles and not (
             row in self._out.private and table in self._private_titles
@@ -368,7 +388,11 @@ class _WorkspaceWriter:
         return text
 
     def _find_row_pages(self, folder: str, columns: list[str]) -> dict[str, list[str]]:
-        """Find the pages of a table's rows by title. A linked view shows those of another database."""
+        """Return the paths of the pages that belong to a table's rows, by title.
+
+        If the table's `folder` has no such pages, the table may be a view of another database. The pages of
+        all databases that have the table's `columns` are returned then.
+        """
         if folder in self._row_pages:
             return self._row_pages[folder]
         row_pages: dict[str, list[str]] = {}
@@ -378,9 +402,10 @@ class _WorkspaceWriter:
         return row_pages
 
     def _choose_row_page(self, candidates: list[str], values: list[str]) -> str:
-        """Choose among pages of the same title the one that shares the most values with a row.
+        """Choose the page of a CSV row from `candidates`, which all have the row's title.
 
-        A CSV row does not name its page.
+        A CSV row does not name its page. So the page that shares the most property values with the row is
+        chosen.
         """
         if len(candidates) == 1:
             return candidates[0]
@@ -424,7 +449,7 @@ class _WorkspaceWriter:
 
 
 def _parent_page(path: str) -> str:
-    """Return the path of the parent page, which is named after the file's folder."""
+    """Return the path of a file's parent page: the path of the file's folder, plus `.md`."""
     return f"{dirname(path)}.md"
 
 

@@ -1,4 +1,4 @@
-"""Conversion of a page in Notion's HTML export to Markdown, as Notion's Markdown export has it."""
+"""Conversion of a page from Notion's HTML export to the form that it has in Notion's Markdown export."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ def convert_html_page(
 ) -> tuple[str, list[str], tuple[str, ...]]:
     """Convert a Notion HTML page. Return its Markdown, its property names and any words that were lost.
 
-    `should_show_row` is called with the address of each database row's page. If it returns False, the row is
-    left out.
+    The page may show rows of a database, and each row has a page of its own. `should_show_row` is called with
+    the address of that page. If it returns False, the row is left out.
     """
     root = parsed_html(source)
     if root is None or not (bodies := _find_by_class(root, "div", "page-body")):
@@ -51,7 +51,7 @@ def convert_html_page(
 
 
 def _simplify_html(root: Element) -> None:
-    """Rewrite the elements that only Notion's style sheet makes readable."""
+    """Rewrite the elements that make sense only with Notion's style sheet, such as icons and callouts."""
     initials = [
         icon for user in _find_by_class(root, "span", "user") for icon in _find_by_class(user, "span", "icon")
     ]

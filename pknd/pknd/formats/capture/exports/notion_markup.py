@@ -1,4 +1,8 @@
-"""Conversion of Notion's properties, relations and callouts to Markdown tables, links and callouts."""
+"""Conversion of Notion's own markup to Markdown.
+
+A page's properties become a table. Relations (properties that point at other pages) become links. An
+`<aside>` becomes a callout (a highlighted box).
+"""
 
 from __future__ import annotations
 
@@ -15,16 +19,16 @@ NOTION_ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 InternalLinkTest = Callable[[str], bool]
 """Function that tells whether a link target is a file in the export."""
 _RELATION = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
-"""Regex for the address that follows the title of a related page."""
+"""Regex for the address in a relation (a property that points at other pages): `Title (address)`."""
 _PROPERTY = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
 _ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
 _ASIDE = re.compile(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_ICON.pattern})?)")
 _MAX_CALLOUT_DEPTH = 20
-"""Maximum nesting depth of callouts. Each level lengthens every line."""
+"""Maximum nesting depth of callouts. A limit is needed because each level adds a prefix to every line."""
 _MAX_PROPERTIES = 500
 """Maximum number of properties of a Notion database."""
 _MAX_FIELD_CHARS = 1000
-"""Maximum length of a property's value in the front matter, whose size is limited."""
+"""Maximum length of a property's value when it is copied to the front matter, which has a size limit."""
 
 
 def table_row(cells: Iterable[str]) -> str:
@@ -38,7 +42,7 @@ def table_head(names: Sequence[str]) -> str:
 def render_property_value(
     value: str, is_internal_link: InternalLinkTest, escape: Callable[[str], str] = str
 ) -> str:
-    """Render a property's value as Markdown, with links for its relations and files."""
+    """Render the value of a Notion property as Markdown. References to pages and files become links."""
     *parts, rest = _RELATION.split(value)
     if parts:
         links = (_markdown_link(title, target) for title, target in zip(parts[::2], parts[1::2], strict=True))
@@ -57,7 +61,10 @@ def _markdown_link(title: str, target: str) -> str:
 
 
 def convert_properties(text: str, columns: Collection[str], is_internal_link: InternalLinkTest) -> str:
-    """Turn the properties below a page's title into a table. `columns` are those of its database."""
+    """Turn the `Name: value` lines below a Notion page's title into a table of properties.
+
+    If the page is a row of a database, `columns` has the names of the database's columns.
+    """
     title, *paragraphs = text.split("\n\n")
     values: dict[str, list[str]] = {}
     used_paragraphs = 0
@@ -102,7 +109,10 @@ def convert_properties(text: str, columns: Collection[str], is_internal_link: In
 
 
 def _build_front_matter(text: str, values: dict[str, list[str]]) -> str:
-    """Build front matter from a page's properties, which set its tags and date or keep it private."""
+    """Build front matter from the properties of a Notion page.
+
+    Through the front matter, the properties can set the page's tags and date, or keep the page private.
+    """
     front_matter = read_front_matter(text)
     # One name such as "Done?" makes the whole paragraph prose, so each property is also read by itself.
     single_fields = (
@@ -124,7 +134,7 @@ def _build_front_matter(text: str, values: dict[str, list[str]]) -> str:
 
 
 def convert_callouts(text: str) -> str:
-    """Turn each `<aside>` into a callout, with its icon as the title."""
+    """Turn each `<aside>` into a Markdown callout. The aside's icon becomes the callout's title."""
     if "</aside>" not in text:
         return text
     lines: list[str] = []

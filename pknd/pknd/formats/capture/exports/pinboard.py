@@ -1,4 +1,7 @@
-"""Import of Pinboard's exports in JSON and XML. Its HTML export is read like a browser's."""
+"""Import of Pinboard's exports in JSON and XML.
+
+Pinboard's HTML export has the format of a browser's bookmarks, so `netscape.py` reads it.
+"""
 
 from __future__ import annotations
 

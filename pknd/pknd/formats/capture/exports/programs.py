@@ -1,7 +1,7 @@
-"""Table of the programs whose exports pkn detects, with the signs (patterns) that identify each.
+"""Table of the programs whose exports pkn detects, with the patterns ("signs") that identify each export.
 
-The first sign that matches decides. To add a program, add its row. To read its export too, give the sign an
-`ExportFormat`.
+The first matching pattern decides which program an export is from. To detect another program, add a row to
+the table. To import that program's export too, give the pattern an `ExportFormat`.
 """
 
 from __future__ import annotations
@@ -57,7 +57,10 @@ def _regex_with_all(*patterns: str) -> str:
 
 
 def _json_regex(*strings: str) -> str:
-    """Build a regex for JSON that contains all of `strings`, and is not a notebook or canvas."""
+    """Build a regex for JSON that contains all of `strings`.
+
+    Jupyter notebooks and Obsidian canvases never match.
+    """
     return r'\A(?=\s*(?:\[\s*)?\{\s*"(?!cells"|nbformat|nodes"))' + _regex_with_all(
         *(f'"{string}"' for string in strings)
     )
@@ -137,7 +140,10 @@ _TEXTBUNDLES = ExportFormat("Archive of TextBundles", "textbundle", "note", conv
 _PRIVATE_CHATS = "direct messages and private channels"
 _DESCRIPTOR_FILE = r"exportDescriptor\.properties(?:\.gz)?"
 _ATTACHMENT_FOLDER = r"attachments/(?!(?:19|20)\d\d$)\d+"
-"""Regex for a Confluence attachment folder, named by page id. A year suggests the user's own folder."""
+"""Regex for a Confluence attachment folder, whose name is a page id.
+
+A name that looks like a year does not match, since such a folder is probably the user's own.
+"""
 _CONFLUENCE_ASSETS = (
     f"{_ATTACHMENT_FOLDER}|thumbnails",
     "images/icons",
@@ -425,5 +431,5 @@ _PROGRAMS = (
 
 
 def signs_of(kind: type[_Sign]) -> list[tuple[SourceProgram, _Sign]]:
-    """List all signs of the class `kind`, as pairs of program and sign."""
+    """List all export patterns of the class `kind`, as pairs of (program, pattern)."""
     return [(program, sign) for program in _PROGRAMS for sign in program.signs if isinstance(sign, kind)]

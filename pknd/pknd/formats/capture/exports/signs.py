@@ -1,6 +1,7 @@
-"""Types of signs, the patterns that identify a program's export. `programs.py` lists them by program.
+"""Classes of the patterns ("signs") that identify a program's export.
 
-A sign's `format` is None if pkn cannot read such an export. It then stays private.
+`programs.py` lists the patterns of each program. A pattern's `format` is None if pkn detects the export but
+cannot convert it. The files of such an export stay private.
 """
 
 from __future__ import annotations
@@ -50,7 +51,10 @@ class TruncatedZipPattern:
 
 @value_class
 class ArchivePattern:
-    """Regex for the first bytes of a non-zip archive, with a function that checks its content."""
+    """Pattern that identifies an export in an archive that is not a zip, such as a tar file.
+
+    The file's first bytes must match the regex `start`. The function `test` must then accept its content.
+    """
 
     start: bytes
     test: Callable[[Path], object]
@@ -59,10 +63,17 @@ class ArchivePattern:
 
 @value_class
 class ExportLayout:
-    """Files that identify an export in a folder or a zip. A path is one regex per level, joined by "/".
+    """Description of the files by which an export is recognised in a folder or a zip.
 
-    The export claims all other files in its folder if it has a `descriptor`, or makes up most of that folder.
-    A lone file among notes, or an export inside a vault, claims only its `markers` and `members`.
+    `markers` are files that must all exist. `members` are further files that belong to the export. Each is
+    given as a path pattern: one regex per folder level, joined by "/".
+
+    All other files in the folder count as part of the export too, in two cases. One is that the export makes
+    up most of the folder. The other is that the folder has the `descriptor`, a file that occurs only in an
+    export's own folder.
+
+    Other files never count if the export is a single file among the user's notes, or lies in the user's own
+    notes folder, such as an Obsidian vault.
     """
 
     markers: tuple[tuple[str, str], ...]  # Paths that all exist, each with a regex found in the file's start.
@@ -75,7 +86,7 @@ class ExportLayout:
 
 
 class SourceProgram:
-    """Program whose exports pkn detects, with the signs that identify them.
+    """Program whose exports pkn detects. Its `signs` are the patterns that identify these exports.
 
     `private_content` tells the user what such an export may contain, such as "restricted pages".
     """

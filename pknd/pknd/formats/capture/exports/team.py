@@ -1,4 +1,4 @@
-"""Import of a team's export from pkn, as a folder or a zip."""
+"""Import of an export that pkn itself made of a team. The export may be a folder or a zip."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _MISSING_FILES = OmissionKind(
 
 
 def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
-    """Copy the files listed in a team export's top-level index. Yield the count of pages so far."""
+    """Copy the files that a team export lists in its top-level `pkn-team.json`.
+
+    Yield the count of pages so far.
+    """
     with open_export(path, out, needed_suffixes=(INDEX_NAME,)) as archive:
         entries = {entry.filename: entry for entry in visible_files(archive)}
         roots = [name.removesuffix(INDEX_NAME) for name in entries if name.split("/")[-1] == INDEX_NAME]

@@ -1,4 +1,7 @@
-"""The index of a team's export (`pkn-team.json`): the tree and the comments, which Markdown cannot hold."""
+"""The index file of a team's export, `pkn-team.json`.
+
+It records the team's page tree and comments, which the exported Markdown files cannot hold.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ INDEX_NAME = "pkn-team.json"
 MAX_INDEX_BYTES = 128 * 1024 * 1024
 """Maximum size of an index, enough for 100,000 pages with a few comments each."""
 EXPORTED_AUDIENCE = "the exported team"
-"""Audience written into exported files. No team has this name, so a file imported alone stays private."""
+"""Placeholder that is written into exported files as their `audience`.
+
+No team has this name. So a file stays private if somebody imports it without the rest of the export.
+"""
 
 
 @value_class
@@ -33,16 +39,17 @@ class TeamComment:
 
 @value_class
 class TeamFile:
-    """Entry for one exported file in a team's index.
-
-    `folder` is its folder in the team's tree, whose names a file system may not allow. A question may have
-    none.
-    """
+    """Entry for one exported file in a team's index."""
 
     item: str
     fields: ExportedFields
     folder: str | None = None
+    """The item's folder in the team's page tree. It may be None for a question.
+
+    It can differ from the file's folder in the export, because a file system does not allow all names.
+    """
     rank: str | None = None
+    """Sort key for the item's position in its folder."""
     attached: bool = False
     pinned: bool = False
     template: bool = False
@@ -57,16 +64,15 @@ class TeamFolder:
 
 @value_class
 class TeamIndex:
-    """Index of a team's export, with its files and folders.
-
-    `files` are keyed by their paths in the export. `contents` is the path of its table of contents.
-    """
+    """Index of a team's export, with its files and folders."""
 
     team: str
     name: str
     files: Mapping[str, TeamFile]
+    """The exported files, by their paths in the export."""
     folders: Mapping[str, TeamFolder]
     contents: str = ""
+    """Path of the file that has the export's table of contents."""
     is_section: bool = False
 
 

@@ -45,11 +45,13 @@ def entries_by_name(folder: str) -> dict[str, os.DirEntry[str]]:
 def open_export(
     path: Path, out: ConversionOutput, *, needed_suffixes: tuple[str, ...] = ()
 ) -> Iterator[ZipFile]:
-    """Open another program's export as a `ZipFile`.
+    """Open another program's export as a `ZipFile`, even if it is not a zip.
 
-    `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it. In a
-    folder, ignore files such as `.gitignore` apply. Names that end in `needed_suffixes` are exempt, since
-    those files may say what is private.
+    `path` may be a zip, a folder, or a single file. With a single file, an `attachments` folder beside it is
+    included.
+
+    In a folder, files are skipped if an ignore file such as `.gitignore` excludes them. Files whose names end
+    in one of `needed_suffixes` are never skipped, since they may say which notes are private.
 
     Raises:
         CaptureError: the export is damaged, too large or unsafe to extract.
@@ -81,7 +83,10 @@ class _DiskEntry(ZipInfo):
 
 
 class _FolderAsZip(ZipFile):
-    """Adapter that reads the `members` of a folder as if they were a `ZipFile`. Links are not followed."""
+    """Adapter that presents a folder as a `ZipFile`. Symbolic links are not followed.
+
+    Of the entries at the top of the folder, only those named in `members` are included.
+    """
 
     def __init__(
         self, top: str, members: Container[str], out: ConversionOutput, needed_suffixes: tuple[str, ...]

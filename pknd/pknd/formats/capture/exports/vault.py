@@ -54,9 +54,9 @@ def is_notes_archive(names: Sequence[str]) -> bool:
 def convert_vault(
     path: Path, out: ConversionOutput, *, is_known_program: bool = False
 ) -> Generator[int, None, None]:
-    """Extract the files of a zip of notes unchanged. Yield the count of notes so far.
+    """Extract the files from a zip of notes, without changing them. Yield the count of notes so far.
 
-    Data files, such as JSON, stay private unless `is_known_program` is true.
+    Data files, such as JSON, stay private, unless `is_known_program` says that the zip is an Obsidian vault.
     """
     with open_zip(path, out.name) as archive:
         entries = visible_files(archive)

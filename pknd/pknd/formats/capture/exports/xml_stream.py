@@ -13,19 +13,22 @@ from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element
 
 _CHUNK_BYTES = 64 * 1024
 _MAX_ENTRY_BYTES = 32 * 1024 * 1024
+"""Maximum size of one XML entry, such as a page. A whole entry is held in memory."""
 _MAX_ENTRY_TAGS = 1_000_000
-"""Maximum size and number of tags of one XML entry, since a whole entry is held in memory."""
+"""Maximum number of tags in one XML entry, such as a page. A whole entry is held in memory."""
 _DECLARATION = re.compile(r"\s*(?:<\?xml[^>]*>)?")
 _ENCODING = re.compile(rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-125\d)["']""", re.IGNORECASE)
 
 
 def stream_xml_elements(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
-    """Stream an XML file, and yield each element whose tag is in `tags`. `name` is for error messages.
+    """Stream an XML file, and yield each element whose tag is in `tags`.
 
-    Each element is emptied when the next one is requested, to save memory. One thread must request all.
+    `name` is the file's name in error messages. To save memory, each element is emptied when the next one is
+    requested. The whole iteration must run in one thread.
 
     Raises:
-        CaptureError: the XML is damaged. Discard all results: the unread part may hold access restrictions.
+        CaptureError: the XML is damaged. The caller must then discard all elements so far, because the unread
+            part may hold access restrictions for them.
     """
     from lxml import etree
 
@@ -55,7 +58,10 @@ def stream_xml_elements(file: IO[bytes], name: str, *tags: str) -> Iterator[Elem
 
 
 def _decode_chunks(file: IO[bytes]) -> Iterator[str]:
-    """Decode an XML file in chunks. Replace pasted control characters, which XML forbids, with spaces."""
+    """Decode an XML file in chunks, and replace control characters with spaces.
+
+    XML forbids these characters, but they occur in text that users have pasted.
+    """
     data = file.read(_CHUNK_BYTES)
     declared = _ENCODING.match(data)
     encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"

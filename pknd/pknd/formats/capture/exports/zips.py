@@ -32,7 +32,10 @@ _ENCRYPTED_FLAG = 0x1
 _UTF8_FLAG = 0x800
 _MAX_TEXT_BYTES = 64 * 1024 * 1024
 _MAX_LEVELS = 60
-"""Maximum folder depth in a zip. It is below 64, the depth at which an import stops listing folders."""
+"""Maximum folder depth in a zip.
+
+It must stay below 64, because an import does not look into deeper folders.
+"""
 _ZIP_ERRORS = (
     zipfile.BadZipFile,
     zlib.error,
@@ -43,17 +46,19 @@ _ZIP_ERRORS = (
     UnicodeDecodeError,
 )
 _DOCUMENT_MARKERS = frozenset({"[Content_Types].xml", "mimetype"})
+"""Names of the entries that show that a zip is one document, such as a Word file or an EPUB."""
 _MAIN_PARTS = frozenset(
     {"word/document.xml", "xl/workbook.xml", "ppt/presentation.xml", "content.xml", "META-INF/container.xml"}
 )
-"""Zip entries that identify a document if its suffix is in `_MARKED_SUFFIXES`.
+"""Names of the entries that hold the main content of a zipped document, such as a Word file.
 
-They are needed because some small programs omit the `_DOCUMENT_MARKERS` entries.
+They identify a document that lacks the `_DOCUMENT_MARKERS`, which some small programs omit. They count only
+if the file's suffix is in `_MARKED_SUFFIXES`.
 """
 _MARKED_SUFFIXES = tuple(
     suffix for suffix, file_format in DOCUMENT_BY_SUFFIX.items() if file_format.begins.startswith(b"PK")
 )
-"""Suffixes of the zipped document formats that are identified by their entries."""
+"""Suffixes of zipped documents, such as `.docx`, for which the zip's entries must confirm the format."""
 _UNMARKED_SUFFIXES = (
     *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),
     *(".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),

@@ -184,7 +184,7 @@ def _non_dict_items(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
 
 @word_cache(maxsize=1024)
 def _normalise_name(name: str) -> str:
-    """Normalize a field name: `dg-publish` becomes `publish`, and `isPublished` becomes `published`."""
+    """Normalise a field name: `dg-publish` becomes `publish`, and `isPublished` becomes `published`."""
     field_name = strip_separators(name)
     unprefixed = _PROGRAM_PREFIX.sub("", field_name)
     return unprefixed if unprefixed in _PRIVACY_FIELD_NAMES else field_name
@@ -194,9 +194,12 @@ _PRIVACY_FIELD_NAMES = _PRIVATE_FIELDS | _PUBLISH_FIELDS | _STATUS_FIELDS | _VIS
 
 
 def is_privacy_marker(name: str, value: str, *, in_prose: bool) -> bool:
-    """Tell whether a field found outside the front matter would make a text private if it were inside.
+    """Tell whether a field found outside the front matter looks meant to keep the text private.
 
-    Prose has lines such as `Secret: butter`. With `in_prose`, only values such as `true` or `draft` count.
+    It does if the same field inside the front matter would make the text private.
+
+    With `in_prose`, the value must also be a keyword such as `true` or `draft`. This is because ordinary
+    prose has lines such as `Secret: butter`.
     """
     words = re.findall(r"[\w/]+", value.casefold())
     if name in ("tag", "tags"):

@@ -41,8 +41,10 @@ _LineFinder = Callable[..., int | None]
 def check_stray_privacy(entries: Sequence[Field], head: str, end: int) -> str:
     """Return an error message if a text has a misplaced or misspelled `audience` field, or else "".
 
-    A misplaced privacy marker such as `private: true` counts too. `head` is the start of the text. Its first
-    `end` lines are front matter, parsed into `entries`.
+    A misplaced field such as `private: true` gives an error message too.
+
+    `head` is the start of the text. `end` is the number of lines that the front matter takes. `entries` are
+    the fields parsed from the front matter.
     """
     return check_audience_field(entries, head, end) or _check_stray_marker(entries, head, end)
 
@@ -65,7 +67,10 @@ def _check_stray_marker(entries: Sequence[Field], head: str, end: int) -> str:
 
 
 def _find_in_conflict(lines: Sequence[str]) -> int | None:
-    """Return the line number of a privacy field at the top of either side of a merge conflict, or None."""
+    """Find a field such as `private: true` or `audience: x` inside a merge conflict.
+
+    The top of each side of the conflict is searched. Return the field's line number, or None.
+    """
     marks = (index for index, line in enumerate(lines) if _CONFLICT_MARK.fullmatch(line.rstrip()))
     for index in islice(marks, _MAX_CONFLICT_MARKS):
         if (begin := find_nonblank_line(lines, index + 1)) is None:
@@ -97,7 +102,8 @@ def _find_marker_line(lines: Sequence[str], begin: int, end: int, *, in_prose: b
 def check_audience_field(entries: Sequence[Field], head: str, end: int) -> str:
     """Return an error message for a misplaced or misspelled `audience` field, or else "".
 
-    Markers such as `private` are not checked, since they mean something else in data such as package.json.
+    Unlike `check_stray_privacy`, this does not look for fields such as `private: true`. They mean something
+    else in data files such as package.json.
     """
     folded_head = head.casefold()
     if not any(part in folded_head for part in _AUDIENCE_FRAGMENTS):
@@ -138,7 +144,8 @@ def find_audience_line(lines: Sequence[str], begin: int, end: int, *, in_prose: 
 def _find_stray_line(lines: Sequence[str], index: int, find: _LineFinder) -> int | None:
     """Find a field that was put at the top of the body instead of in the front matter.
 
-    The body starts at `lines[index]`. Return the line's number (from 1), or None.
+    The body starts at `lines[index]`. The function `find` searches a range of lines for the field. Return the
+    number (from 1) of the field's line, or None.
     """
     begin: int | None = index  # the first line of the body
     # Empty blocks are passed over.

@@ -58,7 +58,11 @@ _MAX_PROPERTIES = 40
 MAX_FRONT_MATTER_CHARS = 64 * 1024
 KNOWN_FIELDS = ("title", "tags", "lang", AUDIENCE_FIELD, "kind", "date", "dated", "url")
 ID_FIELD, ID_SCHEME, LINKS_FIELD = "id", "pkn:", "links"
-"""Fields that `pkn export` writes: the item's id, and links that are not in the text."""
+"""Names that `pkn export` writes into front matter.
+
+The field `ID_FIELD` has the item's id, prefixed with `ID_SCHEME`. The field `LINKS_FIELD` lists those of the
+item's links that do not appear in its text.
+"""
 REMARKS_SEPARATOR = "\n\n<!-- What follows was said about this text. It is no part of it. -->\n"
 """Separator between an item's text and its comments, in a file that `pkn export` writes."""
 # `key:: value` lines after front matter must begin within this many characters.
@@ -144,9 +148,10 @@ def _has_export_id(entries: Sequence[Field]) -> bool:
 
 
 def _parse_fenced(text: str, head: str) -> tuple[FrontMatter, int]:
-    """Parse front matter between `---` or `+++` lines. Return it, and the number of lines that it takes.
+    """Parse front matter between `---` or `+++` lines. Return it and the number of lines that it takes.
 
-    Only `head`, the start of `text`, is parsed. The number is 0 if it has no complete front matter.
+    Only `head`, the start of `text`, is parsed. The number of lines is 0 if `head` has no complete front
+    matter.
     """
     no_front_matter = FrontMatter((), text)
     lines = head.splitlines(keepends=True)
@@ -210,7 +215,10 @@ def _parse_unclosed(text: str, lines: Sequence[str], opening_index: int) -> Fron
 
 
 def _parse_json(text: str, head: str) -> tuple[FrontMatter, int]:
-    """Parse front matter in JSON. Return it, and the number of lines that it takes (0 if it is invalid)."""
+    """Parse front matter in JSON. Return it and the number of lines that it takes.
+
+    The number of lines is 0 if the JSON is invalid.
+    """
     try:
         parsed, end = parse_json_fields(head)
     except FieldSyntaxError:
@@ -234,7 +242,10 @@ def _parse_json(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _find_audience_error(parsed: ParsedFields) -> str:
-    """Return a warning if a field that can restrict readers, such as `draft`, is invalid. Else return ""."""
+    """Return a warning if a field that can restrict the audience, such as `draft`, cannot be parsed.
+
+    Return "" if there is no such field.
+    """
     invalid_lines = frozenset(parsed.invalid_lines)
     return next(
         (
@@ -253,7 +264,10 @@ def _may_set_audience(line: str) -> bool:
 
 
 def _look_like_fields(lines: Sequence[str], begin: int, end: int) -> bool:
-    """Tell whether `lines[begin:end]` look like front matter fields, even invalid ones, and not prose."""
+    """Tell whether `lines[begin:end]` look like front matter fields rather than prose.
+
+    The fields need not have valid syntax.
+    """
     index = begin
     while index < end and (not strip_line(lines[index]) or lines[index].lstrip().startswith("#")):
         index += 1

@@ -14,10 +14,10 @@ LANGUAGE_HINT = "a tag such as en or pt-BR"
 
 
 def normalise_language_tag(text: str) -> str:
-    """Normalize a language tag, such as `pt_BR` to `pt-BR`.
+    """Normalise a language tag: `pt_BR` becomes `pt-BR`.
 
     Raises:
-        ValueError: it is not a valid tag (RFC 5646).
+        ValueError: `text` is not a valid tag (RFC 5646).
     """
     tag = text.strip().replace("_", "-")
     if _LANGUAGE_TAG.fullmatch(tag) is None or len(tag) > LANG_BYTES:

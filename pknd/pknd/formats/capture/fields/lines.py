@@ -47,7 +47,7 @@ def find_closing_fence(lines: Sequence[str], opening_index: int) -> int | None:
 def is_field_line(line: str, known_names: Sequence[str]) -> bool:
     """Tell whether a line looks like a `key: value` field.
 
-    Without a space after the colon, as in `draft:true`, the key must be one of the `known_names` field names.
+    If no space follows the colon, as in `draft:true`, the line counts only if its key is in `known_names`.
     """
     match = FIELD_KEY.match(strip_invisible(line))
     return match is not None and (match["space"] is not None or normalise_key(match["key"]) in known_names)

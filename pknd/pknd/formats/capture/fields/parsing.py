@@ -59,10 +59,12 @@ class FieldSyntaxError(Exception):
 
 
 def parse_yaml_fields(block: str, first_line_number: int) -> ParsedFields:
-    """Parse a YAML block into fields. `first_line_number` is the number of its first line in the whole text.
+    """Parse a block of YAML into fields.
+
+    `first_line_number` is the line number at which the block starts in the whole text.
 
     Raises:
-        FieldSyntaxError: it is not a YAML mapping.
+        FieldSyntaxError: the block is not a YAML mapping.
     """
     lines = block.splitlines() if "#" in block else ()
     try:
@@ -121,10 +123,12 @@ def _convert_yaml_node(
 
 
 def parse_toml_fields(block: str, first_line_number: int) -> ParsedFields:
-    """Parse a TOML block into fields. `first_line_number` is the number of its first line in the whole text.
+    """Parse a block of TOML into fields.
+
+    `first_line_number` is the line number at which the block starts in the whole text.
 
     Raises:
-        FieldSyntaxError: it is not valid TOML.
+        FieldSyntaxError: the block is not valid TOML.
     """
     try:
         table = tomllib.loads(block)
@@ -145,10 +149,10 @@ def parse_toml_fields(block: str, first_line_number: int) -> ParsedFields:
 
 
 def parse_json_fields(text: str) -> tuple[ParsedFields, int]:
-    """Parse the JSON object at the start of a text into fields. Also return its end offset.
+    """Parse the JSON object at the start of a text. Return the fields and the offset where the object ends.
 
     Raises:
-        FieldSyntaxError: the text does not start with one.
+        FieldSyntaxError: the text does not start with a JSON object.
     """
     begin = len(text) - len(text.lstrip())
     decoder = json.JSONDecoder(object_pairs_hook=_JsonPairs)

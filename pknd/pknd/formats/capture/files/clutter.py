@@ -8,9 +8,10 @@ from collections.abc import Set as AbstractSet
 from fnmatch import fnmatchcase
 
 MAILBOX_FOLDER = "pkn-mailbox"
-"""Name of a team mailbox's folder, which is never imported.
+"""Name of the folder of a team's mailbox (encrypted files on a shared drive). It is never imported.
 
-Otherwise a followed folder would publish a mailbox's files into that mailbox, without end.
+pkn publishes the changes in a followed folder automatically. If such a folder contained the mailbox, pkn
+would publish the mailbox's files into the same mailbox, endlessly.
 """
 NEVER_IMPORTED_NAMES = frozenset(
     {
@@ -69,7 +70,10 @@ _BUILD_FOLDERS = {
     "_book": ("book.json", "_bookdown.yml", "_quarto.yml"),
     "book": ("book.toml",),
 }
-"""Names of build output folders, each with the project files of which one must be in the parent folder."""
+"""Map from the name of a build output folder to the project files that identify it.
+
+A folder counts as build output only if one of these files is in its parent folder.
+"""
 _LOGSEQ_FOLDERS = {"bak": "old versions", "version-files": "old versions", ".recycle": "trash"}
 
 # CACHEDIR.TAG: the Cache Directory Tagging Specification; Cargo, pytest, restic and others write it.
@@ -105,7 +109,7 @@ _AMBIGUOUS_PACKAGE_SUFFIXES = (
     ".framework",
     ".workflow",
 )
-"""Suffixes of macOS packages that a folder of notes may have too, as "example.app" does."""
+"""Suffixes of macOS packages that can also end the name of an ordinary folder, such as "example.app"."""
 _PACKAGE_ENTRY_NAMES = frozenset(
     {
         *("Contents", "Info.plist", "Wrapper", "Versions", "projectData", "Alternatives"),
@@ -190,7 +194,7 @@ def folder_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | N
 
 
 def contents_clutter_reason(names: AbstractSet[str]) -> str | None:
-    """Return why an import skips a folder, or None. `names` are the files and folders in it."""
+    """Return why a folder with the entries `names` is clutter, such as "a cache", or None if it is not."""
     return next((reason for marker, reason in _MARKER_FILES.items() if marker in names), None)
 
 
@@ -203,7 +207,7 @@ def is_mac_package(name: str, names: AbstractSet[str]) -> bool:
 
 
 def cloud_placeholder_names(name: str) -> tuple[str, ...]:
-    """List the names that a file may have while it is only in the cloud."""
+    """List the names of the placeholders that cloud services leave for a file that is not downloaded."""
     return f".{name}.icloud", *(name + suffix for suffix in _CLOUD_PLACEHOLDER_SUFFIXES)
 
 

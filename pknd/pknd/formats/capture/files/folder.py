@@ -40,7 +40,10 @@ MAX_FOLDER_DEPTH = 64
 
 
 class ExclusionScope(Enum):
-    """Scope in which a skipped path is remembered, so that it stays unpublished if the reason vanishes."""
+    """How much pkn remembers of a skipped path: one file, a folder with its files, or a whole tree.
+
+    A remembered path stays unpublished even if the reason for skipping it disappears later.
+    """
 
     FILE = auto()
     FOLDER = auto()  # With its files, unless they are too many.
@@ -57,8 +60,10 @@ class FoundFile:
     skip_reason: str | None = None  # The reason to skip it.
     is_secret: bool = False  # It is skipped because it contains keys or passwords.
     is_newly_skipped: bool = False  # Releases up to 0.6 took it.
+    """True if the path is skipped now, although releases up to 0.6 imported it."""
     cause: OSError | None = None  # The failed read behind the problem.
     remember_as: ExclusionScope | None = None
+    """How to remember the skipped path so that it stays unpublished. None if the path is not remembered."""
     is_kept_back: bool = False  # It is skipped only because it was kept back before.
 
 
@@ -74,14 +79,14 @@ class KnownFiles(Protocol):
         """Note that the current scan has found `folder`. Called before the folder's files are checked."""
 
     def kept_back_reason(self, folder: str) -> str | None:
-        """Return why a whole folder waits for the user's yes, or None if it does not."""
+        """Return why a whole folder must wait for the user's approval, or None if it need not."""
 
     def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
-        """Tell whether a regular file is unchanged since the earlier scan. Raises OSError."""
+        """Tell whether a regular file is unchanged since the earlier scan. May raise OSError."""
 
 
 def mailbox_import_error(path: Path) -> CaptureError | None:
-    """Return the error that refuses to import a path in a team's mailbox, or None for any other path."""
+    """Return an error if a path lies in a team's mailbox folder, which must not be imported, or else None."""
     if MAILBOX_FOLDER not in Path(os.path.realpath(path)).parts:
         return None
     return CaptureError(
@@ -96,10 +101,13 @@ def walk(
     included_paths: AbstractSet[Path] = frozenset(),
     known_files: KnownFiles | None = None,
 ) -> Iterator[FoundFile]:
-    """List the files to import from the files and folders `roots`. Skipped ones are listed with the reason.
+    """List the files to import from `roots`, which are files and folders.
 
-    Secrets, ignored files and clutter are skipped, unless `include_all` is true or `included_paths` has the
-    path. Files in a folder that are unchanged since the earlier scan `known_files` are not listed at all.
+    Secrets, ignored files and clutter are skipped, unless `include_all` is true or the path is in
+    `included_paths`. A skipped path is still listed, together with the reason.
+
+    `known_files` describes an earlier scan. A folder's files that are unchanged since that scan are not
+    listed at all.
     """
     # A root itself is skipped only if secret or, when there are several roots, clutter.
     seen: set[str] = set()
@@ -177,8 +185,10 @@ class _FolderWalker:
     root: Path
     seen_paths: set[str]
     named_paths: AbstractSet[str]
+    """Paths that the user gave as the roots of the import."""
     include_all: bool
     included_paths: AbstractSet[Path]
+    """Paths that the user asked to import even if they would be skipped."""
     known_files: KnownFiles | None
 
     def scan_folder(
@@ -192,9 +202,10 @@ class _FolderWalker:
     ) -> Iterator[FoundFile]:
         """Yield the files in a folder and all its subfolders. `depth` is the folder's depth below the root.
 
-        If `check_clutter` is true, the folder may be skipped as clutter because of its content.
-        `is_requested` means that the user asked to include it, so ignore rules and clutter checks do not
-        apply.
+        If `check_clutter` is true, the folder is skipped when its entries show that it is clutter.
+
+        `is_requested` means that the user asked to include the folder, so ignore rules and clutter checks do
+        not apply.
         """
         try:
             with os.scandir(folder) as scan:
@@ -311,10 +322,12 @@ class _FolderWalker:
         *,
         is_requested: bool = False,
     ) -> _SkipReason | None:
-        """Return why an import skips a folder, or None if it does not.
+        """Return why an import skips a folder, or None if the folder is not skipped.
 
-        `sibling_names` has the names in the parent folder. `is_requested` means that the user asked to
-        include a folder above this one. Then the folder is skipped only if it holds secrets.
+        `sibling_names` has the names in the parent folder.
+
+        `is_requested` means that the user asked to include one of the folder's ancestors. In that case the
+        folder is skipped only if it holds secrets.
         """
         if self._is_force_included(path):
             return None
@@ -340,13 +353,13 @@ class _FolderWalker:
     def file_skip_reason(
         self, entry: os.DirEntry[str], rules: IgnoreRules, *, is_requested: bool
     ) -> _SkipReason | None:
-        """Return why an import skips a file, or None if it does not. Blocking.
+        """Return why an import skips a file, or None if the file is not skipped. Blocking.
 
-        `is_requested` means that the user asked to include a folder above the file. Then only secrets and
-        cloud files that are not downloaded are skipped.
+        `is_requested` means that the user asked to include a folder above the file. In that case the file is
+        skipped only if it holds a secret, or is a cloud file that is not downloaded.
 
         Raises:
-            OSError: a failed read leaves it open.
+            OSError: the file or an ignore file cannot be read, so the answer is unknown.
         """
         if self._is_force_included(entry.path):
             return None
@@ -387,7 +400,7 @@ def _skip_reason_by_rules(
 
 
 class HiddenFiles:
-    """Lookup that tells whether being hidden is the only reason why an import of `root` skips a file.
+    """Finder of the files below `root` that an import skips only because they are hidden.
 
     An example is `.assets/logo.png`, if it is neither secret nor excluded by an ignore file.
     """
@@ -426,7 +439,8 @@ class HiddenFiles:
     def _inherited_rules(self, folder: Path) -> IgnoreRules | None:
         """Return the `.gitignore` and `.pknignore` rules that a folder inherits from its parent folders.
 
-        Return None if an import would skip the folder even if it were not hidden, as with secrets.
+        Return None if an import skips the folder for a reason other than being hidden, such as holding
+        secrets.
         """
         if folder == self._walker.root:
             return read_parent_rules(str(folder)).for_named_folder(str(folder))
@@ -468,9 +482,10 @@ def _is_at_most_hidden(reason: _SkipReason | None) -> bool:
 
 
 def _skip_reason_by_entries(names: AbstractSet[str], *, check_clutter: bool) -> _SkipReason | None:
-    """Return why an import skips a folder that contains the files `names`, or None if it does not.
+    """Return why an import skips a folder, judging by the `names` of its entries, or else None.
 
-    The names may show that the folder holds secrets or clutter. Clutter counts only with `check_clutter`.
+    The names may show that the folder holds secrets or clutter. Clutter counts only if `check_clutter` is
+    true.
     """
     if (secret := find_secret_by_entries(names)) is not None:
         return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.TREE)
@@ -486,7 +501,7 @@ def _list_siblings(path: Path) -> AbstractSet[str]:
 
 
 def _check_symlink(path: Path, root: Path) -> Iterator[FoundFile]:
-    """Yield an error for a symbolic link that is broken or points outside `root`, and else nothing."""
+    """Yield an error if a symbolic link is broken or points outside `root`. Yield nothing for other links."""
     try:
         target = path.resolve(strict=True)
     except (OSError, RuntimeError):

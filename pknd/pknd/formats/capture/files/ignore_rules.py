@@ -1,8 +1,10 @@
 """Rules of `.gitignore` and `.pknignore` files.
 
-Systems differ in Unicode form, letter case and separators. So the rules are read in several spelling
-variants, and a file stays out if any variant excludes it. Only the first variant, which is git's on Linux,
-can include a file.
+Operating systems differ in how they spell a path: in Unicode form, letter case and separators. So each rule
+is matched in several spelling variants, and a file is excluded if any variant excludes it.
+
+The first variant is the exact spelling, as git on Linux reads it. A `!` rule, which includes a file again,
+counts as an explicit inclusion only in that variant.
 """
 
 from __future__ import annotations
@@ -73,8 +75,10 @@ class IgnoreRules:
     def excluding_file(self, path: str, *, is_folder: bool, exact_only: bool = False) -> str | None:
         """Return the name of the ignore file, such as ".gitignore", that excludes a path.
 
-        Return "" if a `!` rule explicitly includes the path, and None if no rule matches. With `exact_only`,
-        only the first spelling variant counts.
+        Return "" if a `!` rule explicitly includes the path, and None if no rule matches.
+
+        With `exact_only`, a rule must match the path's exact spelling. Without it, differences in Unicode
+        form, letter case and separators are tolerated.
         """
         if not (self.pkn_files or self.git_files):
             return None
@@ -82,7 +86,11 @@ class IgnoreRules:
         return exact_verdict if exact_verdict or exact_only else next(filter(None, verdicts), exact_verdict)
 
     def for_named_folder(self, folder: str) -> IgnoreRules:
-        """Return the rules without the spelling variants that exclude a folder that the user has named."""
+        """Return the rules to use inside a folder that the user has explicitly asked to import.
+
+        Rules are matched in several spelling variants. Each variant that excludes the folder itself is
+        dropped, since it would exclude every file in the folder too.
+        """
         verdicts = list(self._verdicts(folder + "/"))
 
         def drop_excluding_variants(ignore_file: _IgnoreFile) -> _IgnoreFile:
@@ -97,7 +105,11 @@ class IgnoreRules:
         )
 
     def _verdicts(self, path: str) -> Iterator[str | None]:
-        """Yield a verdict for each spelling variant, in the form that `excluding_file` returns."""
+        """Match a path in each spelling variant of the rules, and yield one result for each variant.
+
+        The result is the name of the ignore file that excludes the path, "" if a `!` rule includes the path,
+        or None if no rule matches.
+        """
         files = [
             (ignore_file, _spelling_variants(path[len(ignore_file.base) :]))
             for ignore_file in self.pkn_files + self.git_files
@@ -166,9 +178,10 @@ def _parse_ignore_file(folder: str, name: str, text: str) -> _IgnoreFile:
 
 
 def _spelling_variants(text: str) -> tuple[str, ...]:
-    """Return a text in each spelling variant: unchanged, in NFC, and case-folded.
+    """Return five spellings of a text: unchanged, in NFC, case-folded, and the last two once more.
 
-    The last two variants repeat the two before them. They differ only in the separators of their rules.
+    The repeated spellings are for the variants in which the backslashes of `.pknignore` rules are read as
+    path separators.
     """
     composed = normalize("NFC", text)
     folded = composed.casefold()

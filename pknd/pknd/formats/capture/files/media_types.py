@@ -1,4 +1,7 @@
-"""Detection of a file's media type from its bytes. For text, the suffix decides, such as `.md`."""
+"""Detection of a file's media type from its bytes.
+
+A text file's type comes from its suffix, such as `.md`.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _SHORT_SIGNATURES = (
     (rb"ID3[\2-\4]\0", "audio/mpeg"),
 )
 MP4_SIGNATURE = rb".{4}(?:ftyp|moov|mdat|wide|free|skip)"
-"""Pattern for the start of an MP4 file of any brand, or of a QuickTime file from before brands."""
+"""Pattern for the first bytes of any MP4 file, or of an old QuickTime file that has no `ftyp` header."""
 RECORDING_SIGNATURES = {
     ".mp3": (rb"\xff[\xe2\xe3\xf2\xf3\xfa\xfb]", "audio/mpeg"),
     ".aac": (rb"\xff[\xf0\xf1\xf8\xf9]", "audio/aac"),
@@ -35,7 +38,10 @@ RECORDING_SIGNATURES = {
     **dict.fromkeys((".mp4", ".m4v"), (MP4_SIGNATURE, "video/mp4")),
     **dict.fromkeys((".mts", ".m2ts", ".ts"), (rb"(?:G.{187}){3}|(?:.{4}G.{187}){3}", "video/mp2t")),
 }
-"""Signature and media type, by suffix, of recordings that puremagic misses or mistakes for video."""
+"""Map from the suffix of an audio or video file to the pattern of its first bytes and its media type.
+
+These are the formats that the library puremagic does not recognise, or mistakes for video.
+"""
 _OFFICE_ZIP_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/workbook": ".xlsx"}
 # Control characters that stand in texts: tab, line feed, form feed, carriage return, escape (ISO 2022).
 _TEXT_CONTROL_BYTES = frozenset(b"\t\n\f\r\x1b")
@@ -45,7 +51,7 @@ _MIN_CONFIDENCE = 0.4
 
 
 def is_text(head: bytes, *, is_complete: bool) -> bool:
-    """Tell whether a file's first bytes are UTF-8 text. `is_complete` says that they are the entire file."""
+    """Tell whether a file's first bytes are UTF-8 text. `is_complete` means that `head` is the whole file."""
     if b"\0" in head or _ascii_format_type(head) is not None:
         return False
     try:
@@ -108,10 +114,10 @@ def _detect_zip_type(head: bytes) -> str:
 
 
 def detect_media_type(head: bytes, name: str, *, is_complete: bool) -> str:
-    """Detect a file's media type from its first bytes. `is_complete` says that they are the entire file.
+    """Detect a file's media type from its first bytes. `is_complete` means that `head` is the whole file.
 
     A UTF-8 file without NUL bytes is text, and the suffix of `name` gives its type. Other files are
-    recognised by their signature. An unknown one is `application/octet-stream`.
+    recognised by their signature. A file of unknown format gets `application/octet-stream`.
     """
     if (detected := detect_document_type(head, name)) is not None:
         return detected

@@ -131,7 +131,10 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
 
 
 def _may_have_audience_tag(file: IO[bytes]) -> bool:
-    """Tell whether a file of any size has a hashtag that sets its audience, even inside code."""
+    """Tell whether a file contains a hashtag such as `#private`, which sets who may read the file.
+
+    A hashtag inside code counts too. The file may have any size.
+    """
     file.seek(0)
     window = b""
     while chunk := file.read(MAX_ANALYSED_BYTES):
@@ -147,7 +150,7 @@ def _may_have_audience_tag(file: IO[bytes]) -> bool:
 
 
 def _private_as_precaution(parsed: ParsedContent, reason: str) -> ParsedContent:
-    """Make parsed content private, with a warning, because its audience cannot be told for sure."""
+    """Return a private copy of parsed content, with a warning, for a file whose audience is uncertain."""
     return with_readers(parsed, determine_audience((), parse_error=reason))
 
 
@@ -274,7 +277,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
 
 
 def _decode_non_utf8(data: bytes) -> tuple[str, str] | None:
-    """Decode text in an encoding other than UTF-8. Return the text and a warning, or else None."""
+    """Decode text in an encoding other than UTF-8. Return the text and a warning, or None on failure."""
     return None if has_ascii_format_signature(data) else decode_non_utf8(data)
 
 

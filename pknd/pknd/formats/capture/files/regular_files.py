@@ -20,10 +20,10 @@ class NotRegularFile(OSError):
 
 
 def open_regular(path: Path | str) -> BinaryIO:
-    """Open a file for reading, and refuse anything but a regular file. A plain `open` would block on a pipe.
+    """Open a regular file for reading, and refuse anything else. A plain `open` would block on a pipe.
 
     Raises:
-        OSError: it cannot be opened, or is `NotRegularFile`.
+        OSError: the file cannot be opened. The subclass `NotRegularFile` is for a folder, pipe or device.
     """
     descriptor = system.open_descriptor(path)
     mode = os.fstat(descriptor).st_mode
@@ -37,7 +37,7 @@ def open_regular(path: Path | str) -> BinaryIO:
 
 
 def refuse_database(path: Path) -> None:
-    """Raise CaptureError for a database of pkn or a symbolic link to one, without opening it."""
+    """Raise CaptureError if a path is pkn's database, or a symbolic link to it. The file is not opened."""
     real_path = Path(os.path.realpath(path)) if os.path.islink(path) else path  # noqa: PTH114 - this one never raises
     if real_path.name.lower() in _DATABASE_FILE_NAMES and real_path.with_name("keys").is_dir():
         raise CaptureError(

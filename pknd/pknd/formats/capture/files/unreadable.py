@@ -1,7 +1,8 @@
 """Handling of files that cannot be read.
 
-A missing file restricts nothing. An unreadable one might restrict the readers of other files, so their import
-waits for it.
+Some files, such as a `.gitignore`, restrict who may read other files. If such a file is missing, there is no
+restriction. If it exists but cannot be read, the restrictions are unknown, so the import of the other files
+is postponed.
 """
 
 from __future__ import annotations
@@ -20,9 +21,9 @@ _MISSING_FILE_ERRNOS = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
 
 
 class suppress_missing:  # noqa: N801 - as `suppress`
-    """Context manager that skips the rest of its block if the file is missing or not a regular file.
+    """Context manager that suppresses the error for a path that is missing or is not a regular file.
 
-    Any other OSError is raised, and names the file.
+    Any other OSError is raised. If that error has no file name, it gets the given path.
     """
 
     def __init__(self, path: Path | str) -> None:
@@ -46,7 +47,7 @@ def file_exists(path: Path | str) -> bool:
 
 
 def check_downloaded(path: Path | str) -> None:
-    """Raise OSError if a file is not downloaded, and only a cloud service's placeholder exists."""
+    """Raise OSError if a file is missing from the disk and a cloud service's placeholder stands in for it."""
     name = os.path.split(path)[1]
     folder = str(path).removesuffix(name)
     if any(
@@ -72,7 +73,10 @@ def read_error(path: Path | str, reason: str) -> OSError:
 
 
 def find_read_error(error: Exception, path: Path) -> OSError | None:
-    """Return the OSError that is or caused `error`, or None. Its file name defaults to `path`."""
+    """Return `error` if it is an OSError, or else the OSError that caused it, or else None.
+
+    If the OSError has no file name, it gets `path`.
+    """
     cause = error if isinstance(error, OSError) else error.__cause__
     if not isinstance(cause, OSError):
         return None
@@ -81,7 +85,10 @@ def find_read_error(error: Exception, path: Path) -> OSError | None:
 
 
 def unreadable_error(path: Path, error: OSError) -> CaptureError:
-    """Build the error for a file that is unreadable, or that waits for the unreadable file in `error`."""
+    """Build the error for a file `path` that cannot be imported because a read failed.
+
+    `error` may be about `path` itself, or about another file that could restrict who may read `path`.
+    """
     name, failed_name = (
         os.fsencode(file).decode(errors="replace") for file in (path, error.filename or path)
     )

@@ -58,6 +58,7 @@ class ExportManifest:
 
     files: Mapping[str, ManifestEntry] = field(default_factory=dict)
     folders: tuple[str, ...] = ()  # set only for the top folder
+    """Subfolders of the export. Only the manifest in the top folder lists them."""
 
 
 _DAMAGED_MANIFEST = ExportManifest()
@@ -104,7 +105,7 @@ def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Restore the metadata that `pkn export` saved for a file in `.pkn-export.json`. Blocking.
 
     Raises:
-        OSError: the manifest is unreadable, and the file itself names no readers.
+        OSError: the manifest is unreadable, and the file itself does not say who may read it.
     """
     # Few folders have a manifest, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + MANIFEST_NAME, os.F_OK):
@@ -125,7 +126,7 @@ def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:
 
 
 def with_exported_fields(parsed: ParsedContent, fields: ExportedFields) -> ParsedContent:
-    """Return a copy of a parsed file with its exported fields, except for the audience."""
+    """Return a copy of a parsed file with the metadata from an export manifest. The audience is unchanged."""
     return replace(
         parsed,
         kind=ItemKind(fields.kind) if fields.kind in frozenset(ItemKind) else parsed.kind,

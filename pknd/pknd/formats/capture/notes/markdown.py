@@ -22,8 +22,10 @@ def capture_markdown(
 ) -> ParsedContent:
     """Parse Markdown and its front matter into the content of an item.
 
-    Front matter fields that pkn does not know are dropped. `is_typed` means that the user typed the text, so
-    no file keeps a copy. The result then has a warning that quotes the dropped fields.
+    Front matter fields that pkn does not know are dropped.
+
+    `is_typed` means that the user typed the text into pkn, so there is no source file that still has the
+    dropped fields. In that case the result has a warning that quotes those fields.
     """
     front_matter = read_front_matter(text)
     body = front_matter.body

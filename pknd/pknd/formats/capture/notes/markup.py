@@ -46,7 +46,10 @@ _RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
 def parse_markup_header(syntax: str, front_matter: FrontMatter) -> tuple[FrontMatter, str]:
-    """Parse the header of an Org, AsciiDoc or reST text. Return all the text's fields and its title."""
+    """Parse the header of an Org, AsciiDoc or reStructuredText text.
+
+    Return `front_matter` with the header's fields added, and the text's title.
+    """
     parse_header = _HEADER_PARSERS.get(syntax)
     if parse_header is None:
         return front_matter, ""

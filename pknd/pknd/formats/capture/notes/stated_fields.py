@@ -44,6 +44,7 @@ class StatedMetadata:
     tags: tuple[str, ...]
     lang: str | None
     dated: int | None
+    """Date that the text states, in ms since 1970."""
     url: str | None
     aliases: tuple[str, ...]
     readers: StatedAudience
@@ -69,7 +70,8 @@ def extract_metadata(
 ) -> StatedMetadata:
     """Extract title, tags, date, audience and other metadata from a text's front matter and hashtags.
 
-    `possible_tags` only count for the audience.
+    `possible_tags` are doubtful hashtags, such as a `#private` in a hidden comment. They can restrict the
+    audience, but do not become tags.
     """
     entries = front_matter.entries
     if not (
@@ -107,7 +109,7 @@ def extract_metadata(
 def _field_strings(
     fields_by_name: dict[str, list[Field]], names: Iterable[str]
 ) -> Iterator[tuple[Field, str]]:
-    """Yield (field, value) for each string in the front matter fields called `names`, in that order."""
+    """Yield (field, string) for each string in the front matter fields called `names`, ordered as `names`."""
     for name in names:
         for entry in fields_by_name.get(name, ()):
             for text in flatten_strings(entry.value):

@@ -35,7 +35,10 @@ def tags_in_field(name: str, value: Value) -> Iterator[str]:
 
 
 def split_tags(text: str, *, is_single: bool = False) -> Iterator[str]:
-    """Split a string such as `a, b` or `#a #b` into tags. `a b` is two tags, or one if `is_single`."""
+    """Split a string such as `a, b` or `#a #b` into tags.
+
+    Words separated only by spaces, as in `a b`, are separate tags. With `is_single` they form one tag.
+    """
     text = _WIKI_LINK_TAG.sub(lambda link: "-".join(link[1].split()), text).strip()
     if text.startswith("["):
         text = text.strip("[]")

@@ -17,7 +17,10 @@ _CODE_BLOCK_KINDS = (StretchKind.FENCED, StretchKind.UNCLOSED, StretchKind.INDEN
 
 
 def derive_title(text: str) -> str:
-    """Derive a title from a text's first line of prose, or else from its first code or picture."""
+    """Derive a title from a text's first line of prose.
+
+    If the text has no prose, use its first line of code or a picture's alt text.
+    """
     return _truncate_title(
         first_prose_line(text) or first_line(plain_markdown(without_comments(text))) or _UNTITLED
     )
@@ -31,7 +34,10 @@ def first_prose_line(text: str) -> str:
 
 
 def is_derived_title(title: str, text: str) -> bool:
-    """Tell whether `title` is one that pkn derives from `text`, now or in releases up to 0.7."""
+    """Tell whether `title` is a title that pkn would derive automatically from `text`.
+
+    Both the current rules and those of releases up to 0.7 count.
+    """
     visible_text = without_comments(text)
     raw_line_title = _truncate_title(first_line(visible_text, strip="#") or _UNTITLED)
     browser_title = first_line(plain_prose(visible_text)) or first_line(plain_markdown(visible_text))
@@ -40,9 +46,10 @@ def is_derived_title(title: str, text: str) -> bool:
 
 
 def update_derived_title(title: str, text: str) -> str:
-    """Return the automatic title for a text that was edited. `title` is the one before the edit.
+    """Return the automatic title for a text that was edited. `title` is the title before the edit.
 
-    A heading that has only moved down stays the title.
+    If the text no longer begins with a top-level heading but has `title` as one further down, the title stays
+    the same.
     """
     visible_text = without_comments(text)
     return title_heading(visible_text) or (title if _has_heading(visible_text, title) else derive_title(text))

@@ -21,8 +21,10 @@ _MAX_QUOTED_CHARS = 2000
 def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = None) -> tuple[str, ...]:
     """Return a warning that quotes the front matter lines that pkn discards, so the user can restore them.
 
-    By default these are the lines that pkn has no use for. With `overridden=["title"]`, quote only the lines
-    that set the title, because the caller uses another title.
+    By default, the warning quotes the lines that pkn has no use for.
+
+    `overridden` names metadata that the caller replaces with its own values, such as `["title"]`. If it is
+    given, the warning quotes only the lines that set this metadata.
     """
     front_matter = read_front_matter(text)
     if front_matter.body == text or front_matter.is_exported:
@@ -48,7 +50,10 @@ def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = No
 
 
 def _attributes_set_by(field: Field) -> set[str]:
-    """Return the names of the metadata attributes that a field sets. An audience or a warning is "other"."""
+    """Return the names of the metadata attributes, such as "title", that a front matter field sets.
+
+    The result includes "other" if the field affects the audience or causes a warning.
+    """
     metadata = extract_metadata(FrontMatter([field], ""))
     defaults = extract_metadata(FrontMatter([], ""))
     attributes = {name for name in _METADATA_ATTRIBUTES if getattr(metadata, name) != getattr(defaults, name)}

@@ -123,7 +123,10 @@ _MINISIGN_HEADER = re.compile(r"untrusted comment: .*secret key")
 
 
 def _find_secret_in_note(head: bytes, read_all: Callable[[], bytes]) -> str | None:
-    """Return the kind of secret, such as "a private key", if a text file holds little else, or None."""
+    """Return the kind of secret, such as "a private key", if a text file is little more than that secret.
+
+    Return None for any other text.
+    """
     text = _decode_text(head)
     if "PRIVATE KEY" in text or "SECRET-KEY-" in text:
         text = _decode_text(read_all())
@@ -241,7 +244,10 @@ _JSON_SECRET_RULES = (
     ),
     ((r'"kty"\s*:', r'"d"\s*:\s*"[\w-]{20,}"'), PRIVATE_KEY),
 )
-"""Pairs of (patterns, kind of secret). All patterns must match the JSON. Each must scan only a short way."""
+"""Rules for secrets in JSON, as pairs of (patterns, kind of secret).
+
+A rule applies if all its patterns match. To keep the search fast, no pattern may look far ahead.
+"""
 _JSON_PATTERNS = tuple(
     (tuple(re.compile(pattern, re.IGNORECASE) for pattern in patterns), reason)
     for patterns, reason in _JSON_SECRET_RULES
@@ -271,10 +277,12 @@ _MIN_VALUE_CHARS = 4
 
 
 def _find_secret_in_settings(text: str, *, is_truncated: bool, separators: str) -> str | None:
-    """Return "passwords or tokens" if `text` is a configuration file that contains one, or else None.
+    """Return the label "passwords or tokens" if `text` is a configuration file with a password or token.
 
-    `separators` may stand between a name and its value, such as "=:". `is_truncated` means that the last line
-    may be incomplete, so it is ignored.
+    Return None for any other text.
+
+    `separators` has the characters that may stand between a setting's name and its value, such as "=:".
+    `is_truncated` means that the last line may be incomplete, so that line is ignored.
     """
     if _NPM_CREDENTIAL.search(text):
         return CREDENTIALS

@@ -103,7 +103,10 @@ def find_secret_in_data(name: str, data: bytes) -> str | None:
 
 
 def _find_secret_by_reading(path: str, name: str) -> str | None:
-    """Name the kind of secret in a file, such as "a wallet", if any. Mostly reads its start. Blocking."""
+    """Return the kind of secret in a file's content, such as "a wallet", or None. Blocking.
+
+    For most files, only the first bytes are read.
+    """
     descriptor = system.open_descriptor(path)
     try:
         head = os.read(descriptor, HEAD_BYTES)

@@ -1,6 +1,7 @@
-"""Translation of a wiki's callouts, tabs, classes and sized pictures into the Markdown that pkn writes.
+"""Translation of wiki dialects into the Markdown that pkn writes.
 
-The renderer still reads these dialects, for personal notes and for pages that were stored with them.
+The dialects differ in their callouts, tabs, CSS classes and picture sizes. pkn's renderer still understands
+them, since personal notes and pages stored earlier may use them.
 """
 
 from __future__ import annotations
@@ -44,14 +45,18 @@ _FIGURE = re.compile(
 )
 _HEADING_WITHOUT_SPACE = re.compile(r"^#{1,6}(?=[^\W\d]|\*\*)", re.MULTILINE)
 _MAX_DEPTH = 8
-"""Limit on nested blocks. Deeper ones stay as written, since each level reads its lines again."""
+"""Limit on the nesting of blocks, since each level of nesting reads its lines again.
+
+Blocks that are nested more deeply are not converted.
+"""
 
 
 def convert_dialect(text: str, page: SourcePage) -> str:
-    """Convert a page's callouts, tabs, classes and sized pictures to pkn's Markdown.
+    """Convert a page's callouts, tabs, CSS classes and pictures with a size to pkn's Markdown.
 
-    Code and hidden comments must be masked already. The text stays unchanged if the conversion would alter
-    what its comments hide.
+    Call `page.mask_code_and_comments` first, so that code and hidden comments stay unchanged.
+
+    If the conversion would change which words lie inside hidden comments, the text is returned unchanged.
     """
     converted = "\n".join(_convert_blocks(text.split("\n"), 0))
     if page.site.generator is Generator.WIKI_JS:
@@ -141,7 +146,10 @@ def _match_closing_lines(lines: Sequence[str]) -> dict[int, int]:
 
 
 def _convert_enclosed_block(opening: str, rest: Sequence[str], level: int) -> str:
-    """Convert a `:::` or `{% hint %}` block. `rest` has its lines after `opening`, with the closing line."""
+    """Convert a `:::` or `{% hint %}` block to pkn's Markdown.
+
+    `opening` is the block's first line. `rest` has all its other lines, including the closing line.
+    """
     if colons := COLON_CALLOUT.fullmatch(opening):
         if colons[1] == "mermaid":
             return format_code_block(dedent("\n".join(rest[:-1])), "mermaid")
@@ -177,7 +185,10 @@ def _convert_block_body(lines: Sequence[str], level: int) -> str:
 
 
 def _outdent(line: str, width: int) -> str:
-    """Remove `width` columns of a line's indentation. Later tabs stay, since they may belong to code."""
+    """Remove `width` columns of a line's indentation.
+
+    Tab characters after those columns stay, since they may belong to code.
+    """
     index = column = 0
     while column < width and index < len(line):
         column += 4 - column % 4 if line[index] == "\t" else 1

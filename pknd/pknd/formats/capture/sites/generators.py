@@ -52,15 +52,14 @@ class Generator(Enum):
 
 @value_class
 class SiteLayout:
-    """Folder layout and settings of a wiki or documentation site that is being imported.
-
-    `docs_folder` has the pages. `navigation_file` lists them, as `mkdocs.yml` does.
-    """
+    """Folder layout and settings of a wiki or documentation site that is being imported."""
 
     generator: Generator
     top_folder: Path
     docs_folder: Path
+    """Folder that contains the site's pages."""
     navigation_file: Path | None = None
+    """File that defines the site's menu of pages, such as `mkdocs.yml`."""
     address: str = ""  # The site's web address, if its files state it.
     redirects: Mapping[str, Value] = field(default_factory=dict)
     exclude_patterns: tuple[
@@ -68,6 +67,7 @@ class SiteLayout:
     ] = ()  # Patterns as in `.gitignore`, of pages that the site does not show.
     uses_file_name_titles: bool = False  # The wiki shows a file's name as the title of its page.
     is_azure: bool = False
+    """True for a wiki of Azure DevOps."""
     was_plain_folder: bool = False  # Release 0.4 took it for a plain folder.
 
 
@@ -228,7 +228,10 @@ def _detect_wiki(folder: Path, names: AbstractSet[str], *, guess_from_names: boo
 
 
 def _is_outermost_order_folder(folder: Path, names: AbstractSet[str]) -> bool:
-    """Tell whether a folder is the outermost one whose `.order` lists pages."""
+    """Tell whether a folder has an `.order` file that lists pages, while its parent has no `.order` file.
+
+    Wikis of Azure DevOps use such files to order their pages.
+    """
     is_listed = any(f"{name}.md" in names for name in read_site_file(folder / ".order").split())
     return is_listed and first_existing_path(folder.parent, [".order"]) is None
 
@@ -238,7 +241,10 @@ def _first_listed_path(folder: Path, names: AbstractSet[str], *candidates: str) 
 
 
 def _join_within(top_folder: Path, relative: str) -> Path:
-    """Join `top_folder` and a path from a site's settings. Return `top_folder` if that lies outside it."""
+    """Join `top_folder` and a relative path from a site's settings.
+
+    If the joined path would lie outside `top_folder`, return `top_folder` itself.
+    """
     return path if (path := join_normalised(top_folder, relative)).is_relative_to(top_folder) else top_folder
 
 

@@ -1,4 +1,7 @@
-"""Rewriting of links that depend on a site's generator or its former URL into plain relative links."""
+"""Rewriting of an imported site's links into plain relative links.
+
+The original links may work only with the site's generator, or may point to the site's former URL.
+"""
 
 from __future__ import annotations
 
@@ -104,9 +107,10 @@ def rewrite_site_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
 
 
 def _complete_link(match: re.Match[str], page: SourcePage, is_myst: bool) -> str:
-    """Complete a MyST or GitBook link: `[](setup.md)` gets that page's title as its text.
+    """Complete a MyST or GitBook link: an empty link such as `[](setup.md)` gets the title of its target.
 
-    In MyST the target may also be a label, which is replaced by a link to the labelled place.
+    In MyST the target may also be a label (a named anchor). The link then points to where the label is
+    defined.
     """
     link_text = "" if match[3] else match[1]
     target = unquote(match[2])
@@ -128,7 +132,10 @@ def _convert_bare_url(match: re.Match[str], page: SourcePage) -> str:
 
 
 def _resolve_target(href: str, page: SourcePage) -> Path | None:
-    """Find the site's file that a link such as `/docs/setup` means. None means: leave the link as it is."""
+    """Find the site's file that a link such as `/docs/setup` points to.
+
+    Return None if the link should stay as it is.
+    """
     site, name = page.site, unquote(re.split(r"[?#]", href)[0])
     if strip_scheme(href) != href:
         if (route := site.route_of_url(href)) is None:

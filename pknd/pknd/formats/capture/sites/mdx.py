@@ -65,7 +65,10 @@ def has_mdx(text: str) -> bool:
 
 
 def unwrap_mdx_blocks(text: str) -> str:
-    """Replace each `mdx-code-block` code fence with its content, which is MDX hidden from code formatters."""
+    """Replace each fenced block of the language `mdx-code-block` with its content.
+
+    Such a block is not a code sample. Authors wrap MDX in it so that code formatters leave the MDX alone.
+    """
     if _WRAPPER_FENCE_LANGUAGE not in text:
         return text
     lines = text.split("\n")
@@ -160,7 +163,10 @@ def _find_tab_attributes(
 
 
 def _indent_like_tag(markdown: str, output_parts: list[str]) -> str:
-    """Indent `markdown` as deeply as the JSX tag that it replaces. `output_parts` end before that tag."""
+    """Indent `markdown` as deeply as the JSX tag that it replaces.
+
+    `output_parts` are the pieces of converted text that come before the tag.
+    """
     margin = output_parts[-1].rpartition("\n")[2]
     first_line, newline, rest = markdown.partition("\n")
     return first_line + newline + (rest if margin.strip() else indent(rest, margin))

@@ -75,7 +75,7 @@ _MYST_SYNTAX = re.compile(
 _DIRECTIVE = re.compile(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
 _OPTION = re.compile(r":([\w-]+):(?: +(.*))?")
 _ROLE = re.compile(rf"{ROLE_PATTERN}(\0[0-9]+\0)")
-"""Pattern for a role's name and the placeholder of its masked content."""
+"""Pattern for a MyST role such as {ref}`intro`, after its quoted part was swapped for a placeholder."""
 _LABEL_LINES = re.compile(r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE)
 _COMMENT = re.compile(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
 _BLOCK_BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
@@ -100,8 +100,8 @@ def has_myst(text: str) -> bool:
 def convert_directives(text: str, page: SourcePage, level: int = 0) -> str:
     """Convert MyST directives, such as `:::{note}`, to plain Markdown. `level` is the nesting depth.
 
-    A directive may look like a fenced code block, so call this before `page.mask_code_and_comments` hides
-    those.
+    Call this before `page.mask_code_and_comments`. A directive may look like a fenced code block, and that
+    method would hide it.
     """
     lines = text.split("\n")
     output = []
@@ -168,7 +168,7 @@ def convert_roles(text: str, page: SourcePage) -> str:
 
 
 def link_to_label(label: str, link_text: str, page: SourcePage) -> str | None:
-    """Build a Markdown link with the text `link_text` to a MyST label. Return None if no page defines it."""
+    """Build a Markdown link to a MyST label (a named anchor). Return None if no page defines the label."""
     if (site_label := page.site.labels.get(label.lower())) is None:
         return None
     heading = site_label.heading if page.site.may_quote(site_label.page) else ""
@@ -198,7 +198,7 @@ def _split_options(lines: Sequence[str]) -> tuple[dict[str, str], str]:
 def _convert_directive(
     name: str, argument: str, options: Mapping[str, str], body: str, page: SourcePage, level: int
 ) -> str:
-    """Convert one MyST directive to Markdown. `argument` is its argument, the text after `{name}`."""
+    """Convert one MyST directive to Markdown. `argument` is the text after `{name}` on the opening line."""
     if (converted := _convert_verbatim(name, argument, options, body, page)) is not None:
         return converted
     body = convert_directives(body, page, level).strip("\n")
@@ -237,7 +237,10 @@ def _convert_directive(
 def _convert_verbatim(
     name: str, argument: str, options: Mapping[str, str], body: str, page: SourcePage
 ) -> str | None:
-    """Convert a directive whose body is not Markdown, such as code or math. Return None for any other."""
+    """Convert a directive whose body is not Markdown, such as code or math.
+
+    Return None for any other directive.
+    """
     if name in _CODE_DIRECTIVES or name == "mermaid":
         return format_bold_label(options.get("caption", "")) + format_code_block(
             body, "mermaid" if name == "mermaid" else argument

@@ -54,11 +54,15 @@ _MAX_LABEL_CHARS = 60
 """Maximum length of a section title in a sidebar. A longer line is treated as prose."""
 _MAX_DEPTH = 40
 _MAX_STEPS = 200_000
-"""Work limit for reading a navigation, since YAML aliases can repeat a list any number of times."""
+"""Work limit for reading a site's menu, since YAML aliases can repeat a list any number of times."""
 
 
 class MenuEntry(NamedTuple):
-    """A page or section title in a site's menu. It contains the following entries of greater `depth`."""
+    """A page or a section title in a site's menu.
+
+    The menu is a flat list. An entry's children are the entries directly after it that have a greater
+    `depth`.
+    """
 
     depth: int
     label: str
@@ -70,7 +74,10 @@ def read_navigation(site: Site) -> list[MenuEntry]:
 
 
 def toctree_pages(site: Site, page: Path, line: str) -> list[Path]:
-    """Find the pages that one `line` of the Sphinx toctree in `page` names, such as `intro` or `guide/*`."""
+    """Find the pages that one line of a Sphinx toctree names, such as `intro` or `guide/*`.
+
+    `page` is the file that contains the toctree.
+    """
     name = titled_match[2] if (titled_match := TITLED_TARGET.fullmatch(line)) else line
     if "*" not in name:
         return list(filter(None, [site.find_menu_page(name, page.parent)]))
@@ -132,7 +139,10 @@ class _MenuReader:
             yield MenuEntry(depth, label, page)
 
     def _read_sidebar(self, file: Path) -> Iterator[MenuEntry]:
-        """Read a wiki's sidebar, which is free Markdown or HTML. A line without a link names a section."""
+        """Yield menu entries for a wiki's sidebar, which may be any Markdown or HTML.
+
+        A line without a link is the title of a section.
+        """
         may_quote = PageHeader(file).title is not None
         for line in without_comments(read_front_matter(read_site_file(file)).body).expandtabs(4).split("\n"):
             start = _LINE_START.match(line)

@@ -23,7 +23,10 @@ _TOOL_FILE = re.compile(
     r"(?i:build|deploy|lint|gulpfile|gruntfile|noxfile)\.(?:[cm]?[jt]s|sh|py|rb|bat|ps1)|tox\.ini"
     r"|(?:Make|Brew|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
 )
-"""Names of tools at the top of a repository. Elsewhere they may be a guide's examples."""
+"""Pattern for the names of build and deployment scripts, such as `Makefile` or `deploy.sh`.
+
+They count as tools only in a repository's top folder. In other folders they may be examples in a guide.
+"""
 _REPOSITORY_MARKERS = (
     ".git",
     ".github",
@@ -52,7 +55,7 @@ _THEME_FOLDERS_BY_MARKERS = {
     ("_config.yml", "_layouts", "_sass"): ("_layouts", "_includes", "_sass", "_plugins", "_site"),
     ("hugo.toml", "hugo.yaml", "archetypes/default.md"): ("layouts", "themes", "archetypes"),
 }
-"""Map from the files that mark a site's root to the theme folders in that root."""
+"""Map from the files that identify a site's root folder to the names of the theme folders inside it."""
 _SITE_ASSET_PATH = re.compile(
     r"(?:404|search)\.html|(?:redirects|search|manifest)\.json|(?:feed|sitemap)\.xml|robots\.txt"
     r"|admin/(?:index\.html|config\.yml)|scripts?/[^.]+|(?:.*/)?favicon.*(?<!\.md)"
@@ -63,8 +66,10 @@ _SITE_ASSET_PATH = re.compile(
 def is_scaffolding(path: Path, layout: SiteLayout, *, as_pages: bool) -> bool:
     """Tell whether a file only serves to build a site, like a `Makefile` or a theme.
 
-    An import skips such a file unless a page links to it. `as_pages` means that the import creates wiki
-    pages. Otherwise only a known site's build files, and a wiki's sidebar, header and footer count.
+    An import skips such a file unless a page links to it.
+
+    `as_pages` means that the import creates wiki pages. Without `as_pages`, only two kinds of file count: the
+    build files of a recognised site, and the sidebar, header and footer of a wiki.
     """
     name = path.name
     suffix = path.suffix.lower()
@@ -102,7 +107,10 @@ def is_scaffolding(path: Path, layout: SiteLayout, *, as_pages: bool) -> bool:
 
 
 def _is_theme_file(path: Path, layout: SiteLayout) -> bool:
-    """Tell whether a file belongs to the theme of a site whose root is any folder above it."""
+    """Tell whether a file belongs to a site's theme.
+
+    Each folder above the file is tried as the site's root.
+    """
     parts = path.parts[len(layout.top_folder.parts) :]
     for depth, name in enumerate(parts):
         is_asset = _SITE_ASSET_PATH.fullmatch("/".join(parts[depth:]))
@@ -117,7 +125,10 @@ def _is_theme_file(path: Path, layout: SiteLayout) -> bool:
 
 
 def _is_repository_root(folder: Path, layout: SiteLayout) -> bool:
-    """Tell whether a folder is the top of the imported repository. A project below it may be an example."""
+    """Tell whether a folder is the top folder of the imported repository.
+
+    A project in a subfolder does not count, since it may be an example.
+    """
     # A zip file or a drag and drop wraps the repository in one more folder.
     is_top = folder == layout.top_folder or (
         folder.parent == layout.top_folder and len(list_folder_names(layout.top_folder)) == 1
@@ -128,7 +139,8 @@ def _is_repository_root(folder: Path, layout: SiteLayout) -> bool:
 def _is_tool_file(path: Path, layout: SiteLayout) -> bool:
     """Tell whether a file is a repository's build tool or script.
 
-    Its name shows that, or a `package.json` beside it or one folder up that runs it.
+    A file counts if it has a typical name, such as `Makefile`. A script also counts if a `package.json` runs
+    it, from the same folder or from the parent folder.
     """
     if _TOOL_FILE.fullmatch(path.name) and _is_repository_root(path.parent, layout):
         return True

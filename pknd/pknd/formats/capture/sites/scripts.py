@@ -19,7 +19,8 @@ _MAX_DEPTH = 40
 def parse_exported_value(source: str) -> Value:
     """Parse the data that a JavaScript file exports, as in `module.exports = {docs: ["intro"]}`.
 
-    Without an export, use the last object that the file assigns. Function calls are not run, and give None.
+    If the file exports nothing, return the last object that it assigns to a variable. Function calls are not
+    run, and their value is None.
     """
     return _ScriptParser(source).parse_export()
 

@@ -36,7 +36,10 @@ _LABEL_DEFINITION = re.compile(
 _GITHUB_WIKI = re.compile(r"github\.com/([^/]+/[^/]+)/wiki")
 _WEB_PREFIX = re.compile(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
 _MAX_SAME_NAME_PAGES = 50
-"""Limit on pages with the same file name. Above it, a link must match exactly, not just by file name."""
+"""Limit on the candidates when a link is resolved by file name alone.
+
+If more pages have the same file name, a link to one of them must give the exact path.
+"""
 
 
 class SiteLabel(NamedTuple):
@@ -75,9 +78,10 @@ class Site:
 
     @cached_property
     def legacy_view(self) -> Site:
-        """The site as release 0.4 read it.
+        """The site as pkn 0.4 interpreted it, for converting a page exactly as that release did.
 
-        That release stored digests of the converted pages, and none of the source files.
+        This is needed because 0.4 stored only digests of the converted pages, and no digests of the source
+        files.
         """
         layout = replace(self.layout, uses_file_name_titles=False, is_azure=False)
         if layout.was_plain_folder:
@@ -88,7 +92,7 @@ class Site:
 
     @cached_property
     def files(self) -> frozenset[Path]:
-        """The site's files that an import reads, without the ignored and unreadable ones."""
+        """The site's files that an import reads. Ignored and unreadable files are left out."""
         top = self.layout.top_folder
         if not top.is_relative_to(self.root):
             top = self.docs_folder if self.root.is_relative_to(self.docs_folder) else self.root
@@ -128,16 +132,20 @@ class Site:
         return bool(rules_apply and self._exclusions.excluding_file(str(page), is_folder=False))
 
     def link_title(self, path: Path) -> str:
-        """Return a link text for `path`: its title. A private, untitled or wiki page gets its file name."""
+        """Return the text for a link to the file `path`, which is usually the page's title.
+
+        The file name is used instead for a private page, a page without a title, and any page of a wiki.
+        """
         page = self.pages.get(path) if self.may_quote(path) else None
         if page is not None and page.title and self.generator is not Generator.WIKI:
             return page.title
         return file_name_as_title(path) if path in self.pages else path.name
 
     def may_quote(self, path: Path) -> bool:
-        """Tell whether other pages may show a page's title or headings.
+        """Tell whether other pages may show the title or headings of the page `path`.
 
-        The page must be part of the import, not excluded by the site, and without a restricted audience.
+        The page must be part of the import. The site's settings must not exclude it, and it must not have a
+        restricted audience.
         """
         is_published = path.is_relative_to(self.root) and path in self.pages and not self.excludes(path)
         return is_published and self.pages[path].title is not None
@@ -185,7 +193,7 @@ class Site:
 
     @cached_property
     def path_parts(self) -> frozenset[str]:
-        """The names of all pages' files and folders."""
+        """All file and folder names that occur in the paths of the site's pages."""
         return frozenset(part for path in self.pages for part in path.parts)
 
     def find_by_route(self, route: str) -> Path | None:

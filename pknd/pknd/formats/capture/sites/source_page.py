@@ -33,29 +33,36 @@ _SITE_TAG_PREFIXES = ("<", "{%", "{{<", "{{%", "///", ":::")
 _SITE_BLOCK = re.compile(
     r"\n(?:[ \t>\ufeff]*+<|\{%|\{\{[<%]|///|:::|(?=[ >]{4}|[ >]*\t)[ \t>*+\d.)-]*+(?:```|~~~|:::|\$\$))"
 )
-"""Pattern for a tag, or for a code fence whose indentation may hide it from the renderer."""
+"""Pattern for lines on which a site generator and pkn's renderer may disagree about what is code.
+
+Such a line starts with an HTML or template tag, or is a code fence so deeply indented that the renderer may
+not see a fence.
+"""
 _UNINDENTED_LINE = re.compile(r"(?m)^\S")
 _MASK_PLACEHOLDER = re.compile("\0(-?[0-9]+)\0")
-"""Pattern for masked text's placeholders. The `-N` form is a blank code line, indented like its fence."""
+"""Pattern for the numbered placeholders that `SourcePage.mask` puts in place of protected text.
+
+A negative number stands for a blank line in a code block. That placeholder is indented like the block's
+fence.
+"""
 _MARKDOWN_SPECIAL_CHARS = re.compile(r"([\\\[\]*_<`|])")
 
 
 @dataclass(slots=True)
 class SourcePage:
-    """One page of an imported site, with the state of its conversion to plain Markdown.
-
-    `include` resolves an include directive: it returns the named file's converted text, or None on failure.
-    """
+    """One page of an imported site, with the state of its conversion to plain Markdown."""
 
     site: Site
     path: Path
     include: Callable[[str], str | None]
+    """Function that resolves an include directive. It returns the named file's converted text, or None."""
     omissions: list[tuple[OmissionKind, str]] = field(default_factory=list)
     comments: list[str] = field(default_factory=list)
+    """Template comments that the conversion has removed."""
     _masked_texts: list[str] = field(default_factory=list)
 
     def format_link(self, target: Path, link_text: str = "", fragment: str = "") -> str:
-        """Return a Markdown link to a site file. The link text `link_text` defaults to the file's title."""
+        """Return a Markdown link to the site's file `target`. `link_text` defaults to that file's title."""
         href = "" if target == self.path and fragment else relative_href(target, self.path)
         label = link_text or escape_markdown(self.site.link_title(target))
         return f"[{label}]({href}{fragment and '#'}{fragment})"
@@ -123,7 +130,7 @@ class SourcePage:
         return replace_between(text, *_CODE_ELEMENT_DELIMITERS, lambda outer, _: self.mask(outer))
 
     def _mask_code(self, code: str) -> str:
-        """Mask code together with its blank lines."""
+        """Swap each line of code for a placeholder, as `mask` does, but swap the blank lines too."""
         margin = code.removesuffix(code.lstrip(" \t"))
         lines = []
         for line in code.split("\n"):
@@ -134,7 +141,11 @@ class SourcePage:
 
 
 def _find_site_code(text: str, *, has_indented_code: bool) -> list[Stretch]:
-    """List a page's code as generators see it. They read Markdown in their tags, even if indented."""
+    """List the ranges of a page that a site generator treats as code.
+
+    Unlike pkn's renderer, a generator reads the text inside HTML and template tags as Markdown, even if that
+    text is indented.
+    """
     if has_indented_code and not _SITE_BLOCK.search(f"\n{text}"):
         # The generator and the renderer agree on this text, and the import has already scanned it this way.
         return find_code(text)
@@ -152,9 +163,10 @@ def _find_site_code(text: str, *, has_indented_code: bool) -> list[Stretch]:
 
 
 def find_fenced_blocks(text: str) -> dict[int, tuple[int, int]]:
-    """Map the index of each opening code fence to the end of its code and the end of its block.
+    """Find the fenced code blocks of a text. Map each opening line's index to (code end, block end).
 
-    Both ends are exclusive line indexes. They are equal if the closing fence is missing.
+    The code end is the index of the closing fence. The block end is the index of the line after that fence.
+    If the closing fence is missing, both are the index after the last line of code.
     """
     blocks = {}
     opening_line = 0
@@ -171,9 +183,10 @@ def find_fenced_blocks(text: str) -> dict[int, tuple[int, int]]:
 def replace_between(
     text: str, begin: re.Pattern[str], end: re.Pattern[str], replace: Callable[[str, str], str]
 ) -> str:
-    """Replace each part of `text` that starts with `begin` and ends with `end`.
+    """Replace each part of `text` that starts with a match of `begin` and ends with a match of `end`.
 
-    `replace` returns the new text. It receives the part twice: with its delimiters, and without them.
+    The function `replace` returns the replacement. Its first argument is the part with its delimiters, and
+    its second is the part without them.
     """
     parts = []
     offset = 0

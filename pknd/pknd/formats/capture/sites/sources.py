@@ -1,6 +1,7 @@
 """Size-limited reading of a site's configuration and pages.
 
-An unreadable file counts as empty. With `strict`, for files that may restrict others, it raises OSError.
+By default, an unreadable file counts as empty. With `strict`, the functions raise OSError instead. Use
+`strict` for a file that may exclude other files from publication.
 """
 
 from __future__ import annotations
@@ -97,9 +98,10 @@ class PageHeader:
 
     @cached_property
     def title(self) -> str | None:
-        """The page's title, or "" if it has none.
+        """The page's title, or "" if the page has no title.
 
-        None if the page is unreadable or has a restricted audience, so other pages must not show its title.
+        The value is None if the page is unreadable or has a restricted audience. Other pages must then not
+        show its title.
         """
         parsed = self.parse_if_quotable()
         if parsed is None:

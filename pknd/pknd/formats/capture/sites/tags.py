@@ -94,7 +94,10 @@ def convert_mkdocs_extensions(text: str, page: SourcePage) -> str:
 
 
 def include_snippets(text: str, page: SourcePage) -> str:
-    """Replace each `--8<-- "file"` line of MkDocs with that file's text. Report those that fail."""
+    """Replace each MkDocs include line (`--8<-- "file"`) with the text of the named file.
+
+    An include that fails stays as written, and is listed in the import's report.
+    """
 
     def include_snippet(match: re.Match[str]) -> str:
         if (included := page.include(match[2])) is None:

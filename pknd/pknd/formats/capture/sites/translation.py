@@ -21,9 +21,10 @@ from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import LinkForm, find_links, links_of, possible_links
 
 _GENERATOR_SYNTAX_HINTS = ("{", ")=", "@site/", "@theme/", "8<")
-"""Strings that hint at a generator's syntax.
+"""Strings that suggest that a text uses a site generator's syntax.
 
-Without a site or a former address, a `.md` file is converted only if it has such a hint.
+In a plain folder, a `.md` file is converted only if it contains one of these strings. That check is skipped
+if the user has given the site's former URL.
 """
 _BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
 _LEADING_HEADING = re.compile(r"\s*#+ [^\r\n]*")
@@ -71,7 +72,10 @@ class _PageTranslator:
         self._include_count = self._included_chars = 0
 
     def convert(self, original: str, path: Path) -> str:
-        """Convert the text `original` to plain Markdown. `path` is its file: the page or an included one."""
+        """Convert the text `original` to plain Markdown.
+
+        `path` is the file that the text comes from: the page itself, or a file that the page includes.
+        """
         page = self.page
         generator = self.page.site.generator
         self._include_stack.append(path)
@@ -139,7 +143,7 @@ class _PageTranslator:
 
 
 def _blank_fenced_code(text: str) -> str:
-    """Remove fenced code, but keep each opening line, which may be a MyST directive like ```{note}."""
+    """Blank out fenced code, but keep each opening line, which may be a MyST directive like ```{note}."""
     blocks = (code for code in find_code(text) if code.kind in (StretchKind.FENCED, StretchKind.UNCLOSED))
     return blank_stretches(
         text, (code._replace(begin=text.find("\n", *code[:2]) + 1 or code.end) for code in blocks)
@@ -149,10 +153,12 @@ def _blank_fenced_code(text: str) -> str:
 def _with_converted_text(
     parsed: ParsedContent, original: str, text: str, comments: list[str]
 ) -> ParsedContent:
-    """Return a copy of a parsed page with its converted `text` in place of `original`.
+    """Return a copy of a parsed page in which the converted `text` replaces the text `original`.
 
-    Update the title, tags and links, but keep the audience and other front matter. `comments` are the
-    template comments that the conversion removed. Their links are recorded as hidden links.
+    The title, tags and links are updated. The audience and the other front matter stay the same.
+
+    `comments` are the template comments that the conversion removed. The links in those comments are added to
+    `hidden_links`.
     """
     # The blank fields keep the text's first lines from being read as front matter.
     reparsed = capture_markdown(f"---\nkind: note\n---\n{text}", fallback_title="", is_typed=False)

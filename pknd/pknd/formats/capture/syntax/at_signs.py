@@ -11,11 +11,17 @@ from pknd.formats.capture.syntax.code import without_code
 MAX_AT_SIGNS = 2_000
 """Limit on the `@` signs examined in one text. A log or a chat export has many thousands."""
 SPACELESS_SCRIPTS = "\u0e00-\u0eff\u3040-\u30ff\u3400-\u9fff\uac00-\ud7af"
-"""Scripts that put no space after a name: Thai, Lao, Japanese, Chinese and Korean."""
+"""Character ranges of the writing systems in which a word may follow a name without a space.
+
+These are Thai, Lao, Japanese, Chinese and Korean.
+"""
 AT_SIGN = rf"@(?<![^\W_{SPACELESS_SCRIPTS}]@)(?<![\\@=+\[]@)(?<!\w[_-]@)(?=\w)"
 """Pattern for an `@` that is not escaped, and not in an email address or a citation."""
 NAME_END = rf"(?<=\S)(?![^\W_{SPACELESS_SCRIPTS}]|[-_./@]\w)"
-"""Pattern for the end of a name. It rules out `@Anna` in `@Annabel` and in the package `@anna/ui`."""
+"""Pattern for the end of a mentioned name.
+
+With it, `@Anna` is not found in `@Annabel` or in the package name `@anna/ui`.
+"""
 _AT_SIGN_REGEX = lazy_pattern(AT_SIGN)
 _URL = re.compile(r"(?:://|\]\(|\bmailto:|\w\.\w++/)[^\s)>`]*")
 

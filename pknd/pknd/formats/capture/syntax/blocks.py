@@ -1,7 +1,7 @@
-"""Division of Markdown into its innermost blocks, by the rules of the renderer.
+"""Splitting of Markdown into leaf blocks, such as paragraphs and code, by the rules of pkn's renderer.
 
-The renderer's own parser would slow an import by two fifths, gives no offsets, and takes minutes for some
-texts. `tests/pknd/formats/html/test_one_reading.py` checks that the two agree.
+The renderer's own parser is not used here. It would slow an import by two fifths, gives no offsets, and takes
+minutes for some texts. `tests/pknd/formats/html/test_one_reading.py` checks that both parsers agree.
 """
 
 from __future__ import annotations
@@ -68,11 +68,17 @@ _FORMULA_END = re.compile(r"\$\$(?: *\([^)$]+\))?$")
 _DIAGRAM_END = re.compile(r"^ *:{3,}$")
 _FRONT_MATTER_END = {"---": re.compile(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": re.compile(r"^\+\+\+$")}
 _MAX_DEPTH = 60
-"""Limit on nested containers. The renderer shows a deeper text as it was written."""
+"""Limit on the nesting of containers, such as list items and quotations.
+
+If a text is nested more deeply, the renderer shows its source instead.
+"""
 _MAX_HEADING_LINES = 4
-"""Number of lines to search below a definition term for an underline, which would make it a heading."""
+"""Number of lines to search for a heading underline (`===` or `---`) below the term of a definition list.
+
+With such an underline, the supposed term is really a heading.
+"""
 _MAX_FAILED_SEARCHES = 8
-"""Limit on searches for the end of a block that has none. Each may read the whole text."""
+"""Limit on the failed searches for a block's closing line, since each search may read the whole text."""
 
 
 def with_line_feeds(text: str) -> str:
@@ -81,10 +87,11 @@ def with_line_feeds(text: str) -> str:
 
 
 def split_blocks(text: str, closed_tags: frozenset[str], *, has_indented_code: bool) -> Iterator[Stretch]:
-    """Yield the blocks of a text as whole lines. Each cell of a table is a block.
+    """Yield the blocks of a text, each as a range of whole lines. In a table, each cell is a block.
 
-    `closed_tags` is the result of `closed_elements` for the text. Without `has_indented_code`, indentation
-    never makes code, as in MDX.
+    `closed_tags` is the result of `closed_elements` for the text.
+
+    If `has_indented_code` is false, indented lines are not code. MDX works that way.
     """
     return _BlockReader(text, closed_tags, 4 if has_indented_code else len(text) + 1).blocks()
 
@@ -102,12 +109,12 @@ class _BlockReader:
         ]
         self._lines = [line.expandtabs(4).rstrip(" ") for line in lines]
         self._containers = ""
-        """A mark for each open container: a quotation, a list item or the like."""
+        """One character for each open container, such as a quotation or list item, outermost first."""
         self._margins = [0]
-        """The column where the text begins, at each depth."""
+        """For each nesting depth, the column at which the content begins."""
         self._open_callouts = self._failed_searches = 0
         self._description_line = -1
-        """The line where a `: description` may begin."""
+        """Index of the line on which the `: description` of a definition list may begin."""
 
     def blocks(self) -> Iterator[Stretch]:
         front_matter_end = _FRONT_MATTER_END.get(self._lines[0])
@@ -138,7 +145,11 @@ class _BlockReader:
         self._margins.append(self._margins[-1] + width)
 
     def _match_containers(self, line_index: int) -> tuple[int, str]:
-        """Count the open containers that a line continues, and return the line without their margins."""
+        """Return how many of the open containers a line continues, and the rest of the line.
+
+        The rest is the line without the prefixes of those containers, such as `> ` or a list item's
+        indentation.
+        """
         rest = self._lines[line_index]
         # Each turn takes characters off the line, so the work is bounded by its length.
         for depth, mark in enumerate(self._containers):
@@ -155,9 +166,10 @@ class _BlockReader:
         return len(self._containers), rest
 
     def _blank_line_depth(self, line_index: int, depth: int) -> int:
-        """Count the open containers that continue through a line that is blank from `depth` on.
+        """Return how many containers stay open across a blank line.
 
-        Such a line ends a quotation.
+        The line has the prefixes, such as `>`, of the first `depth` containers, and nothing else. It ends any
+        quotation that is nested more deeply.
         """
         continued_depth = (self._containers + _QUOTE_MARK).index(_QUOTE_MARK, depth)
         if _ADMONITION_MARK not in self._containers or self._lines[line_index - 1].strip("> "):
@@ -175,7 +187,7 @@ class _BlockReader:
         )
 
     def _line_in_container(self, line_index: int) -> str | None:
-        """Return a line without its margins, or None if it lies outside the innermost container."""
+        """Return a line without its container prefixes, such as `> `, or None if it leaves a container."""
         if line_index >= len(self._lines):
             return None
         if not self._containers:
@@ -189,7 +201,10 @@ class _BlockReader:
         return content if len(rest) - len(content) < self._code_indent else rest
 
     def _open_containers(self, line_index: int, rest: str) -> str:
-        """Open the containers that begin on a line, and return the rest of it."""
+        """Open the quotations, list items and other containers that begin on a line.
+
+        Return the rest of the line, after the prefixes of those containers.
+        """
         while len(self._containers) < _MAX_DEPTH and (
             opening := _BLOCK_OPENING.match(content := self._strip_indent(rest))
         ):
@@ -217,7 +232,10 @@ class _BlockReader:
         return rest
 
     def _read_block(self, line_index: int, rest: str) -> tuple[int, StretchKind]:
-        """Read the block that begins on a line. Return the index of the line after it, and its kind."""
+        """Read the block that begins on a line.
+
+        Return the index of the first line after the block, and the block's kind.
+        """
         content = self._strip_indent(rest)
         end = line_index + 1
         if content[0] == " ":
@@ -292,7 +310,7 @@ class _BlockReader:
         return end, StretchKind.UNCLOSED
 
     def _html_end_pattern(self, content: str, *, interrupts: bool) -> re.Pattern[str] | None:
-        """Return the pattern for the last line of the HTML block that a line opens, if it opens one."""
+        """Return the pattern that ends the HTML block that starts with `content`, or None if none starts."""
         if not is_markup(content, 0, self._closed_tags):
             return None
         if content[1] == "!":
@@ -325,7 +343,11 @@ class _BlockReader:
         return last + 1
 
     def _ends_paragraph(self, line_index: int, *, allows_underline: bool = True) -> bool:
-        """Tell whether a paragraph ends with this line. The next one may continue it without the margins."""
+        """Tell whether the line `line_index` is the last line of its paragraph.
+
+        The next line may continue the paragraph even if it lacks the container prefixes, such as `> `.
+        CommonMark calls that a lazy continuation.
+        """
         if (line_index := line_index + 1) >= len(self._lines) or not self._lines[line_index]:
             return True
         if (
@@ -352,7 +374,7 @@ class _BlockReader:
         )
 
     def _interrupts_paragraph(self, opening: re.Match[str]) -> bool:
-        """Tell whether the opening of a block ends a paragraph or a table above it."""
+        """Tell whether the block that starts with `opening` ends a paragraph or table directly above it."""
         if opening.string[0] == "<" and opening.lastgroup != "line":
             return self._html_end_pattern(opening.string, interrupts=True) is not None
         if opening.lastgroup == "callout":
@@ -392,7 +414,10 @@ class _BlockReader:
         return line_index
 
     def _find_block_end(self, line_index: int, closing: re.Pattern[str]) -> int | None:
-        """Return the index of the line after the next one that matches `closing`, or else None."""
+        """Find the next line that matches `closing`, and return its index plus one.
+
+        Return None if no line matches.
+        """
         while (
             self._failed_searches < _MAX_FAILED_SEARCHES
             and (line := self._line_in_container(line_index)) is not None

@@ -30,7 +30,7 @@ CODE_MARKS = ("`", "~~~", "$", ":::")
 _CODE_HINTS = (*CODE_MARKS, "    ", "\t")
 _INLINE_SPECIAL_CHAR = re.compile(r"[\\`$<\[\]]")
 _PLAIN_PROSE = re.compile(r"(?>[^\\`$<\[\]]++|\[[^\\`$<\[\]]*+\])*+")
-"""Pattern for prose with no markup to scan but simple links. Most prose matches it."""
+"""Pattern for prose that needs no scan, because its only markup is simple links. Most prose matches it."""
 _BACKTICKS = re.compile("`+")
 _AUTOLINK = re.compile(r"<[a-zA-Z][a-zA-Z0-9+.-]{1,31}:[^<>\0- ]*+>")
 _LINK_TARGET = re.compile(
@@ -58,9 +58,9 @@ _HTML_START = lazy_pattern(
 
 
 def find_non_prose(text: str, *, has_indented_code: bool = True) -> list[Stretch]:
-    """List the stretches that the renderer does not read as prose, such as code and HTML, in order.
+    """List the ranges of a text that the renderer does not read as prose, such as code and HTML, in order.
 
-    For MDX, which has no indented code, `has_indented_code` is false.
+    Pass `has_indented_code=False` for MDX, in which indented lines are not code.
     """
     return cached_scan(_scan_non_prose, text, has_indented_code)
 
@@ -92,16 +92,21 @@ def find_code(text: str, *, has_indented_code: bool = True) -> list[Stretch]:
 
 
 def find_inline_code(text: str, begin: int, end: int) -> list[Stretch]:
-    """List the code between backticks in a part of a text that has no blocks, such as a title."""
+    """List the code between backticks in `text[begin:end]`.
+
+    That part is read as inline text without blocks, as in a title.
+    """
     stretches = _scan_paragraph(text, Stretch(begin, end, StretchKind.PROSE), frozenset())
     return [stretch for stretch in stretches if stretch.kind is StretchKind.INLINE_CODE]
 
 
 def without_code(text: str, code: Iterable[Stretch] | None = None, *, keep_html_code: bool = False) -> str:
-    """Overwrite a text's code with backticks: the stretches `code`, or by default all that is found.
+    """Return a text with its code overwritten by backticks, so that all offsets stay the same.
 
-    Lines then end with line feeds, and offsets stay the same. `keep_html_code` spares `<pre>` and `<code>`,
-    in which links work.
+    `code` has the ranges to overwrite. By default they are found with `find_code`. All line ends become line
+    feeds.
+
+    With `keep_html_code`, the content of `<pre>` and `<code>` elements is kept, since links work inside them.
     """
     text = blank_stretches(with_line_feeds(text), find_code(text) if code is None else code)
     for marker, begin, end in (
@@ -113,9 +118,9 @@ def without_code(text: str, code: Iterable[Stretch] | None = None, *, keep_html_
 
 
 def blank_stretches(text: str, stretches: Iterable[Stretch], filler: str = "`") -> str:
-    """Overwrite stretches of a text with `filler`, so that offsets stay the same.
+    """Overwrite ranges of a text with the character `filler`, so that offsets stay the same.
 
-    The default is a backtick, since that is neither a space nor a part of a word.
+    The default filler is a backtick, because a backtick is neither a space nor a part of a word.
     """
     parts = []
     offset = 0
@@ -140,7 +145,9 @@ def _find_sections(text: str, begin: re.Pattern[str], end: re.Pattern[str]) -> I
 
 
 def _scan_paragraph(text: str, block: Stretch, closed_tags: frozenset[str]) -> Iterator[Stretch]:
-    """Yield the inline code, formulas, HTML tags and literal link characters of a paragraph.
+    """Yield the ranges of a paragraph that are not prose: inline code, formulas and HTML tags.
+
+    Characters that only look like link syntax, such as an escaped bracket, are yielded too.
 
     The scan goes from left to right, since the first special character decides what the later ones mean.
     """

@@ -2,9 +2,13 @@
 
 Other people receive a text without these comments. See SPEC, Records, Hidden comments.
 
-A comment is shared as code only if two parsers agree that it is code. One is `code.py`, which follows the
-renderer. The scanner here sees the text as its author may: a backtick or a fence within a comment opens no
-code after it. Released versions hid what this scanner finds, so it must never find less.
+Comment syntax inside code is not a comment, so other people do receive it. To be safe, two parsers must agree
+that it lies in code. The first parser is `code.py`, which follows the renderer. The second is the scanner in
+this module, which reads the text as its author probably meant it: a backtick or fence inside a comment does
+not start code that continues after the comment.
+
+Released versions of pkn hid everything that this scanner finds. So a change to the scanner must never make it
+find fewer comments.
 """
 
 from __future__ import annotations
@@ -61,7 +65,10 @@ _LONE_RETURN = re.compile(r"\r(?!\n)")
 _MAX_PASSES = 8
 """Work limit for finding the ends of comments, in passes over the text. Texts from peers may be hostile."""
 _LOOKBEHIND_CHARS = 80
-"""How far to look back in a line. The limit keeps the time for a very long line linear."""
+"""Number of characters to look back in a line.
+
+Without a limit, a very long line would take quadratic time.
+"""
 
 
 def comment_spans(text: str, media_type: str | None) -> list[Span]:
@@ -239,7 +246,7 @@ class _CommentScanner:
     def _is_in_batch_loop(self, offset: int) -> bool:
         """Tell whether the `%%` at `offset` begins a loop variable of a Windows batch file, such as `%%i`.
 
-        Any other kind of `%%` in the paragraph rules that out.
+        The answer is no if the rest of the loop's paragraph has any `%%` that is not such a variable.
         """
         if _BATCH_LOOP_VARIABLE.match(self._text, offset) and _BATCH_LOOP_START.search(
             self._text, max(0, offset - _LOOKBEHIND_CHARS), offset
@@ -269,7 +276,10 @@ class _CommentScanner:
         return end if end < limit else None
 
     def _code_end(self, token: re.Match[str]) -> int:
-        """Return the end offset of the code that `token` opens, or of the token if it opens no code."""
+        """Return the offset where the code that starts at `token` ends.
+
+        If the token starts no code, return the token's own end.
+        """
         offset = token.end()  # the result if the token opens no code
         if token["fence"] and self._skip_code:
             return self._fence_end(token)

@@ -15,7 +15,10 @@ _JUJUTSU_MARK = re.compile(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNO
 
 
 def has_conflict_marks(text: str, *, is_note: bool = True) -> bool:
-    """Tell whether a text has an unresolved merge conflict. With `is_note`, one quoted in code is ignored."""
+    """Tell whether a text has an unresolved merge conflict.
+
+    If `is_note` is true, a conflict that lies entirely in code is ignored, since the note only quotes it.
+    """
     if "<<<<<<<" not in text:
         return False
     text = text.removeprefix("\ufeff")

@@ -43,11 +43,17 @@ _END_TAG = re.compile(rf"</({_AMBIGUOUS_TAGS})\s*>", re.IGNORECASE | re.ASCII)
 
 
 def closed_elements(text: str) -> frozenset[str]:
-    """List the element names that could be placeholders, like `<path>`, but have an end tag in the text."""
+    """Return the ambiguous element names that have an end tag in the text, and so are real HTML there.
+
+    A name is ambiguous if people also write it as a placeholder, like `<path>`.
+    """
     return frozenset(name.lower() for name in _END_TAG.findall(text))
 
 
 def is_markup(text: str, offset: int, closed: frozenset[str]) -> bool:
-    """Tell whether HTML begins at an offset. `closed` has the `closed_elements` of the whole page."""
+    """Tell whether an HTML tag, rather than a placeholder such as `<path>`, begins at an offset.
+
+    `closed` is the result of `closed_elements` for the whole page.
+    """
     match = _MARKUP_START.match(text, offset)
     return match is not None and (not match["word"] or match["word"].lower() in closed)

@@ -9,15 +9,24 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
 _READ_LENGTHS = (1024, 8192)
-"""Characters to read for an excerpt on the first and second try. Badges or long URLs need the second."""
+"""Numbers of characters to read for an excerpt, on the first try and on the second.
+
+The second try is needed if a text begins with badges or long URLs, which leave few visible words.
+"""
 _SYNTAX_ALLOWANCE_CHARS = 100
 _BRACKETED_TEXT = re.compile(r"\[([^\[\]]+)\]")
 _LINK_DEFINITION = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
 _RAW_MARKDOWN = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
 _RAW_MARKDOWN_CHARS = "][*`<#"
-"""Every `_RAW_MARKDOWN` match has one of these characters. Checking for them first is ten times faster."""
+"""Characters for a quick test before the search with `_RAW_MARKDOWN`, which is ten times slower.
+
+Every match of that pattern contains one of these characters.
+"""
 _FLATTENED_BLOCK_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
-"""Marks of headings, callouts, fences and tables in an excerpt whose lines were joined."""
+"""Pattern for the syntax of headings, callouts, fences and tables in a one-line excerpt.
+
+The excerpt's lines were joined, so this syntax no longer stands at the start of a line.
+"""
 
 
 def markdown_excerpt(text: str, title: str) -> str:

@@ -13,16 +13,27 @@ _CALLOUT_KINDS_BY_TONE = {
 CALLOUT_TONES = {kind: tone for tone, kinds in _CALLOUT_KINDS_BY_TONE.items() for kind in kinds.split()}
 """Style ("note", "tip" or "warning") of each kind of callout."""
 COLON_CALLOUT = re.compile(r":{3,} *\{?(?:\.callout-)?(\w+)\}?(?:\[(.*)\](?:\{[^{}]*\})?| +(.*))?")
+"""Pattern for the opening line of a callout such as `:::tip Title`."""
 COLON_DIAGRAM = re.compile(r":{3,} *mermaid")
+"""Pattern for the opening line of a diagram, `::: mermaid`."""
 CONTENT_TAB = re.compile(r'===[!+]{0,2} +"(.*)"')
+"""Pattern for the opening line of a MkDocs tab, such as `=== "Linux"`."""
 MARKDOWN_ELEMENT = re.compile(r"""<[a-z]++(?=[^<>]*\smarkdown(?:[\s>]|=["']?(?:1|block|span)))[^<>]*>""")
+"""Pattern for a start tag whose content is Markdown, such as `<figure markdown>`."""
 WIKI_LINK = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
 LINK_DESTINATION = re.compile(r"\((?:https?://|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])")
-"""Link target in round brackets. It makes [[1]] an ordinary link, as in pages clipped from Wikipedia."""
+"""Pattern for a link target in round brackets, such as `(https://…)`.
+
+If such a target follows `[[1]]`, that is an ordinary link and not a wiki link. Pages copied from Wikipedia
+have such links.
+"""
 SHELL_VARIABLES = re.compile(
     r"\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]\w*(?=/\$)|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w|(?<=/\$)[a-z])"
 )
-"""Shell variables that look like a formula, such as `$HOME/$USER`, up to the second dollar sign."""
+"""Pattern for two shell variables that look like a `$…$` formula, such as `$HOME/$USER`.
+
+The match ends at the second dollar sign.
+"""
 _URL_START = re.compile(r"https?://|\bwww\.")
 _WORD = re.compile(r"[^\s<>()\[\]`]*")
 MARKUP_IN_URL = re.compile(r"(?:_++|\*|\$)(?=[./=&-]?[A-Za-z0-9])")

@@ -49,9 +49,11 @@ def hashtags(body: str) -> list[str]:
 
 
 def possible_hashtags(body: str) -> list[str]:
-    """List the hashtags that the author may have meant, since a doubtful `#private` must count.
+    """List all hashtags that the author may have intended, including doubtful ones.
 
-    They may stand in bold, in a hidden comment, or in code that a stray backtick or indentation has made.
+    This errs on the safe side, since even a doubtful `#private` must keep a text private. A doubtful hashtag
+    stands in bold text, in a hidden comment, or in text that became code through a stray backtick or
+    indentation.
     """
     if _POSSIBLE_HASHTAG.search(body) is None and _HASH_AFTER_MARKUP.search(body) is None:
         return []
@@ -64,7 +66,10 @@ def raw_hashtags(text: str) -> list[str]:
 
 
 def _deliberate_code(body: str) -> Iterator[Stretch]:
-    """Yield the code that the author wrote on purpose, not by a stray backtick, fence or indentation."""
+    """Yield the code that the author wrote on purpose.
+
+    Text that became code through a stray backtick, fence or indentation is left out.
+    """
     text = with_line_feeds(body)
     code_ranges = find_code(body)
     kinds = {code.kind for code in code_ranges}

@@ -47,10 +47,12 @@ def title_heading(body: str) -> str:
 
 
 def title_from_subheading(body: str, stem: str) -> str:
-    """Return a text's opening `##` or deeper heading if it makes a better title than the file name, or "".
+    """Return a text's opening subheading (`##` or deeper) if it is a better title than the file name.
 
-    `stem` is the file name without its suffix. A sole heading "## Tasks" becomes the title of `bike-shed.md`,
-    whose name is just a slug, but not of `Monday.md`.
+    Return "" if the file name is better. `stem` is the file name without its suffix.
+
+    For example, take a text whose only heading is "## Tasks". In `bike-shed.md` the heading becomes the
+    title, since that name is just a slug. In `Monday.md` the file name stays the title.
     """
     level, heading = leading_heading(body)
     stem_words = set(_WORD.findall(stem.casefold()))

@@ -54,7 +54,7 @@ _IMPLICITLY_ENDED_BY = {
     **{name: {"td", "th", "tr"} for name in ("td", "th")},
     **{name: {"dt", "dd"} for name in ("dt", "dd")},
 }
-"""Elements that need no end tag, and the start tags that end them."""
+"""Map from each element that needs no end tag to the start tags that implicitly close the element."""
 _LINE_ENDS = re.compile(r"\s*\n\s*")
 _SPACES = re.compile(r"[^\S\n]+")
 
@@ -84,7 +84,7 @@ def title_and_text(source: str) -> tuple[str | None, str]:
 
 
 def without_hidden(source: str) -> str:
-    """Remove invisible HTML: comments, scripts, and elements hidden by `hidden` or an inline style."""
+    """Remove invisible HTML: comments, scripts, and elements with a `hidden` attribute or a hiding style."""
     source = _INVISIBLE_MARKUP.sub("", source)
     visible_parts = []
     offset = 0

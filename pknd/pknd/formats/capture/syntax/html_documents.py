@@ -74,7 +74,7 @@ def is_hidden(element: Element) -> bool:
 
 
 def clear_hidden(root: Element) -> None:
-    """Empty the elements that a browser hides. A cell keeps its place in its row."""
+    """Empty the elements that a browser would hide. A hidden table cell stays in its row as an empty cell."""
     for element in filter(is_hidden, root.xpath(".//*[@hidden or @style]")):
         element.clear(keep_tail=True)
         element.tag = element.tag if element.tag in ("td", "th", "li") else "template"
@@ -91,9 +91,10 @@ class _DocumentConverter(MarkdownConverter):
         self._linked_ids = {unquote(href[1:]) for href in hrefs if href.startswith("#")}
 
     def _anchor_markup(self, element: Element) -> str:
-        """Return `<span id="…"></span>`, so that `#id` links to the element still work in Markdown.
+        """Return an empty `<span>` with the element's id, so that `#id` links still work in the Markdown.
 
-        Return "" if the document has no such link, unless the element has a `data-anchor` attribute.
+        The span is needed if the document links to that id, or if the element has a `data-anchor` attribute.
+        Return "" if no span is needed.
         """
         name = element.get("id") or (element.get("name") if element.tag == "a" else "")
         needs_anchor = name and (name in self._linked_ids or element.get("data-anchor") is not None)

@@ -39,7 +39,7 @@ _BLOCK_START = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)]
 _MAX_TRACKED_COLUMNS = 64
 """Limit on the table columns in which merged cells are tracked."""
 CONTROL_CHARS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
-"""Characters that lxml reads, but refuses to put into an element."""
+"""Pattern for control characters that lxml accepts when it parses, but rejects in newly assigned text."""
 _SYNTAX_CHARS = "`*<[_"
 _SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
 _HORIZONTAL_RULE = re.compile(r"[-=_*]{2,}")
@@ -54,7 +54,7 @@ ReplaceHook = Callable[[Element], str | None]
 
 
 class BlockKind(Enum):
-    """Kind of a Markdown block, which decides how it is separated from a neighbour of the same kind."""
+    """Kind of a Markdown block. It decides which separator goes between two adjacent blocks of that kind."""
 
     LINE = 1
     PARAGRAPH = 2
@@ -100,8 +100,8 @@ def markdown_of_element(
 ) -> str:
     """Convert a parsed HTML element to Markdown. `replace` may return custom Markdown for an inner element.
 
-    Text such as "- milk" becomes a Markdown list. Set `is_foreign` for other people's HTML, to escape such
-    text.
+    By default, plain text that looks like Markdown is left so, and "- milk" becomes a list. Set `is_foreign`
+    for HTML that other people wrote. Such text is then escaped.
     """
     return join_blocks(MarkdownConverter(replace, is_foreign=is_foreign).convert_blocks(element, 0))
 
@@ -136,7 +136,10 @@ class MarkdownConverter:
         self._replace = replace
 
     def _anchor_markup(self, element: Element) -> str:
-        """Return "". Subclasses return markup here that keeps `#id` links to the element working."""
+        """Return markup that keeps `#id` links to an element working.
+
+        This is a hook for subclasses. The base class returns "".
+        """
         return ""
 
     def _finish_text(self, text: str) -> str:
@@ -158,7 +161,8 @@ class MarkdownConverter:
     ) -> list[Block]:
         """Convert an HTML element's content to Markdown blocks, such as paragraphs, lists and tables.
 
-        `level` is the nesting depth. `kind` says whether loose text becomes paragraphs or single lines.
+        `level` is the nesting depth. `kind` says whether text that stands directly in the element becomes
+        paragraphs or single lines.
         """
         if level > _MAX_NESTING:
             return [Block(self._escape("".join(element.itertext())), kind)]
@@ -374,7 +378,10 @@ def _int_attribute(element: Element, attribute: str) -> int:
 
 
 def _join_inline(parts: Iterable[str]) -> str:
-    """Concatenate pieces of Markdown without forming new syntax: `!` and `[a](b)` must not make a picture."""
+    """Concatenate pieces of Markdown so that no new syntax forms where two pieces meet.
+
+    For example, `!` followed by the link `[a](b)` must not become a picture.
+    """
     pieces: list[str] = []
     for part in filter(None, parts):
         boundary = pieces[-1][-1] + part[0] if pieces else ""

@@ -93,7 +93,10 @@ class FoundLink(NamedTuple):
 
 
 def links_of(body: str) -> tuple[str, ...]:
-    """List the distinct targets of the links and pictures that readers see, and files in the front matter."""
+    """List the targets of a text's visible links and pictures, without duplicates.
+
+    Files that the front matter names, such as a cover picture, are included.
+    """
     return _distinct_targets(
         body, _visible_links(body.removeprefix("\ufeff")) if _may_have_links(body) else ()
     )
@@ -105,7 +108,11 @@ def possible_links(body: str) -> tuple[str, ...]:
 
 
 def find_links(body: str) -> list[FoundLink]:
-    """Find every link outside code, with its position. It may be one that the renderer cannot read yet."""
+    """Find every link outside code, with its position.
+
+    This includes links in a syntax that the renderer can read only after rewriting, such as `{% link a.md
+    %}`.
+    """
     if not _may_have_links(body):
         return []
     links: list[FoundLink] = []
@@ -118,14 +125,18 @@ def find_links(body: str) -> list[FoundLink]:
 
 
 def _may_have_links_in_code(body: str) -> bool:
-    """Tell whether a text's code may hold links. A site's page has its code masked, but still indented."""
+    """Tell quickly whether a text may have links inside code, so that its code must be located.
+
+    Indentation alone is not enough. In an imported site's page the code was already swapped for placeholders,
+    but those are still indented.
+    """
     return any(mark in body for mark in CODE_MARKS) or _may_have_links(
         "\n".join([line for line in body.split("\n") if "    " in line or "\t" in line])
     )
 
 
 def _is_target_intact(link: FoundLink, body: str) -> bool:
-    """Tell whether a link's target is unchanged by the masking of code."""
+    """Tell whether a link's target is as in `body`, and was not partly overwritten by `without_code`."""
     return link.target.count("`") <= body.count("`", link.begin, link.end)
 
 

@@ -12,14 +12,17 @@ from pknd.formats.capture.syntax.html_documents import is_hidden
 from pknd.formats.capture.syntax.html_markdown import INVISIBLE_ELEMENTS, Element, tag_name
 
 _MEDIA_ELEMENTS = ("video", "audio")
-"""Elements whose text is only a fallback for browsers that cannot play them."""
+"""Media elements. Their text is only a fallback, which a browser shows if it cannot play the media."""
 _WORD = re.compile(r"[^\W\d_]+|\d+")
 _MAX_SEARCHED_CHARS = 100_000_000
-"""Limit on the characters that one comparison searches, which takes under a second."""
+"""Limit on the total characters that one comparison searches. A search of this size takes under a second."""
 _MAX_TEXT_CHARS = 4_000_000
-"""Limit on a compared text. The word lists of a longer one would take hundreds of megabytes."""
+"""Limit on the length of a compared text. A longer text's word list would take hundreds of megabytes."""
 _MAX_LOST_WORDS, _MAX_WORD_CHARS = 8, 30
-"""Limits on the reported words, which suffice for the user to find the place."""
+"""Limits on the number and the length of the lost words in a report.
+
+A few words are enough for the user to find the place in the document.
+"""
 
 
 def displayed_text(root: Element | None, is_skipped: Callable[[Element], bool] = lambda _: False) -> str:

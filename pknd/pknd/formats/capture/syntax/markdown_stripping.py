@@ -68,7 +68,10 @@ _AMBIGUOUS_RULES: Sequence[_Rule] = (
     ("|", re.compile(r"(?<=\s)\|(?=\s)"), " "),
     ("[", re.compile(r"\[(?<![\w\]]\[)([^\[\]\n]+)\](?!\w)"), r"\1"),
 )
-"""Rules for characters that may or may not be syntax. Excerpts keep them, and searches ignore them."""
+"""Rules that strip characters that could be either syntax or plain text, such as a `|` between spaces.
+
+These rules apply to text for searching. They do not apply to excerpts.
+"""
 _SEARCH_RULES: Sequence[_Rule] = (
     # A picture in the web is shown as a link with its words.
     ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\](?!\(https?:){_LINK_TARGET}"), " "),
@@ -86,11 +89,17 @@ _WORD_CHANGING_MARKUP = re.compile(
     r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]"
     rf"|(?<=<)(?:[!/]|(?:{_INLINE_TAGS}|{_SEPARATING_TAGS}|wbr)[\s/>]))"
 )
-"""Markup that adds words of its own, such as a link's target, or that stands inside a word."""
+"""Pattern for markup that makes the words in the source differ from the words that readers see.
+
+Such markup either contains words, as a link's target does, or splits a word.
+"""
 _ESCAPED_CHAR = re.compile(r"\\([!-/:-@\[-`{-~])")
 _SYNTAX_CHARS = "!#*+-:<=>[\\]^_`{|~"
 _MASK_CHARS = "".join(chr(0xFDD0 + number) for number in range(len(_SYNTAX_CHARS)))
-"""Unicode noncharacters that replace escaped or quoted syntax characters while syntax is stripped."""
+"""Temporary substitutes for syntax characters that are escaped or in code, and so must not be stripped.
+
+The substitutes are Unicode noncharacters.
+"""
 _MASK_TABLE = str.maketrans(_SYNTAX_CHARS, _MASK_CHARS)
 _ANY_SYNTAX = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
 """Quick test for any Markdown syntax. Most titles and passages have none."""
@@ -135,7 +144,11 @@ def plain_prose(text: str) -> str:
 
 
 def visible_words(passage: str) -> str:
-    """Strip a passage's markup if it changes the words that readers see. Otherwise return the passage."""
+    """Return a passage of Markdown with only the words that readers see.
+
+    Markup is stripped only if some of it adds or splits words, as a link's target does. Any other passage
+    keeps its markup.
+    """
     if "```" in passage:
         passage = _FENCE_LABEL.sub("```", passage)
     if "]:" in passage:
@@ -148,12 +161,18 @@ def visible_words(passage: str) -> str:
 
 
 def markup_stripper(media_type: str) -> Callable[[str], str] | None:
-    """Return the function that strips a media type's markup for search, or None unless it is Markdown."""
+    """Return the function that strips markup from a text for searching.
+
+    Return None if the media type is not Markdown.
+    """
     return visible_words if media_type.startswith("text/markdown") else None
 
 
 def traced_markdown(text: str) -> TracedText:
-    """Strip the syntax of a whole text, and track each character's source offset. Entities stay."""
+    """Strip the Markdown syntax from a whole text, and track each remaining character's source offset.
+
+    HTML entities such as `&amp;` are not decoded.
+    """
     traced = TracedText(text)
     if _ANY_SYNTAX.search(text) is None:
         return traced
@@ -229,10 +248,10 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
 
 
 def _code_in(fragment: str) -> Iterator[Stretch]:
-    """Find the code in a fragment of a text.
+    """Find the code in a fragment that was cut from a longer text.
 
-    Indented lines do not count, since they may belong to a list. Nor does a lone fence, which may be a
-    closing one.
+    Indented lines do not count as code, since they may belong to a list that began before the fragment. An
+    unpaired fence starts no code, since it may close a block that began before the fragment.
     """
     if not _BLOCK_SYNTAX_HINT.search(f"\n{fragment.strip()}"):
         yield from find_inline_code(fragment, 0, len(fragment))

@@ -1,4 +1,7 @@
-"""Cache of the latest scans of texts. An import needs each text's scan many times."""
+"""Cache of recent scan results, such as the positions of a text's code and comments.
+
+An import needs the same results for a text many times.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,8 @@ _ENTRY_BYTES = 130
 def cached_scan(scan: Callable[..., list[T]], text: str, *options: Hashable) -> list[T]:
     """Return `scan(text, *options)`, from the cache if possible.
 
-    A scan must return offsets and no words, because words may have to be erased.
+    `scan` must return only offsets, and no pieces of the text. The user may erase a text for good, and its
+    words must not survive in this cache.
     """
     digest = blake2b(text.encode("utf-8", "surrogatepass"), digest_size=16).digest()
     slot: Slot[list[T]] = _SCAN_CACHE.slot((scan, digest, options))

@@ -23,10 +23,13 @@ class TracedText:
         self.text = text
         self._parent = parent
         self._edits: list[tuple[int, int, int, int]] = []
-        """Each replacement's beginning and end here, then those of the replaced part."""
+        """One tuple for each edit: (begin, end) in this text, followed by (begin, end) in the parent text."""
 
     def with_edits(self, edits: Iterable[tuple[int, int, str]]) -> TracedText:
-        """Return the text with edits applied. Each is (begin, end, replacement), in the order of the text."""
+        """Return the text with `edits` applied.
+
+        Each edit is (begin, end, replacement). The edits must be sorted by position.
+        """
         edited = TracedText("", self)
         parts = list[str]()
         offset = 0

@@ -1,7 +1,11 @@
-"""Reading of WebVTT and SubRip files as paragraphs with a time and a speaker (SPEC, Search, Transcripts).
+"""Reading of subtitle files (WebVTT and SubRip) as paragraphs, each with a time and a speaker.
 
-Such files are stored as plain text, as in earlier releases, so the format is recognised by the content. The
-libraries for these formats refuse a file for one bad cue, or are under the GPL.
+See SPEC, Search, Transcripts. A cue is one subtitle with its start and end time.
+
+pkn stores such files as plain text, as earlier releases did, so the format is recognised by the content.
+
+No library is used: the existing ones either reject a whole file for one bad cue, or are licensed under the
+GPL.
 """
 
 from __future__ import annotations
@@ -17,19 +21,30 @@ from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.formats.capture.syntax.entities import unescape
 
 _PARAGRAPH_SECONDS, _MAX_PARAGRAPH_SECONDS = 20, 30
-"""A paragraph ends at a sentence's end after the first duration, and at any cue after the second."""
+"""Durations after which a transcript's paragraph ends.
+
+After `_PARAGRAPH_SECONDS`, the paragraph ends with the next complete sentence. After
+`_MAX_PARAGRAPH_SECONDS`, it ends even in the middle of a sentence.
+"""
 _MAX_PARAGRAPHS = 10_000
-"""Enough for a day of talk. The last paragraph takes the rest, so no file makes a million of them."""
+"""Limit on a transcript's paragraphs, enough for a day of speech.
+
+All further text goes into the last paragraph, so that no file can produce a million paragraphs.
+"""
 _CACHE_SIZE = 16
-"""Number of cached transcripts, enough for one query's results. An hour's cues take some 20 ms to read."""
+"""Number of parsed transcripts to cache, enough for the results of one query.
+
+Parsing the transcript of a one-hour recording takes about 20 ms.
+"""
 _TIME = r"(?:(\d{1,4}):)?(\d{1,3}):(\d{1,2})(?:[.,:]\d{1,9})?"
 _TIMING = re.compile(rf"{_TIME}[ \t]{{0,9}}--?>[ \t]{{0,9}}{_TIME}")
 _TRANSCRIPT_START = re.compile(
     rf"\ufeff?\s{{0,99}}(?:WEBVTT\b|(?:\d{{1,9}}\s{{1,9}}|(?=[\d:]{{3,11}}[.,]\d)){_TIMING.pattern})"
 )
-"""Start of a transcript.
+"""Pattern for the start of a transcript: `WEBVTT`, or the time range of the first subtitle.
 
-A first cue without a number needs a fraction of a second, since an agenda has "9:00 -> 10:00" too.
+If no subtitle number precedes the time range, the start time must have a fraction of a second. This rules out
+an agenda that begins with "9:00 -> 10:00".
 """
 _NON_CUE_BLOCK = re.compile(r"(?:NOTE|STYLE|REGION)(?:\s|\Z)")
 _VOICE_TAG = re.compile(r"<v(?:\.[^\s<>]{0,99})?[ \t]([^<>]{1,200})>")
@@ -39,13 +54,16 @@ _TAG = re.compile(
 _LINE_BREAK = re.compile(r"<br ?/?>|\\N")
 _SPEAKER_NAME = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
 _SPEAKER_LABEL = re.compile(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
-"""Any name that a meeting's guest may have, such as "Costa, Bruno (he/him)" or a phone number."""
+"""Lenient pattern for a speaker's name before a colon at the start of a line.
+
+It accepts any display name of a meeting's guest, such as "Costa, Bruno (he/him)" or a phone number.
+"""
 _MIN_LABELLED_SHARE = 0.8
 _BREAK_IN_UNSPACED_TEXT = re.compile(rf"(?<=[{UNSPACED_RANGES}])\n(?=[{UNSPACED_RANGES}])")
 _MAX_NAME_WORDS = 4
 _MIN_SPEAKER_TURNS = 3
 _MAX_REPEATED_LINES = 4
-"""Limit on the lines that a cue may repeat from the previous cue, as rolling captions do."""
+"""Limit on the lines that a subtitle may repeat from the previous subtitle, as scrolling captions do."""
 _SENTENCE_END = re.compile(r"""[.!?…。！？]["'”»)\]]?\Z""")
 _EXCERPT_MARKUP = re.compile(
     rf"\A.*?(?={_TIMING.pattern})|<[^<>]*>?"
@@ -78,7 +96,10 @@ def read_transcript(source: str, media_type: str) -> Transcript | None:
 
 
 def strip_transcript_markup(excerpt: str, media_type: str) -> str:
-    """Strip times and markup from an excerpt that an earlier release made of a transcript."""
+    """Strip times and markup from a transcript's excerpt.
+
+    Only excerpts that earlier releases stored contain times and markup.
+    """
     if not _is_transcript(excerpt, media_type):
         return excerpt
     return " ".join(_EXCERPT_MARKUP.sub(" ", excerpt).split())
@@ -110,7 +131,10 @@ def transcript_of(paragraphs: list[Paragraph]) -> Transcript:
 
 
 def _parse_cues(source: str) -> Iterator[tuple[int, int, list[str]]]:
-    """Yield each cue's start and end in seconds, and its lines. Empty lines may be missing or doubled."""
+    """Yield the start and end in seconds, and the lines, of each cue (one subtitle).
+
+    The blank line between two cues may be missing or doubled.
+    """
     lines = source.lstrip("\ufeff").splitlines()
     is_vtt = "WEBVTT" in source[:110]
     timings = [(index, match) for index, line in enumerate(lines) if (match := _TIMING.match(line.lstrip()))]
@@ -138,7 +162,10 @@ def _parse_cues(source: str) -> Iterator[tuple[int, int, list[str]]]:
 
 
 def _spoken_lines(source: str) -> Iterator[list[Paragraph]]:
-    """Yield the lines of each cue without markup. Rolling captions repeat lines, which are left out."""
+    """Yield the lines of each cue (one subtitle), without markup.
+
+    Lines that a cue repeats from the previous cue, as scrolling captions do, are left out.
+    """
     previous_lines = list[Paragraph]()
     previous_end = 0
     for start, end, lines in _parse_cues(source):
@@ -167,9 +194,11 @@ def _clean_text(text: str) -> str:
 
 
 def _assign_speakers(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
-    """Take "Anna: " at the start of a line for its speaker, if it recurs or has capitals like a name.
+    """Yield a transcript's lines, turning a prefix such as "Anna: " into the line's speaker.
 
-    One "Listen: " among lines without names is speech. If nearly every cue has a label, each is a speaker.
+    A prefix counts as a name if it occurs repeatedly or is capitalised like a name. A single "Listen: " in a
+    transcript without other names is just speech. If nearly every subtitle has a prefix, all those prefixes
+    count as names.
     """
     lines = [line for cue in cues for line in cue]
     labels = {

@@ -20,11 +20,11 @@ _EMPTY_EXIF = b"\0\0\0\0MM\0*\0\0\0\x08\0\0\0\0\0\0"
 """Empty Exif metadata, written in place of a picture's original Exif data."""
 _CANON_RAW_BRAND = b"crx "
 _MOTION_PHOTO_BOX = b"mpvd"
-"""Box with the video of a motion photo, which has its own GPS location."""
+"""Type of the box that holds a motion photo's embedded video. That video has its own GPS location."""
 _JPEG_XL_BOX = b"JXL "
 _JPEG_XL_METADATA_BOXES = frozenset({b"Exif", b"xml ", b"jumb", b"brob", b"jbrd"})
 _MAX_CHUNKS = 16_384
-"""Limit on the chunks of a track. Cameras write one or two a second."""
+"""Limit on the data chunks in one track of a video. Cameras write one or two chunks per second."""
 
 
 class Box(NamedTuple):

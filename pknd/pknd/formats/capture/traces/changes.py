@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 ReadAt = Callable[[int, int], bytes]
-"""Function `read(offset, count)`, which returns fewer bytes at the end of the file."""
+"""Function `read(offset, count)` that reads bytes from a file. Near the end it returns fewer than `count`."""
 Piece = tuple[int, int] | bytes | int
 """Part of a changed file: a range of the original, literal bytes, or a count of zero bytes."""
 

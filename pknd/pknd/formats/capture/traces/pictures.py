@@ -1,7 +1,7 @@
 """Removal of metadata from JPEG, PNG and WebP pictures.
 
-The picture is not re-encoded and keeps its colours. JPEG and PNG also keep their orientation. A damaged
-picture keeps the parts that decoders read.
+The picture is not re-encoded and keeps its colours. JPEG and PNG also keep their orientation. From a damaged
+file, only the parts that an image decoder would read are kept.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ JPEG_SIGNATURE = b"\xff\xd8\xff"
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 _EXIF_PREFIX = b"Exif\0\0"
 _NEEDED_APP_SEGMENTS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
-"""JPEG application segments that are needed for display, with the prefix of each."""
+"""JPEG application segments that are kept because they are needed to display the picture.
+
+The key is the segment's marker. The value is the bytes that its content must begin with.
+"""
 _COMMENT_MARKER = 0xFE
 _SCAN_MARKER = 0xDA
 _END_MARKER = 0xD9

@@ -19,7 +19,7 @@ from pknd.formats.capture.traces.tiff import is_tiff, tiff_changes
 
 _HEAD_BYTES = 16
 _METADATA_BYTES = 128 * 1024
-"""Bytes searched for metadata at the start of a JPEG. Cameras write no more there."""
+"""Number of bytes at the start of a JPEG that are searched for metadata. A camera's metadata fits in them."""
 _RAW_SIGNATURES = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
 """Signatures of raw camera formats that may have a GPS location and cannot be cleaned."""
 
@@ -54,7 +54,7 @@ def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
 
 
 def is_cleanable(data: bytes) -> bool:
-    """Tell whether camera metadata can be removed from a file's format. SVG and GIF, for example, stay."""
+    """Tell whether pkn can remove camera metadata from a file of this format. For SVG and GIF it cannot."""
     head = data[:_HEAD_BYTES]
     return (
         head.startswith((JPEG_SIGNATURE, PNG_SIGNATURE))

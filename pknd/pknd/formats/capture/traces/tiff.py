@@ -13,7 +13,11 @@ _MAGIC = frozenset({42, 0x4F52, 0x5352, 0x55})
 """Magic numbers of TIFF (also used by DNG, NEF, ARW and CR2), Olympus ORF and Panasonic RW2."""
 _GPS_TAG = 0x8825
 _METADATA_TAGS = frozenset({0x02BC, 0x83BB, 0x8649, 0xC68C})
-"""Tags to blank: XMP, IPTC and Photoshop data, which may name a street, and a DNG's original raw file."""
+"""TIFF tags whose values are overwritten with zeros.
+
+Three of them hold XMP, IPTC and Photoshop data, which may name a street. The fourth holds the original raw
+file that a DNG may embed.
+"""
 _PREVIEW_TAG = 0x002E
 """Tag in which Panasonic's cameras put a whole JPEG, with Exif of its own."""
 _TYPE_BYTES = (0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8, 4)

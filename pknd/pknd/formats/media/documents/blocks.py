@@ -1,4 +1,7 @@
-"""The blocks of a document as HTML elements, from which both its text and its layout are made."""
+"""A document's paragraphs, lists and tables, represented as HTML elements.
+
+Both the document's plain text and its formatted HTML view (the layout) are made from these elements.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +19,18 @@ BULLET = "•"
 COVERED_CELL_TAG = "covered"
 """Tag for a table cell that a merged cell covers. In the plain text it is an empty cell."""
 RUBY_TAG = "reading"
-"""Tag for the pronunciation above a word (ruby). The text lacks it, so that the word stays whole."""
+"""Tag for a pronunciation guide printed above a word (ruby text).
+
+The guide is left out of the plain text, so that it does not split the word.
+"""
 MAX_SPAN = 1000
-"""Browsers accept no larger `colspan`."""
+"""Limit on the columns or rows that one table cell spans. Browsers accept no larger `colspan`."""
 _LIST_MARKER = re.compile("\ufdd0(\\d)([^\ufdd0\ufdd1]*)\ufdd1")
-"""Marker with a list item's level and label, between two code points that no text may have."""
+"""Pattern for the internal prefix that marks a paragraph as a list item.
+
+The prefix has the item's nesting level and its label, such as "1.". Two Unicode noncharacters enclose it,
+since no real text may contain those.
+"""
 _NUMBER_LABEL = re.compile(r"(0|[1-9]\d{0,5})\.")
 _PARAGRAPH_TAGS = frozenset({"p", "h1", "h2", "h3", "h4", "h5", "h6"})
 
@@ -45,7 +55,7 @@ def append_text(target: Element, text: str) -> None:
 
 
 def add_cell(row: Element, columns: int = 1, rows: int = 1, tag: str = "td") -> Element:
-    """Add a cell that may span others."""
+    """Append a cell to a table row. The cell may span several `columns` and `rows`."""
     spans = {"colspan": columns, "rowspan": rows}
     return make_element(
         tag, row, **{name: str(min(span, MAX_SPAN)) for name, span in spans.items() if span > 1}
@@ -53,7 +63,7 @@ def add_cell(row: Element, columns: int = 1, rows: int = 1, tag: str = "td") -> 
 
 
 def list_marker(level: int, label: str) -> str:
-    """Return the marker that starts a paragraph which is a list item."""
+    """Return the internal prefix that marks a paragraph as a list item, with its nesting level and label."""
     return f"\ufdd0{min(max(level, 0), 9)}{label}\ufdd1"
 
 
@@ -70,7 +80,10 @@ def paragraph_texts(block: Element) -> Iterator[str]:
 
 
 def row_text(cells: list[str]) -> str:
-    """Join cells so that each stays in its column."""
+    """Join the texts of a row's cells with ` | `.
+
+    An empty cell between others is kept, so that later cells keep their column.
+    """
     while cells and not cells[-1]:
         cells.pop()
     return CELL_SEPARATOR.join(text.replace("|", "\\|") for text in cells)
@@ -92,7 +105,10 @@ def _markers_to_labels(text: str) -> str:
 
 
 def blocks_to_html(root: Element) -> str:
-    """Serialise blocks as HTML, turning marked paragraphs into lists. This modifies `root`."""
+    """Serialise a document's blocks as HTML. This modifies `root`.
+
+    Paragraphs that begin with a `list_marker` become the items of lists.
+    """
     etree.strip_elements(root, COVERED_CELL_TAG)
     for empty in [
         paragraph
@@ -113,7 +129,10 @@ def blocks_to_html(root: Element) -> str:
 
 
 def _nest_lists(parent: Element) -> None:
-    """Group marked paragraphs into lists. A label that Markdown lacks, such as "2.1" or "(a)", stays text."""
+    """Group the paragraphs that begin with a `list_marker` into nested `<ul>` and `<ol>` lists.
+
+    An item stays a paragraph if Markdown cannot express its label, such as "2.1" or "(a)".
+    """
     open_lists: list[tuple[int, Element, int | None]] = []
     for child in list(parent):
         if child.tag != "p" or (marker := _LIST_MARKER.match(child.text or "")) is None:

@@ -1,7 +1,9 @@
-"""Detection of pictures that a shape may partly cover.
+"""Detection of a document's pictures that may be partly covered by a shape, such as a black box.
 
-pkn draws no shapes, so it reveals what the author has hidden under them. Only a word processor knows where a
-line of text lands. So a shape counts as covering the pictures near its anchor.
+pkn does not draw shapes, so it would reveal what the author has hidden under them.
+
+The exact positions are unknown, since only a word processor can lay out the text. So a shape is assumed to
+cover the pictures near the paragraph that it is anchored to.
 """
 
 from __future__ import annotations
@@ -15,7 +17,10 @@ from pknd.formats.media.documents.open_styles import SHAPE_TAGS
 from pknd.formats.media.documents.package import get_attribute, has_ancestor, local_name
 
 _PARAGRAPHS_PER_PAGE = 50
-"""Greatest distance from a shape to a picture that it covers. A shape lies on the page of its anchor."""
+"""Greatest distance, in paragraphs, between a shape and a picture that the shape may cover.
+
+This is about one page, since a shape lies on the same page as the paragraph that it is anchored to.
+"""
 _MAX_COMPARED_OBJECTS = 1000
 _VML_SHAPES = ("shape", "rect", "roundrect", "oval", "polyline", "curve")
 _GRAPHIC_TAGS = (*_VML_SHAPES, *SHAPE_TAGS, "wsp", "anchor", "frame", "blip", "imagedata")
@@ -76,7 +81,7 @@ def rtf_covered_pictures(source: str) -> list[int]:
 def _find_covered_pictures(
     root: Element, is_picture: Callable[[Element], bool], may_cover: Callable[[Element], bool]
 ) -> list[int]:
-    """Return the numbers, from 1, of the pictures that a shape may cover."""
+    """List the pictures that a shape may cover. Pictures are numbered from 1, in the document's order."""
     paragraph = 0
     pictures = []
     shapes = []

@@ -1,4 +1,7 @@
-"""Extraction of a document's text, title and date within limits, with the reason for missing text."""
+"""Extraction of a document's text, title and date, within limits on size and time.
+
+If some text cannot be extracted, the result says why.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +18,20 @@ from pknd.formats.media.facts import Facts, HiddenContent
 from pknd.formats.missing_text import ExtractionProblem
 
 MAX_TEXT_CHARS = 4 * 1024 * 1024
-"""Some 1,500 printed pages."""
+"""Limit on the text extracted from one document, about 1,500 printed pages."""
 MAX_IN_MEMORY_BYTES = 64 * 1024 * 1024
 """Largest file that is parsed in memory."""
 _TIMEOUT_SECONDS = 16.0
-"""Leaves time to answer before the alarm ends the process."""
+"""Time limit for reading one document.
+
+The process has a later, hard timeout that kills it. This limit leaves time to send a reply before then.
+"""
 _MAX_TITLE_CHARS = 300
 _PLAUSIBLE_DATES_MS = range(315_619_200_000, 2**42)
-"""Programs write the first day of 1601, 1970 or 1980 for an unknown date."""
+"""Range of believable dates for a document, in ms since 1970.
+
+The range excludes 1 January of 1601, 1970 and 1980, which programs write when the date is unknown.
+"""
 _PLACEHOLDER_TITLE = re.compile(
     r"(?i)[\W\d_]*|microsoft \w+ - .*|(?:[a-z]:\\|\\\\|file:/|about:blank).*|[(\[<]?(?:"
     r"(?:untitled|unnamed|new|blank|word|pdf|powerpoint|scanned)[ -]"
@@ -48,7 +57,7 @@ _INVISIBLE_CHARS = re.compile("[\0-\x08\x0e-\x1f\x7f\xad\ud800-\udfff\ufeff\ufff
 
 
 class UnreadableDocument(Exception):
-    """A reader cannot continue with a document. `problem` says why."""
+    """Error for a document whose parsing cannot continue. `problem` says why."""
 
     def __init__(self, problem: ExtractionProblem) -> None:
         super().__init__(problem)
@@ -56,7 +65,10 @@ class UnreadableDocument(Exception):
 
 
 class Extraction:
-    """Collector of a document's text, metadata and layout. Its content is used even if the reader fails."""
+    """Collector of a document's text, metadata and layout (the formatted view as HTML).
+
+    If parsing fails halfway, what was collected until then is still used.
+    """
 
     def __init__(self, *, has_layout: bool = False) -> None:
         self.title = ""
@@ -65,18 +77,29 @@ class Extraction:
         self.problem: ExtractionProblem | None = None
         self.lines: list[str] = []
         self.hidden: set[HiddenContent] = set()
+        """Kinds of content that the document contains but does not display, such as hidden rows."""
         self.covered_pictures: list[int] = []
+        """Numbers, from 1, of the pictures that a shape may partly cover."""
         self.layout = make_element("div") if has_layout else None
-        """The blocks as HTML, if they are wanted. A picture's `src` names its part of the file."""
+        """The document's formatted view as an HTML element, or None if only the text is wanted.
+
+        The `src` of each picture is the name of that picture inside the document's file.
+        """
         self.expected_text = ""
-        """Text that the layout must have, from a second and simpler reading of the file."""
+        """The document's text according to a second, simpler reading of the file.
+
+        It is compared with `layout` to detect words that the conversion has lost.
+        """
         self._char_count = self._pending_page_breaks = 0
         self._is_on_page = False
         self._deadline = time.perf_counter() + _TIMEOUT_SECONDS
         self._cpu_time_at_start = time.process_time()
 
     def offer_title(self, title: str) -> None:
-        """Take the first title that is neither a program's placeholder nor a file name."""
+        """Use `title` as the document's title, unless the document already has one.
+
+        A placeholder such as "Untitled" is ignored, and so is a file name.
+        """
         title = " ".join(_INVISIBLE_CHARS.sub("", title).split())
         if self.title or len(title) > _MAX_TITLE_CHARS:
             return
@@ -84,12 +107,15 @@ class Extraction:
             self.title = title
 
     def offer_date(self, date_ms: int | None) -> None:
-        """Take the first plausible date, in ms since 1970."""
+        """Use `date_ms` (ms since 1970) as the document's date, if it is plausible and no date is set yet."""
         if self.date_ms is None and date_ms is not None and date_ms in _PLAUSIBLE_DATES_MS:
             self.date_ms = date_ms
 
     def begin_page(self) -> None:
-        """Begin a page or slide. Empty and hidden ones have numbers too."""
+        """Begin a new page or slide.
+
+        Call this for empty and hidden pages too, so that page numbers stay right.
+        """
         self._pending_page_breaks += self._is_on_page
         self._is_on_page = True
 

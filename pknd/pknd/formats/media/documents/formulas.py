@@ -1,4 +1,7 @@
-"""Conversion of Office formulas to one line of text. Merely joining their runs would turn 1/2 into 12."""
+"""Conversion of the mathematical formulas in Office documents to one line of text.
+
+Just concatenating a formula's pieces of text would turn the fraction 1/2 into 12.
+"""
 
 from __future__ import annotations
 

@@ -19,7 +19,10 @@ _MAX_PICTURES = 1000
 
 
 def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
-    """Read a document into `Facts` with its HTML layout. A notice replaces any unsupported picture."""
+    """Convert a document to HTML, and return that HTML and the document's metadata as `Facts`.
+
+    A picture in an unsupported format is replaced by a notice.
+    """
     extraction = Extraction(has_layout=True)
     extraction.read_document(file_format, file)
     if (root := extraction.layout) is None:
@@ -63,7 +66,10 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
 
 
 def extract_picture(file: BinaryIO, name: str) -> bytes:
-    """Return the picture that a layout names, from a zipped document or an RTF file."""
+    """Extract a picture from a zip-based document or an RTF file.
+
+    `name` is one of the names in `Facts.pictures`, as `layout_facts` returned them.
+    """
     is_zip = file.read(2) == b"PK"
     file.seek(0)
     return load_picture(

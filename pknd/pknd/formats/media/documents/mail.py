@@ -54,7 +54,10 @@ def _add_part(part: Message, extraction: Extraction) -> None:
 
 
 def _add_best_alternative(alternatives: list[Message], extraction: Extraction) -> None:
-    """Add the last alternative that has text. The first may only say that the mail needs HTML."""
+    """Add the text of one part of a `multipart/alternative` mail: the last part that has any text.
+
+    The first part is often just a notice that the mail must be viewed as HTML.
+    """
     line_count = len(extraction.lines)
     for alternative in sorted(alternatives, key=lambda part: part.get_content_type() != "text/calendar")[
         ::-1

@@ -13,7 +13,7 @@ from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 _NON_TEXT = re.compile(r"\x1b\[[\d;]*m|data:[\w/+.-]{1,80};base64,[\w+/=]+")
 """Terminal colour codes, and pasted pictures in base64."""
 _TITLE_CELLS = 3
-"""Number of leading cells that are searched for a title. Banners and links often precede it."""
+"""Number of cells at a notebook's start that are searched for a title. Banners and links often come first."""
 
 
 def read_notebook(file: BinaryIO, extraction: Extraction) -> None:

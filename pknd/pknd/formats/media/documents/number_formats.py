@@ -1,7 +1,7 @@
 """Formatting of spreadsheet values by their format codes (ECMA-376, part 1, 18.8.31).
 
-A file does not say in which country it is read. So names are English, a point marks decimals, and the
-date that follows the reader's system is written as in ISO 8601.
+A spreadsheet file does not say which locale to use. So the names of months and days are English, and the
+decimal separator is a point. Date formats that depend on the user's system are written as in ISO 8601.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ BUILT_IN_FORMATS = {
     **dict.fromkeys((*range(27, 32), *range(34, 37), *range(50, 59)), "yyyy-mm-dd"),
 }  # fmt: skip
 DAY_ZERO = datetime(1899, 12, 30)
+"""Date from which days are counted in a spreadsheet's default date system."""
 DAY_ZERO_1904 = datetime(1904, 1, 1)
 _MAX_CODE_CHARS = 255
 _TOKEN = re.compile(
@@ -40,14 +41,20 @@ _DIGIT_PADDING = {"0": "0", "?": " ", "#": ""}
 _MONTHS = "January February March April May June July August September October November December".split()  # noqa: SIM905
 _DAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 _ERA_REPLACEMENTS = {"e": "yyyy", "g": '""', "b1": '""', "b2": '""'}
-"""The year of an era or of another calendar is written as the common year."""
+"""Replacements for the format tokens that select an era or another calendar.
+
+With these replacements, the ordinary Gregorian year is shown instead.
+"""
 _BUDDHIST_YEAR_OFFSET = 543
 _EXACT_CONTEXT = Context(prec=700, rounding=ROUND_HALF_UP)
 _Tokens = tuple[str, ...]
 
 
 def format_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str:
-    """Format a number by a format code. Use the General format if the code cannot show it."""
+    """Format a number by a spreadsheet's format code, such as `#,##0.00`.
+
+    If the code cannot represent the number, use the spreadsheet's default format, "General".
+    """
     if code in ("", "General"):
         return _format_general(value)
     try:
@@ -61,7 +68,11 @@ def format_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str
 
 
 def format_text(text: str, code: str) -> str:
-    """Format a text. The fourth section of a format may add to it, or hide it."""
+    """Format a cell's text by a spreadsheet's format code.
+
+    A code has up to four sections, separated by semicolons. The fourth section applies to text, and can add
+    to the text or hide it.
+    """
     sections = _split_sections(code)
     if len(sections) < 4 and "@" not in sections[-1]:
         return text
@@ -83,16 +94,20 @@ def _split_sections(code: str) -> tuple[_Tokens, ...]:
 
 @word_cache(maxsize=1024)
 def _is_time_format(tokens: _Tokens) -> bool:
-    """Tell whether a format is for a date or time, and not a number with unquoted letters such as `0.00 CHF`.
+    """Tell whether a format code is for a date or time.
 
-    In a time format only seconds have decimals.
+    A number format may have unquoted letters that look like time tokens, as `0.00 CHF` does. The digit
+    placeholders tell the two apart: a time format has them only for fractions of a second.
     """
     code = "".join(token.strip("[]") if _TIME_TOKEN.fullmatch(token) else token[0] for token in tokens)
     return any(map(_TIME_TOKEN.fullmatch, tokens)) and not re.search("[#0]", re.sub("(?i)s[.,]0+", "", code))
 
 
 def _choose_section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Tokens, bool]:
-    """Choose the section for a number, and tell whether a minus must stand before it."""
+    """Choose the section of a format code that applies to a number. Semicolons separate the sections.
+
+    Return the section's tokens, and whether a minus sign must be put before the formatted number.
+    """
     numeric = [section for section in sections[:3] if "@" not in section] or [("General",)]
     conditions = [next(filter(None, map(_CONDITION.fullmatch, section[:3])), None) for section in numeric]
     if not any(conditions):

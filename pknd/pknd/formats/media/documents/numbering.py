@@ -16,19 +16,17 @@ _ROMAN_NUMERALS = tuple(
 )
 _LEVEL_PLACEHOLDER = re.compile(r"%([1-9])")
 _MAX_LETTERED_NUMBER = 4000
-"""Larger numbers are written in digits, whatever their style."""
+"""List numbers from this one on are written in digits, not as letters or Roman numerals."""
 
 
 @value_class
 class ListLevel:
-    """The numbering rules of one level of a list.
-
-    In `label`, `%1` stands for the number of the first level. `style` is how the number one is written: 1,
-    01, a, A, i or I.
-    """
+    """The numbering rules of one level of a list."""
 
     label: str
+    """The template of an entry's label, such as `%1.%2`. `%1` stands for the first level's number."""
     style: str = "1"
+    """The numbering style, given as the way to write the number one: 1, 01, a, A, i or I."""
     start: int = 1
     restarts: bool = True  # An entry of a higher level resets it.
     has_only_digits: bool = False  # Word's "legal" numbering.

@@ -28,7 +28,11 @@ _EDGES = ("left", "top", "right", "bottom")
 _CHARACTER_BY_TAG = {"tab": "\t", "ptab": "\t", "br": "\n", "cr": "\n", "noBreakHyphen": "-"}
 _TO_SUPERSCRIPT = str.maketrans("0123456789+-−", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻")
 _SKIPPED_TAGS = frozenset({"p", "pPr", "rPh", "rt", "Fallback"})
-"""Tags skipped in a text: inner paragraphs, which are read separately, tab stops, ruby text and fallbacks."""
+"""Tags that are skipped when a paragraph's text is collected.
+
+They are those of tab stops, ruby text, fallbacks and nested paragraphs. Nested paragraphs are read
+separately.
+"""
 
 
 def open_package(file: BinaryIO, extraction: Extraction, default_main: str) -> tuple[Package, str]:
@@ -41,7 +45,10 @@ def open_package(file: BinaryIO, extraction: Extraction, default_main: str) -> t
 
 
 def find_part(package: Package, source: str, kind: str, default: str) -> str:
-    """Return the name of the first part of a kind that `source` refers to, or else `default`."""
+    """Return the name of the first part of type `kind` that the part `source` refers to.
+
+    Return `default` if there is no such part.
+    """
     return next(iter(related_parts(package, source, kind).values()), default)
 
 
@@ -63,7 +70,7 @@ def is_switched_on(switch: Element | None) -> bool:
 
 
 def join_runs(source: Element) -> str:
-    """Join the runs of a text. One word may span several."""
+    """Join an element's runs (pieces of equal formatting) into one text. A word may span several runs."""
     return "".join(text for text, _ in _iter_runs(source))
 
 
@@ -154,7 +161,10 @@ class BlockConverter:
 
 
 def make_picture(source: Element, parts: dict[str, str], extraction: Extraction) -> Element | None:
-    """Make the `img` for one of `PICTURE_TAGS`. Its `src` is empty if the file has no picture data for it."""
+    """Make the HTML `img` element for an element whose tag is in `PICTURE_TAGS`.
+
+    The `src` attribute is empty if the file has no data for the picture.
+    """
     key = next(filter(None, (get_attribute(source, name) for name in ("embed", "link", "id", "dm"))), None)
     if key is None:
         return None
@@ -195,7 +205,10 @@ def referenced_ids(root: Element) -> set[str]:
 
 
 def auxiliary_parts(package: Package, source: str, hidden_ids: set[str], *kinds: str) -> list[str]:
-    """List the related parts with further text, such as charts and headers, except those in `hidden_ids`."""
+    """List the parts with additional text, such as charts and headers, that the part `source` refers to.
+
+    Relationships whose ids are in `hidden_ids` are skipped.
+    """
     return sorted(
         {part for key, part in related_parts(package, source, *kinds).items() if key not in hidden_ids}
     )

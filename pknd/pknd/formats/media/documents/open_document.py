@@ -108,10 +108,11 @@ class _BlockConverter:
         self.footnotes: list[Element] = []
         self.page_starts: list[int] = []
         self.is_at_top = False
+        """Whether the body has had no text yet, so that a title here is the document's title."""
         self._styles = styles
         self._extraction = extraction
         self._list_counters: dict[str, ListCounter] = defaultdict(ListCounter)
-        """By the id of a list, and by the style of the last one."""
+        """The counter of each list, by the list's id. A style's name maps to its latest list's counter."""
         self._pending_label = ""
 
     def convert(self, source: Element) -> Element:
@@ -121,7 +122,7 @@ class _BlockConverter:
         return root
 
     def visible_text(self, source: Element, *, is_text: bool = False) -> Iterator[str]:
-        """Yield the text of all visible paragraphs, whatever elements they stand in."""
+        """Yield the text of all visible paragraphs, however deeply they are nested in other elements."""
         if (name := local_name(source)) in _NON_TEXT_TAGS or name in _HIDDEN_TAGS or self._is_hidden(source):
             return
         if is_text := name in ("p", "h") or (is_text and name not in _FLOATING_TAGS):
@@ -206,7 +207,10 @@ class _BlockConverter:
             self._add_element(child, parent)
 
     def _add_picture(self, frame: Element, parent: Element) -> None:
-        """Add the picture, chart or formula of a frame. It may have copies in several formats."""
+        """Add a frame's picture, chart or formula to `parent`.
+
+        A frame may hold the same picture in several formats. The first that browsers can show is used.
+        """
         clip = _CLIP.match(self._styles.properties_of(frame).get("clip", ""))
         edges = [parse_measure(clip[index]) if clip else 0 for index in (4, 1, 2, 3)]
         hrefs = [
@@ -333,7 +337,7 @@ def _cell_spans(source: Element) -> tuple[int, int]:
 def _read_sheets(
     package: Package, styles: OpenDocumentStyles, converter: _BlockConverter, extraction: Extraction
 ) -> None:
-    """Stream the sheets. Each cell holds its text as the program showed it."""
+    """Read the sheets row by row. The file stores each cell's text as the program displayed it."""
     sheet: Sheet | None = None
     row = 0
     column_styles: list[str] = []  # The style of each column's cells.

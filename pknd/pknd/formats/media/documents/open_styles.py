@@ -1,4 +1,4 @@
-"""The styles of an OpenDocument file, which hide and format text and number lists."""
+"""The styles of an OpenDocument file. They decide formatting, hidden text and the numbering of lists."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pknd.formats.media.documents.numbering import ListLevel
 from pknd.formats.media.documents.package import get_attribute, local_name, parse_int
 
 OUTLINE_STYLE = "\0"
-"""Name for the list style of headings."""
+"""The key in `list_styles` of the style that numbers the headings."""
 _MAX_INHERITANCE_DEPTH = 20
 SHAPE_TAGS = ("custom-shape", "rect", "ellipse", "circle", "polygon", "path")
 _FAMILY_BY_TAG = {
@@ -21,7 +21,7 @@ _FAMILY_BY_TAG = {
 
 
 class OpenDocumentStyles:
-    """Styles by family and name. Later ones replace earlier ones."""
+    """A document's styles, by family and name. A style replaces an earlier one with the same key."""
 
     def __init__(self) -> None:
         self.list_styles: dict[str, dict[int, ListLevel]] = {}
@@ -47,7 +47,10 @@ class OpenDocumentStyles:
             }
 
     def properties_of(self, element: Element, name: str = "") -> dict[str, str]:
-        """Return the properties of an element's style, with inherited ones. `name` is the default style."""
+        """Return the properties of an element's style, including the inherited ones.
+
+        `name` is the style to use if the element names no style.
+        """
         kind = local_name(element)
         key = _FAMILY_BY_TAG.get(kind, kind), get_attribute(element, "style-name") or name
         if kind == "frame" and key not in self._declared:
@@ -66,7 +69,7 @@ class OpenDocumentStyles:
         return self._resolved[key]
 
     def is_hidden(self, element: Element) -> bool:
-        """Tell whether an element is hidden by itself, its layer or its style.
+        """Tell whether an element is hidden by its own attributes, its layer or its style.
 
         A conditionally hidden element counts as hidden, since pkn cannot evaluate the condition.
         """

@@ -1,4 +1,4 @@
-"""Zip files with parts in XML, as office programs and e-books use them."""
+"""Zip archives of XML files, as office programs and e-books use them. A file inside is called a part."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pknd.formats.missing_text import ExtractionProblem
 MAX_UNPACKED_BYTES = 256 * 1024 * 1024
 """Limit on the total size of all parts that are read."""
 _MAX_TREE_BYTES = 32 * 1024 * 1024
-"""Limit on a part that is parsed at once, which takes about eight times its size in memory."""
+"""Size limit for a part that is parsed as a whole. The parsed tree takes about eight times as much memory."""
 _PARSER_OPTIONS = {"resolve_entities": False, "remove_comments": True, "remove_pis": True, "huge_tree": True}
 _CHUNK_BYTES = 64 * 1024
 _COMPOUND_FILE_MAGIC = b"\xd0\xcf\x11\xe0"
@@ -59,7 +59,10 @@ class Package:
                 yield data
 
     def iter_elements(self, part: str, *names: str) -> Iterator[Element]:
-        """Yield elements as they end. Each is emptied afterwards, so a long part takes little memory."""
+        """Stream a part, and yield each element with one of the tags `names` once it is fully parsed.
+
+        Each element is emptied afterwards, so a long part takes little memory.
+        """
         parser = etree.XMLPullParser(tag=[f"{{*}}{name}" for name in names], **_PARSER_OPTIONS)
         for data in self.read_chunks(part):
             parser.feed(data)
@@ -115,5 +118,5 @@ def has_ancestor(element: Element, *tags: str) -> bool:
 
 
 def resolve_part(part: str, target: str) -> str:
-    """Resolve a reference, relative to the part that contains it, to a part name."""
+    """Return the name of the part that the path `target` points to. The path is relative to `part`."""
     return posixpath.normpath(posixpath.join(posixpath.dirname(part), unquote(target))).lstrip("/")

@@ -43,9 +43,10 @@ def read_pdf(file: BinaryIO, extraction: Extraction) -> None:
 
 
 def is_scanned(page: PdfPage, text: str) -> bool:
-    """Tell whether pictures cover most of a page that has no text but stamps.
+    """Tell whether a page is a scan: mostly covered by pictures, and without any text except stamps.
 
-    A slide with a background has as little text, but is wider than high.
+    A slide with a background picture can have equally little text. So a landscape page counts as a scan only
+    if all its text is in the margins.
     """
     if len(text) > MAX_SCAN_CHARS:
         return False
@@ -68,7 +69,7 @@ def is_mostly_pictures(page: PdfPage) -> bool:
 
 
 def _picture_area(picture: PdfObject) -> float:
-    """Measure a picture on its page. Each form around it may scale it."""
+    """Return the area that a picture covers on its page, as scaled by the form XObjects that contain it."""
     matrix = picture.get_matrix()
     form = picture.container
     scale = abs(float(matrix.a * matrix.d - matrix.b * matrix.c))

@@ -1,7 +1,10 @@
 """Pictures as a document shows them: cropped, and in a format for browsers.
 
-A layout names a picture by its part of the file. If the picture must be redrawn, the name also says how:
-`/UNIT LEFT TOP RIGHT BOTTOM/PART/redrawn.png`. No part begins with a slash.
+A document's layout (its HTML rendering) refers to each picture by a name. Usually that is the name of the
+picture's part (its file in the document's zip archive).
+
+A picture that must be cropped or converted has the name `/UNIT LEFT TOP RIGHT BOTTOM/PART/redrawn.png`. No
+part's name begins with a slash, so the two forms cannot be confused.
 """
 
 from __future__ import annotations
@@ -17,13 +20,14 @@ from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.facts import HiddenContent
 
 UNIT_FRACTIONS = "shares"
+"""The unit of crop amounts that are fractions of the picture's width or height."""
 UNIT_INCHES = "inches"
 _OUTPUT_SUFFIXES = {
     **dict.fromkeys((".jpg", ".jpeg", ".jpe", ".jfif"), ".jpg"),
     **dict.fromkeys((".png", ".gif", ".webp", ".bmp", ".dib", ".tif", ".tiff", ".tmp"), ".png"),
 }
 _NON_BROWSER_SUFFIXES = (".jpe", ".jfif", ".dib", ".tif", ".tiff", ".tmp")
-"""Word stores its screenshots as `.tmp`."""
+"""Suffixes of pictures that must be converted for browsers. Word stores its screenshots as `.tmp`."""
 _MEASURE = re.compile(r"(-?\d{0,12}\.?\d{1,20})(%|[a-z]*)")
 _UNIT_DIVISORS = {"%": 100, "f": 65536, "in": 1, "cm": 2.54, "mm": 25.4, "pt": 72, "pc": 6, "px": 96}
 _DEFAULT_DPI = 96
@@ -39,9 +43,10 @@ def parse_measure(text: str, default_divisor: int = 1) -> float:
 def make_picture_name(
     part: str, edges: Iterable[float], extraction: Extraction, unit: str = UNIT_FRACTIONS
 ) -> str:
-    """Return the name by which a layout refers to a picture, or "" if pkn cannot crop it.
+    """Return the name by which the document's HTML refers to a picture.
 
-    `edges` are the amounts to crop from the left, top, right and bottom.
+    `edges` are the amounts to crop from the left, top, right and bottom. Return "" if the picture needs
+    cropping and pkn cannot crop its format.
     """
     # A negative edge is a margin.
     crop = [max(edge, 0) for edge in edges]
@@ -56,7 +61,7 @@ def make_picture_name(
 
 
 def load_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
-    """Load the picture that a layout names, cropped and converted if its name says so."""
+    """Load a picture by its name from `make_picture_name`. Crop and convert it if the name says so."""
     if not name.startswith("/"):
         return read_part(name)
     crop, _, part = name[1:].rpartition("/")[0].partition("/")

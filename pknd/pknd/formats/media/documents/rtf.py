@@ -1,7 +1,9 @@
 """Reader of Rich Text Format.
 
-striprtf decodes the text, and drops all formatting. So marks are first put into the source, as characters
-that no text may have. They tell afterwards what is hidden or struck out, and where cells and pictures are.
+The library striprtf decodes the text, but drops all formatting. So this module first inserts marks into the
+source. A mark is enclosed in Unicode noncharacters, which no real text may contain.
+
+After decoding, the marks show which text is hidden or struck out, and where the cells and pictures are.
 """
 
 from __future__ import annotations
@@ -38,9 +40,9 @@ _HEADING_STYLE = re.compile(r"(?i)\\s(\d+)[^{};]{0,1000}?heading ([1-6]);")
 _PICTURE = re.compile(
     r"\{\\pict\b((?>\\[a-z]+-?\d*|\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}|\s)*+)([0-9a-fA-F\s]*+)"
 )
-"""The settings of a picture, and its bytes."""
+"""Pattern for a picture. Group 1 has the picture's settings, and group 2 its bytes in hexadecimal."""
 _EMBEDDED_OBJECT = re.compile(r"(?s)(?=\{\\(?:object\b|shp\b(?:(?!\\shp\b).){0,4000}?\\sn pib\}))")
-"""The place of an object or a floating picture. striprtf skips both."""
+"""Pattern for the start of an embedded object or a floating picture. striprtf skips both."""
 _TEXT_BOX = re.compile(r"\{\\shptxt\b")
 _MARK = re.compile("\ufdd2([a-z]+)([-0-9 ]*)\ufdd3")
 
@@ -60,7 +62,7 @@ class _FormatState:
 
     @property
     def mark_name(self) -> str:
-        """The name of the mark for text in this format."""
+        """The name of the mark that is inserted before text with this formatting, such as "hidden"."""
         marks = {"hidden": self.is_hidden, "deleted": self.is_deleted, "label": self.is_list_label}
         return next(
             (name for name, applies in marks.items() if applies), "struck" if self.is_struck else "plain"
@@ -104,7 +106,7 @@ def read_rtf(file: BinaryIO, extraction: Extraction) -> None:
 
 
 def _text_boxes(source: str) -> Iterator[str]:
-    """Yield the content of each text box as a group. striprtf skips them."""
+    """Yield the content of each text box as an RTF group. striprtf skips text boxes."""
     position = 0
     while box := _TEXT_BOX.search(source, position):
         depth = 0
@@ -133,7 +135,7 @@ def _picture_name(number: int, settings: str, extraction: Extraction) -> str:
 
 
 def extract_rtf_picture(data: bytes, name: str) -> bytes:
-    """Decode the picture that a layout names by its number."""
+    """Return the bytes of one picture of an RTF file. `name` begins with the picture's index."""
     pictures = islice(_PICTURE.finditer(data.decode("latin-1")), int(name.partition(".")[0]), None)
     return bytes.fromhex("".join(next(pictures)[2].split()))
 
@@ -143,7 +145,10 @@ def _make_mark(name: str, *numbers: int) -> str:
 
 
 def _insert_marks(source: str) -> Iterator[str]:
-    """Yield the source in pieces, with marks for paragraph, cell and row ends and for changes of format."""
+    """Yield the RTF source in pieces, with marks inserted.
+
+    A mark is put at the end of each paragraph, cell and row, and wherever the formatting changes.
+    """
     headings = {int(style): int(level) for style, level in _HEADING_STYLE.findall(source)}
     state_stack: list[_FormatState] = []
     edges = [0]  # Of a row: where it begins, and where each cell ends.
@@ -213,7 +218,7 @@ def _apply_control_word(
 
 
 def _build_blocks(text: str, pictures: list[str], extraction: Extraction) -> Element:
-    """Build paragraphs and tables from marked text."""
+    """Build HTML paragraphs and tables from a decoded text that has the marks of `_insert_marks`."""
     root = make_element("div")
     paragraph = make_element("p")
     text_style = "plain"
@@ -277,7 +282,11 @@ def _build_blocks(text: str, pictures: list[str], extraction: Extraction) -> Ele
 
 
 def _set_column_spans(table: Element, edges: dict[Element, list[int]]) -> None:
-    """Widen merged cells. RTF states only where each cell ends, and rows differ by a few twips."""
+    """Set the `colspan` of a table's merged cells.
+
+    RTF states only the position at which each cell ends. These positions may differ between rows by a few
+    twips (twentieths of a point).
+    """
     ends = sorted({end for row in table for end in edges[row][1:]})
     ends = [end for end, after in zip(ends, [*ends[1:], None], strict=False) if not after or after - end > 40]
     for row in table:

@@ -12,7 +12,7 @@ from pknd.formats.media.facts import HiddenContent
 from pknd.formats.missing_text import ExtractionProblem
 
 MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
-"""Limits of the table that is shown. A browser takes seconds for a larger one."""
+"""Size limits for a sheet's HTML table. A browser takes seconds to show a larger table."""
 LAST_COLUMN = 16_384
 _STRUCK_TEXT = re.compile("~~([^~]+)~~")
 
@@ -24,14 +24,14 @@ class Sheet:
         self.hidden_columns: set[int] = set()
         self.hidden_rows: set[int] = set()
         self.merged_ranges: dict[tuple[int, int], tuple[int, int]] = {}
-        """The last row and column of merged cells, by their first."""
+        """Maps the top left (row, column) of each merged range to its bottom right (row, column)."""
         self._name = name
         self._extraction = extraction
         self._rows: dict[int, dict[int, str]] = {}
         self._char_count = self._skipped_rows = 0
 
     def skip_if_full(self, rows: int = 1) -> bool:
-        """Tell whether the layout's table is full, and if so count `rows` rows as skipped."""
+        """Tell whether the HTML table has reached `MAX_ROWS`. If so, count `rows` more rows as skipped."""
         is_full = self._extraction.layout is not None and len(self._rows) >= MAX_ROWS
         self._skipped_rows += rows * is_full
         return is_full
@@ -54,7 +54,7 @@ class Sheet:
                 raise UnreadableDocument(ExtractionProblem.TOO_LARGE)
 
     def add_to_extraction(self) -> None:
-        """Add the sheet's name and rows to the extracted text, and its table to the layout."""
+        """Add the sheet's name and rows to the extracted text, and its table to the extracted HTML."""
         rows = sorted(self._rows)
         columns = sorted({column for row in self._rows.values() for column in row})
         self._extraction.add_block(make_element("h2", text=self._name))
@@ -114,6 +114,6 @@ class Sheet:
 
 
 def _write_cell_text(table_cell: Element, text: str) -> None:
-    """Write a cell's text, which has struck-out parts between two pairs of tildes."""
+    """Write a text into an HTML cell. Parts of the text in the form `~~part~~` are struck out."""
     for number, part in enumerate(_STRUCK_TEXT.split(text)):
         append_text(make_element("s", table_cell) if number % 2 else table_cell, part)

@@ -1,8 +1,9 @@
 """Reader of Word files.
 
-The library Mammoth makes the layout. It knows neither hidden text nor automatic numbers, so it gets a
-normalised copy, without the hidden text and with the numbers written out. The plain text is read from that
-copy directly, which is many times quicker.
+The library Mammoth converts the file to HTML. Mammoth supports neither hidden text nor automatic numbering.
+So it gets a normalised copy of the file, in which hidden text is removed and the numbers are written out.
+
+The plain text is read directly from the normalised copy, which is many times quicker than using Mammoth.
 """
 
 from __future__ import annotations
@@ -48,7 +49,10 @@ from pknd.formats.missing_text import ExtractionProblem
 _NOTE_KINDS = ("footnotes", "endnotes")
 _AUXILIARY_KINDS = ("diagramData", "chart", "comments", "header", "footer")
 _MAX_ELEMENTS = 60_000
-"""Mammoth takes several seconds for this many elements. A longer document gets a simpler layout."""
+"""Most XML elements that Mammoth is given, which take it several seconds.
+
+A longer document is converted to simpler HTML without Mammoth.
+"""
 SIMPLE_LAYOUT_NOTICE = "pkn shows this document without its emphasis and links. The original file has them."
 _RUBY_FIELD = re.compile(r"EQ .{0,200}?\\s\\up ?\d+\(([^()]*)\)[,;]([^()]*)\)")
 _BUTTON_FIELD = re.compile(r"(?:MACRO|GOTO)BUTTON +\S+ +(.*)")
@@ -87,7 +91,7 @@ def read_docx(file: BinaryIO, extraction: Extraction) -> None:
 
 
 def _remove_unreferenced_notes(main: Element, trees: Iterable[Element]) -> None:
-    """Remove the footnotes of hidden and deleted text."""
+    """Remove the footnotes and endnotes that only hidden or deleted text referred to."""
     marks = main.iter("{*}footnoteReference", "{*}endnoteReference")
     referenced = {(local_name(mark).removesuffix("Reference"), get_attribute(mark, "id")) for mark in marks}
     for note in [candidate for tree in trees for candidate in tree.iter("{*}footnote", "{*}endnote")]:
@@ -103,7 +107,7 @@ def _mark_heading(source: Element, paragraph: Element) -> None:
 
 
 def _all_text(root: Element) -> Iterator[str]:
-    """Yield the text of a part, whatever elements it stands in."""
+    """Yield all the text of an XML part, including text that is nested in unknown elements."""
     for event, node in etree.iterwalk(root, events=("start", "end")):
         if (name := local_name(node)) == "t":
             yield node.text or "" if event == "start" else ""
@@ -114,7 +118,7 @@ def _all_text(root: Element) -> Iterator[str]:
 
 
 def _expand_fields(root: Element) -> None:
-    """Insert as ordinary text what WordArt and some fields store only in their settings."""
+    """Write out the text of WordArt and of some fields, which Word stores only in their settings."""
     for art in list(root.iterfind(".//{*}textpath[@string]")):
         art.append(box := make_word_element(root, "txbxContent"))
         box.append(paragraph := make_word_element(root, "p"))
@@ -154,7 +158,7 @@ class _Normaliser:
     def __init__(self, package: Package, main: str, extraction: Extraction) -> None:
         self.element_count = 0
         self.hidden_ids: dict[str, set[str]] = {}
-        """By part, the ids of the other parts that only its hidden places refer to."""
+        """For each part, the relationship ids that only the part's hidden or deleted content uses."""
         self._hidden_comment_ids: set[str] = set()
         self._package = package
         self._extraction = extraction

@@ -1,6 +1,7 @@
 """Conversion of a Word file to HTML by the library Mammoth.
 
-Mammoth drops an element that it does not know, with all that is in it. So it gets a copy in plainer elements.
+Mammoth drops any element that it does not know, together with the element's content. So Mammoth gets a copy
+of the file that uses only simple elements.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ r[style-name='Emphasis'] => em
 u => u
 """
 _PICTURE_MARK = re.compile("\ufdd4\\d+\ufdd5")
-"""Number of a picture, between two code points that no text may have."""
+"""Pattern for a picture's placeholder: a number between two Unicode noncharacters."""
 _DRAWING_TAGS = ("{*}drawing", "{*}pict", "{*}object")
 
 
@@ -91,7 +92,10 @@ def _simplify_text(root: Element) -> None:
 def _simplify_drawings(
     root: Element, parts: dict[str, str], pictures: dict[str, str], extraction: Extraction
 ) -> None:
-    """Reduce each drawing to its text boxes and to marks. `pictures` gets the HTML for each mark."""
+    """Replace each drawing by its text boxes and by a placeholder for each of its pictures.
+
+    The HTML that each placeholder stands for is added to `pictures`.
+    """
     for drawing in reversed(list(root.iter(*_DRAWING_TAGS))):
         marks = ""
         for source in drawing.iter(*(f"{{*}}{name}" for name in PICTURE_TAGS)):

@@ -1,4 +1,4 @@
-"""Word's styles and list definitions, which determine hidden and struck-out text, headings and numbers."""
+"""Word's styles and list definitions. They decide headings, numbering, and hidden or struck-out text."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class WordStyles:
         return property_value(paragraph, "pPr/pStyle") or self._default_style_id
 
     def inherited_value(self, paragraph: Element, path: str) -> str | None:
-        """Read a property of a paragraph, or else of its style."""
+        """Read a property of a paragraph. If the paragraph does not set it, read it from the style."""
         values = (
             property_value(source, path)
             for source in (paragraph, *self.inheritance_chain(self.style_id_of(paragraph)))
@@ -68,7 +68,10 @@ class WordStyles:
         return next((candidate for candidate in values if candidate is not None), None)
 
     def active_switches(self, run: Element | None, *styles: str | None) -> set[str]:
-        """Return which of `vanish`, `strike` and `dstrike` a run's properties or styles switch on."""
+        """Return which of the properties `vanish` (hidden), `strike` and `dstrike` are on for a run.
+
+        The run's own properties count, and so do its styles.
+        """
         switches = dict(self._default_switches)
         for name in (*styles, property_value(run, "rStyle")):
             if name not in self._switches:
@@ -89,7 +92,7 @@ class WordStyles:
         )
 
     def heading_level(self, paragraph: Element) -> int | None:
-        """Find the level of a heading, from 1."""
+        """Return a paragraph's heading level, counted from 1, or None if it is no heading."""
         if self.is_title(paragraph):
             return 1
         name = self.style_id_of(paragraph) or ""
@@ -143,7 +146,10 @@ class WordNumbering:
             self._lists[get_attribute(instance, "numId")] = key, levels, starts
 
     def number_paragraph(self, paragraph: Element) -> tuple[int, str] | None:
-        """Advance the counter of a paragraph's list. Return its depth and label, or None outside a list."""
+        """Advance the counter of a paragraph's list, and return the paragraph's depth and label.
+
+        Return None if the paragraph is not in a list.
+        """
         if (
             numbered_list := self._lists.get(self._styles.inherited_value(paragraph, "pPr/numPr/numId") or "")
         ) is None:

@@ -1,4 +1,4 @@
-"""Reader of Excel files. It streams, since a sheet may have a million rows."""
+"""Reader of Excel files. It reads row by row, since a sheet may have a million rows."""
 
 from __future__ import annotations
 
@@ -131,6 +131,7 @@ class _CellFormatter:
 
     def __init__(self, package: Package, main: str, extraction: Extraction) -> None:
         self.day_zero = DAY_ZERO
+        """The date from which the workbook counts days, since Excel stores dates as numbers."""
         self.shows_zeros = True
         self._extraction = extraction
         part = find_part(package, main, "sharedStrings", "xl/sharedStrings.xml")

@@ -25,7 +25,7 @@ _INCLUDE_PREFIX = "pkn-included/"
 
 
 def preprocess(source: str, unconverted: list[str]) -> str:
-    """Evaluate conditions and turn includes into links, since pandoc fails on both in its sandbox.
+    """Evaluate conditionals and turn includes into links, since pandoc's sandbox fails on both.
 
     The names of directives that cannot be evaluated are appended to `unconverted`.
     """
@@ -74,7 +74,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
 
 
 def resolve_links(root: Element, path: Path, labels: LabelIndex) -> Element:
-    """Rewrite includes and cross-references in pandoc's HTML to point at their files, and tidy it."""
+    """Point the includes and cross-references in pandoc's HTML at their files. Then tidy the HTML."""
     for link in root.xpath("//a[@href]"):
         address = unquote(link.get("href"))
         link_text = "".join(link.itertext())

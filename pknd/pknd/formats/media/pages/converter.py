@@ -40,14 +40,14 @@ HTML = "html"
 MARKUP_SYNTAXES = ("dokuwiki", "mediawiki", "rst", "asciidoc")
 """The wiki markups that can be converted, under pandoc's names for them."""
 MAX_FILE_BYTES = 128 * 1024 * 1024
-"""Limit on a file, and on its pictures in total. Both are kept in memory."""
+"""Size limit for a file, and also for all its pictures together. Both are kept in memory."""
 LOST_PICTURE_ADVICE = "paste a screenshot of each from the original"
 _SUFFIX_BY_TYPE = {kind: suffix for suffix, kind in reversed(PICTURE_TYPES.items())}
 _DATA_PICTURE = re.compile(r"data:(image/[\w+]+);base64,")
 _UNSUPPORTED_PICTURES = (
     "//img[starts-with(@src, 'data:')] | //svg[.//text or .//image or parent::figure] | //canvas"
 )
-"""Pictures that Markdown cannot hold. Other drawings within HTML are mostly icons."""
+"""XPath for the pictures that Markdown cannot hold. Other inline SVG is mostly icons, and is not counted."""
 _UNSAFE_NAME_CHARS = re.compile(r"[^\w-]+")
 
 
@@ -58,7 +58,7 @@ class ConversionLosses:
     words: tuple[str, ...] = ()
     picture_count: int = 0
     unconverted: list[str] = field(default_factory=list)
-    """Names of the templates and plugins that stay as text."""
+    """Names of the wiki templates and plugins that were not converted, and remain as plain text."""
     covered_pictures: tuple[str, ...] = ()
     """The numbers of the pictures that a shape may have covered in the original."""
 
@@ -84,7 +84,7 @@ class ConvertedPage:
 
 
 def detect_syntax(path: Path) -> str | None:
-    """Return the syntax in which a file can be converted to a page, or None if it cannot. Blocking."""
+    """Return a file's syntax, such as "html", or None if it cannot be converted to a page. Blocking."""
     suffix = suffix_of(path.name)
     if suffix in WORD_PROCESSOR_SUFFIXES:
         return DOCUMENT
@@ -107,10 +107,10 @@ class PageConverter:
         self._collect_labels = cache(collect_labels)
 
     def convert(self, path: Path, syntax: str, source_content: ParsedContent) -> ConvertedPage:
-        """Convert a file to a Markdown page, which keeps the readers, tags and date of `source_content`.
+        """Convert a file to a Markdown page, which keeps the audience, tags and date of `source_content`.
 
         Raises:
-            CaptureError: the file cannot be converted. It is a `NoPandoc` if that program is missing.
+            CaptureError: the file cannot be converted. The error is a `NoPandoc` if pandoc is missing.
         """
         if source_content.size > (MAX_FILE_BYTES if syntax in (DOCUMENT, HTML) else REFERENCE_ABOVE_BYTES):
             raise _conversion_error(path, "it is too large")
@@ -217,7 +217,10 @@ def page_name(path: Path) -> str:
 
 
 class _PagePictures:
-    """The pictures of one page, named by their hashes so that an unchanged picture stays the same item."""
+    """The pictures of one page.
+
+    Each picture is named by its hash, so that an unchanged picture stays the same item in the next import.
+    """
 
     def __init__(self, stem: str) -> None:
         self._stem = _UNSAFE_NAME_CHARS.sub("-", stem)[:40].strip("-") or "document"
@@ -228,7 +231,7 @@ class _PagePictures:
         return f"{self._stem}-{blake2b(data, digest_size=5).hexdigest()}{suffix}"
 
     def add(self, data: bytes | None, suffix: str) -> str:
-        """Keep a picture, and return its href. A missing one is reported as a dead link."""
+        """Keep a picture and return its href. If `data` is missing, the href is reported as a dead link."""
         name = self.make_name(data or b"", suffix)
         if data and len(data) <= self._bytes_left:
             self.by_name[name] = data
@@ -247,13 +250,19 @@ class _PagePictures:
 
 
 def _find_covered_pictures(root: Element) -> tuple[str, ...]:
-    """Return the numbers of the pictures in HTML that have a filled box floating beside them."""
+    """Return the numbers of the pictures that may be partly hidden behind a box.
+
+    Such a box is a neighbouring HTML element with a background and an absolute position.
+    """
     covered = set(root.xpath("//*[contains(@style, 'absolute')][contains(@style, 'background')]/..//img"))
     return tuple(str(number) for number, picture in enumerate(root.iter("img"), 1) if picture in covered)
 
 
 def _leading_heading(root: Element, *, may_come_late: bool) -> str:
-    """Return the heading that begins a text, or "". With `may_come_late`, notices may precede an `h1`."""
+    """Return the heading that begins a text, or "".
+
+    With `may_come_late`, an `h1` counts even if other text, such as a notice, comes before it.
+    """
     if (first := next(root.iter("h1", "h2", "h3"), None)) is None:
         return ""
     text = str(first.xpath("normalize-space()"))

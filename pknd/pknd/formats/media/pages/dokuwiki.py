@@ -25,7 +25,7 @@ _LINK = re.compile(
 )
 _BOX_TAG = re.compile(r"</?(?:WRAP|wrap|box|note)\b[^<>|\n]*\|?([^<>\n]*)>")
 _INTERNAL_URL_PREFIX = "https://dokuwiki.invalid/"
-"""Prefix for the ids of pages and files, so that pandoc passes them on unchanged."""
+"""Prefix that makes the ids of pages and files look like URLs, so that pandoc leaves them unchanged."""
 _EVERYBODY_GROUPS = frozenset({"@ALL", "@user"})
 
 
@@ -98,9 +98,9 @@ def is_internal_file(path: Path, data_dir: Path) -> bool:
 
 
 class AccessControlList:
-    """The access control list of a DokuWiki. An unreadable list raises OSError.
+    """The access control list of a DokuWiki. The constructor raises OSError if the list is unreadable.
 
-    A page is restricted if somebody who may read the wiki as a whole cannot read that page. In doubt it
+    A page is restricted if somebody who may read the wiki as a whole cannot read that page. In doubt, a page
     counts as restricted.
     """
 
@@ -147,9 +147,10 @@ class AccessControlList:
         )
 
     def _may_read(self, groups: frozenset[str], scopes: list[str]) -> bool:
-        """Tell whether a member of `groups` may read.
+        """Tell whether a user who is in all of `groups` may read a page or file.
 
-        The nearest scope that names one of the groups decides, by its highest level.
+        `scopes` are the page and its namespaces, the innermost first. The first scope with a rule for one of
+        the groups decides. If several of its rules apply, the highest permission wins.
         """
         for scope in scopes:
             if levels := [
@@ -160,7 +161,10 @@ class AccessControlList:
 
 
 def preprocess(source: str, unconverted: list[str]) -> str:
-    """Mark the wiki's internal links, and keep plugin syntax as text, with its names in `unconverted`."""
+    """Prepare a page for pandoc: prefix its internal links, and escape plugin syntax so that it stays text.
+
+    The names of the plugins are appended to `unconverted`.
+    """
 
     def rewrite_link(match: re.Match[str]) -> str:
         name = (match["page"] or match["media"] or "").strip()
@@ -188,7 +192,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
 
 
 def resolve_links(root: Element, path: Path) -> Element:
-    """Rewrite the marked links in pandoc's HTML to point at their files, and tidy it."""
+    """Point the links that `preprocess` prefixed at their files, in pandoc's HTML. Then tidy the HTML."""
     pages = next((ancestor for ancestor in path.parents if ancestor.name == "pages"), path.parent)
     for link in root.iter("a", "img"):
         key = "href" if link.tag == "a" else "src"

@@ -76,7 +76,7 @@ def collect_labels(project: Path, suffix: str) -> LabelIndex:
 
 
 def label_key(name: str) -> str:
-    """Normalise a label's name for lookup, without the context suffix that modular AsciiDoc appends."""
+    """Normalise a label's name for lookup. This removes the suffix `_{context}` of modular AsciiDoc."""
     return " ".join(name.casefold().removesuffix("_{context}").split())
 
 

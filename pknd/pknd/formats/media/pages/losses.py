@@ -17,9 +17,12 @@ _HIDDEN_MARKUP = {
     "mediawiki": re.compile(r"(?s)<!--.*?(?:-->|\Z)|<[^<>]*+>|=\"[^\"\n]*+\""),
     "dokuwiki": re.compile(r"<[^<>]*+>"),
 }
-"""Comments and settings, by syntax."""
+"""For each syntax, a pattern for the comments and settings that a page does not display."""
 _PROSE = lazy_pattern(r"(?<![\w&\\])[^\W\d_]++(?>,? [^\W\d_]++){2,}+|[\u0e00-\u0e7f\u3040-\u9fff]{2,}+")
-"""Three words in a row, or a script without spaces. A single word may be a keyword of the markup."""
+"""Pattern for prose: three or more words in a row, or text in a script that uses no spaces.
+
+A single word does not count, since it may be a keyword of the markup.
+"""
 
 
 def words_lost_by_pandoc(source: str, syntax: str, output: str) -> tuple[str, ...]:

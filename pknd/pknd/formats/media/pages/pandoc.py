@@ -16,7 +16,7 @@ _TIMEOUT_SECONDS = 20
 _MEMORY_LIMIT_OPTION = "-M512m"
 _MIN_VERSION_BY_SYNTAX = {"asciidoc": (3, 8, 3)}
 _MIN_SANDBOX_VERSION = (2, 15)
-"""The first version with `--sandbox`, in which a text can include no file and fetch no address."""
+"""The first version with `--sandbox`, which stops a text from including files and fetching URLs."""
 _RENAMED_OPTIONS = {"--no-highlight": "--syntax-highlighting=none", "--mathjax": "--math-method=mathjax"}
 """Deprecated options and their successors."""
 

@@ -20,7 +20,10 @@ _PROSE_ROLES = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
 
 
 def preprocess(source: str, path: Path, project: Path) -> str:
-    """Write tables of contents and included files as links. pandoc would run them together, or drop them."""
+    """Rewrite tables of contents and included files as links, before pandoc reads the source.
+
+    pandoc would run the entries of a table of contents together, and drop the included files.
+    """
 
     def toctree_to_links(tree: re.Match[str]) -> str:
         lines = [line.strip() for line in tree[2].splitlines()]
@@ -44,7 +47,7 @@ def _expand_glob(entry: str, path: Path, project: Path) -> list[str]:
 
 
 def resolve_links(root: Element, path: Path, project: Path, labels: LabelIndex) -> Element:
-    """Rewrite Sphinx roles such as `:doc:` and `:ref:` in pandoc's HTML to links or text, and tidy it."""
+    """Turn Sphinx roles such as `:doc:` and `:ref:` in pandoc's HTML into links or text. Tidy the HTML."""
 
     def resolve_path(name: str) -> Path:
         return Path(

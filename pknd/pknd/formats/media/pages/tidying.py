@@ -40,7 +40,7 @@ def relative_href(target: Path, source: Path, anchor: str = "") -> str:
 
 
 def convert_footnotes(root: Element) -> Element:
-    """Turn links to a list of notes into Markdown's footnotes."""
+    """Turn HTML footnotes, which are links to the items of a list, into Markdown footnotes."""
     notes = {
         list_item.get("id"): list_item
         for list_item in root.iter("li")

@@ -1,4 +1,4 @@
-"""Checking the address of a mailbox's place, and opening the place at an address."""
+"""Checking and opening the address of a mailbox's storage: a folder, a WebDAV server or an S3 bucket."""
 
 from __future__ import annotations
 
@@ -34,10 +34,12 @@ def server_of(address: str) -> str:
 
 
 def check_address(text: str, home: Path) -> tuple[str, Login | None]:
-    """Return the normalised address, and the login that was part of it. This call blocks.
+    """Validate and normalise the address of a mailbox's storage. This call blocks.
+
+    Return the address without its user name and password, and these separately as a login, if there are any.
 
     Raises:
-        DomainError: it names no place, or an unsafe one.
+        DomainError: the text names no usable folder or server, or names an unsafe one.
     """
     text = text.strip().strip('"')  # Windows copies a path with quotes.
     return _check_server(text) if is_server(text) else (str(_check_folder(text, home)), None)

@@ -34,13 +34,13 @@ A sync client may download a file only when it is read, and a lost network drive
 """
 _MAX_THREADS = 16
 _TEMP_PREFIX, _TEMP_SUFFIX = ".~pkn-", ".tmp"
-"""Sync clients skip such names."""
+"""The prefix and suffix of temporary files. Cloud sync clients skip files with such names."""
 _ABANDONED_AFTER_MS = 24 * 3600 * 1000
 """Age of a half-written file whose writer must have crashed."""
 
 
 class FolderPlace:
-    """The `Place` of a mailbox in a folder of the file system."""
+    """Storage for a mailbox in a folder of the file system. It implements `Place`."""
 
     def __init__(self, path: Path, now: Callable[[], int], random_bytes: Callable[[int], bytes]) -> None:
         self._address = str(path)
@@ -105,7 +105,10 @@ class FolderPlace:
             replacement.commit(sync=False)
 
     async def _run_in_thread(self, work: Callable[[], T]) -> T:
-        """Run work in a thread of its own: a pool's thread that hangs would keep the daemon from ending."""
+        """Run `work` in a new daemon thread, and return its result.
+
+        A thread pool is not used, because a pool's thread that hangs would keep the process from exiting.
+        """
         result: Future[T] = Future()
 
         def run() -> None:

@@ -11,9 +11,13 @@ from pknd.base.errors import DomainError
 ROOT_FOLDER = "pkn-mailbox"
 """The subfolder of the chosen place that contains all files of the mailbox."""
 IGNORE_FILE, IGNORE_FILE_TEXT = ".pknignore", b"*\n"
-"""Keeps older releases from publishing a mailbox that lies in a followed folder."""
+"""Name and content of an ignore file that is written into the mailbox's folder.
+
+The mailbox may lie inside a folder whose files pkn publishes automatically. The ignore file keeps older
+releases from publishing the mailbox's files.
+"""
 MAX_LISTED_FILES = 200_000
-"""Most files of one listing, which stays in memory."""
+"""Most files that a listing of the storage may have. The limit exists as the listing is kept in memory."""
 
 
 class PlaceFailure(StrEnum):
@@ -80,7 +84,10 @@ def too_many_files_error(address: str) -> PlaceError:
 
 
 class Place(Protocol):
-    """Storage for a mailbox's files in `ROOT_FOLDER`. Each call ends in time, or raises `PlaceError`."""
+    """Storage for a mailbox's files, which are kept in its subfolder `ROOT_FOLDER`.
+
+    No call hangs: each finishes within a time limit, or raises `PlaceError`.
+    """
 
     async def create(self) -> None:
         """Create `ROOT_FOLDER` if it is missing, and check that it is writable. No other call creates it."""

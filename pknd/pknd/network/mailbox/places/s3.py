@@ -32,20 +32,29 @@ _REGION_PATTERN = re.compile(r"[a-z0-9-]{1,40}")
 _REGION_IN_HOST = re.compile(r"s3[.-]([a-z0-9-]+)\.[^.]+\.")
 _DEFAULT_REGION = "us-east-1"
 _STORAGE_FULL_PATTERN = re.compile(r"Quota|StorageFull")
-"""Error codes that mean a full storage. Amazon has no such error, so each other server has its own code."""
+"""Error codes that mean that the storage is full.
+
+Amazon defines no such error, so every S3-compatible server has a code of its own.
+"""
 _WRONG_LOGIN_CODES = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
 _VIRTUAL_HOST_CODES = ("SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired")
 _MAX_SKEW_MS = 5 * 60_000
-"""Servers refuse a request that is dated 15 minutes off."""
+"""Difference from the server's clock at which pkn corrects the dates of its requests.
+
+Servers refuse a request whose date is 15 minutes off.
+"""
 _MAX_TRIES = 4
-"""Most tries of one request. One answer may correct the region, another the time, and a third the host."""
+"""Maximum number of tries of one request.
+
+One error reply may correct the region, another the time, and a third the host.
+"""
 
 
 class S3:
-    """The `Place` of a mailbox in an S3 bucket.
+    """Storage of a mailbox's files in an S3 bucket. It implements `Place`.
 
-    `url` is `s3://BUCKET/FOLDER` at Amazon, else `s3+https://HOST/BUCKET/FOLDER`. Both take `?region=`. With
-    `?style=virtual` it is `s3+https://BUCKET.HOST/FOLDER`.
+    At Amazon, `url` is `s3://BUCKET/FOLDER`. At another server it is `s3+https://HOST/BUCKET/FOLDER`. Both
+    forms accept `?region=`. With `?style=virtual`, the second form becomes `s3+https://BUCKET.HOST/FOLDER`.
     """
 
     def __init__(self, url: URL, login: Login | None, server: ServerClient, now: Callable[[], int]) -> None:
@@ -192,7 +201,10 @@ def _error_field(reply: Reply, name: str) -> str:
 
 
 def sign_request(method: str, url: URL, digest: str, login: Login, region: str, now: int) -> dict[str, str]:
-    """Make the headers of Signature Version 4. `digest` is the body's SHA-256, and the query is sorted."""
+    """Build the headers that sign a request with AWS Signature Version 4.
+
+    `digest` is the SHA-256 of the request's body. The query parameters of `url` must already be sorted.
+    """
     time = datetime.fromtimestamp(now // 1000, UTC).strftime("%Y%m%dT%H%M%SZ")
     headers = {"host": url.host_port_subcomponent or "", "x-amz-content-sha256": digest, "x-amz-date": time}
     names = ";".join(headers)

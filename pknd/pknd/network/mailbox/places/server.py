@@ -24,12 +24,15 @@ from pknd.storage.config.settings import Config
 
 MAX_LISTING_BYTES = 64 * 1024 * 1024
 MAX_PAGES = 2000
-"""Most pages of one listing. Servers put 100 to 1,000 names on each."""
+"""Maximum number of pages in one listing of files. Servers put 100 to 1,000 names on each page."""
 _MAX_ERROR_BYTES = 64 * 1024
 _MAX_TRIES = 4
 _TRANSIENT_STATUSES = frozenset({408, 423, 429, 500, 502, 503, 504})
 _MAX_WAIT_SECONDS = 30
-"""Longest wait before a request. If a server asks for a longer pause, calls fail until it is over."""
+"""Longest wait before a request.
+
+If a server asks for a longer pause, calls fail at once instead of waiting for the end of the pause.
+"""
 _MAX_BACKOFF_SECONDS = 3600
 _CONNECT_TIMEOUT_SECONDS = 15
 _READ_TIMEOUT_SECONDS = 60
@@ -64,7 +67,10 @@ class ServerClient:
         self.address = address
         self._config = config
         self._last_proxy: dict[object, URL | None] = {}
-        """The proxy of the last answer, or None. It saves each request a lookup, or a dead proxy's delay."""
+        """The proxy through which the last reply came, or None if the reply came directly.
+
+        Reusing that route saves each request a proxy lookup, or the wait for a dead proxy.
+        """
         self._random = random
         self._session: aiohttp.ClientSession | None = None
         self._paused_until = 0.0
@@ -153,9 +159,10 @@ class ServerClient:
     async def _send_by_proxy_or_directly(
         self, url: URL, send: Callable[[URL | None], Awaitable[Reply]]
     ) -> tuple[Reply, URL | None]:
-        """Send through the proxy, or directly if that fails. Return the reply and the proxy used.
+        """Send a request through the proxy, or directly if the proxy fails.
 
-        Peers are dialled in the same way, since a laptop may leave its office.
+        Return the reply and the proxy used. The fallback is for a laptop that has left its office.
+        Connections to peers have the same fallback.
         """
         try:
             tunnel = await find_tunnel(self._config, url.host or "", url.port or 0, url.scheme)
@@ -193,9 +200,10 @@ class ServerClient:
             raise PlaceError(PlaceFailure.UNREACHABLE, failure.message, failure.hint or "check the address")
 
     def parse_listing(self, reply: Reply, root: str) -> Iterator[Any]:
-        """Yield the children of a listing's root element, one at a time; blocking.
+        """Parse an XML listing of files, and yield each child of its root element. This call blocks.
 
-        A hotel's login page or half a listing must never pass for a mailbox that has lost files.
+        Raise PlaceError unless the document is complete and its root element is named `root`. A hotel's login
+        page or a truncated listing must never be mistaken for a mailbox that has lost files.
         """
         if reply.body is None:
             raise place.too_many_files_error(self.address)

@@ -91,7 +91,11 @@ class WebDavPlace:
             self._server.raise_for_status(reply)
 
     async def _request(self, method: str, url: URL, data: bytes = b"", max_bytes: int = 0) -> Reply:
-        """Send a request. If the server names another host, require HTTPS and send no password there."""
+        """Send a request, with the login if `url` is on the mailbox's own server.
+
+        A redirect or a next-page link may lead to another server. Such a request must use HTTPS, and carries
+        no password.
+        """
         is_same_origin = (url.scheme, url.host, url.port) == (
             self._root.scheme,
             self._root.host,

@@ -15,9 +15,16 @@ class Ability(IntEnum):
     """A feature that older releases lack. The value is the N of the first release 0.N that has it."""
 
     TEAM_LOG = 3
+    """Reading the log of member changes of a circle with several admins."""
     ROLES = SECTIONS = ERASING = LASTING_REMOVALS = 4
     LEVELS = 5
+    """Erasure levels: numbers that tell which erasure of words a page's version comes after."""
     DEVICES_OF_ANY_DATE = CORRECTED_ROSTERS = 7
+    """Two features for records that were written under a wrong clock.
+
+    `DEVICES_OF_ANY_DATE` is accepting future-dated records that add or remove a device. `CORRECTED_ROSTERS`
+    is letting a member list with a corrected date replace its misdated original.
+    """
 
 
 def lacks_ability(agent: str | None, ability: Ability) -> bool:

@@ -19,11 +19,14 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import decode_stored
 
 REFUSAL_WARNING_THRESHOLD = 2000
-"""Number of refused records that triggers a warning. About half the limit leaves time to update."""
+"""Number of refused records that triggers a warning.
+
+It is about half the number that closes a connection, which leaves the member time to update pkn.
+"""
 
 
 def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
-    """List the members of the circle with this id who were last seen on an older release, or never seen."""
+    """List a circle's members who were last seen with a pkn before 0.4, or were never seen."""
     members = view.members(circle)
     unseen = members - {person for person, _ in known_peer_versions(db)} - {view.me}
     return sorted(unseen | people_without_ability(db, members, Ability.ERASING))
@@ -32,7 +35,8 @@ def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list
 def erasure_undo_warnings(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[str]:
     """Return a warning that names the members whose older pkn could bring erased text back, or [].
 
-    Their pkn may know neither erasure levels nor ended items.
+    A pkn before 0.5 cannot tell whether a version of a page predates an erasure, or that an item was erased
+    or moved away.
     """
     names = view.join_names(
         people_without_ability(db, view.members(circle), Ability.LEVELS).union(
@@ -54,9 +58,10 @@ def remaining_erasures(db: sqlite3.Connection, view: PeopleView, circle: str) ->
 
 
 def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
-    """Build an alert if members before pkn 0.4 keep at least `REFUSAL_WARNING_THRESHOLD` erased records.
+    """Build an alert if a member's pkn before 0.4 keeps at least `REFUSAL_WARNING_THRESHOLD` erased records.
 
-    It warns before their connections fail, and explains the failure afterwards.
+    Too many such records make connections to that member fail. The alert warns of this in advance, and
+    explains the failure afterwards.
     """
     members = frozenset[AuthorId]().union(*map(view.members, view.circles))
     counts = (
@@ -92,7 +97,8 @@ def count_refused_records(
 def _count_admin_erasures(db: sqlite3.Connection, circle: str, admins: Collection[AuthorId]) -> int:
     """Count the records that `admins` erased in a circle.
 
-    The count may be too high. The author of an erased record is unknown, so an admin's own count too.
+    The result may be too high. It includes records that an admin wrote themselves, since the author of an
+    erased record is no longer known.
     """
     query = "SELECT block FROM record WHERE kind = ? AND author = ? AND audience = ? AND understood"
     drops = (

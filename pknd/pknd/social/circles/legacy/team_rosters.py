@@ -32,7 +32,7 @@ def epochs_missing_from_log(db: sqlite3.Connection, team: Team) -> list[OldEpoch
 
 
 def acts_missing_from_log(db: sqlite3.Connection, team: Team) -> list[Act]:
-    """List the member changes that are in a team's old-format member lists but missing from its log."""
+    """List the member changes that a team's old-format member lists have, but the team's log lacks."""
     circle = _circle_before_conversion(db, team)
     epochs = epochs_missing_from_log(db, team)
     log = team.log

@@ -1,6 +1,8 @@
-"""Payload blocks, stored in the database if small, else as files or within the user's own files.
+"""Storage of the blocks that make up payloads (the contents of items).
 
-Every read is checked against its CID, so damaged or edited data is never served.
+A small block is stored in the database, and a large block as a file. A block may also be read directly from
+an "own file", the user's original file, which is not copied. Every read is checked against the block's CID,
+so damaged or edited data is never served.
 """
 
 from __future__ import annotations
@@ -38,7 +40,10 @@ from pknd.storage.store.records.lookup import KNOWN_SHARES, RECORD_COPY
 from pknd.storage.store.rows import insert_rows, select_from_values
 
 MAX_IN_ROW_BYTES = 64 * 1024
-"""Up to this size SQLite reads a blob faster than the system opens a file."""
+"""Largest block that is stored inside the database.
+
+Up to this size, SQLite reads a blob faster than the system opens a file.
+"""
 _IN_ROW = 0
 _IN_FILE = 1
 _IN_OWN_FILE = 2
@@ -46,17 +51,16 @@ _IN_OWN_FILE = 2
 
 @value_class
 class OwnFile:
-    """A user's file that is not copied into the store. Its chunks are read from it in place, on demand.
-
-    `pieces` define the content if it is not the whole file.
-    """
+    """A user's file that is not copied into the store. Its chunks are read from the file on demand."""
 
     path: Path
     size: int
     mtime_ns: int
     key: bytes | None
+    """The key that encrypts the chunks, or None if they are not encrypted."""
     chunks: tuple[Cid, ...]
     pieces: tuple[Piece, ...] = ()
+    """The pieces that make up the shared content (see `own_pieces`). Empty means the whole file."""
 
 
 def put_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid, block: bytes, *, record: int) -> None:
@@ -65,9 +69,10 @@ def put_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid, block: bytes,
 
 
 def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple[Cid, bytes, int]]) -> None:
-    """Store verified blocks, given as (CID, block, record row), replacing damaged copies.
+    """Store verified blocks, given as (CID, block, rowid of the record). Damaged copies are replaced.
 
-    A file is on disk before its row. It is written here unless another thread has called `BlockFiles.write`.
+    A large block's file is on disk before its database row is added. This function writes the file, unless
+    another thread has already done so by `BlockFiles.write`.
     """
     drop_lost_block_references(db, [cid for cid, _, _ in blocks])
     small = [entry for entry in blocks if len(entry[1]) <= MAX_IN_ROW_BYTES]
@@ -97,9 +102,10 @@ def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple
 def register_block_files(
     db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple[Cid, int]], *, record: int
 ) -> list[Cid]:
-    """Add rows for the block files, given as (CID, size), that `BlockFiles.move_into_place` has stored.
+    """Add database rows for block files that `BlockFiles.move_into_place` has stored.
 
-    Return the CIDs that were registered. The other files were deleted as strays meanwhile.
+    `blocks` are (CID, size) pairs. Return the CIDs that were registered. A block is not registered if its
+    file was deleted in the meantime as a stray file without a row.
     """
     registered = []
     drop_lost_block_references(db, [cid for cid, _ in blocks if files.exists(cid)])
@@ -117,7 +123,7 @@ def register_block_files(
 
 
 def attach_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> set[Cid]:
-    """Attach to a record those of the blocks that are already stored, and return their CIDs."""
+    """Note that a record uses each block in `cids` that is already stored. Return those blocks' CIDs."""
     stored_cids = {cid for cid in cids if has_block(db, cid)}
     db.executemany(
         "INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", [(cid, record) for cid in stored_cids]
@@ -126,7 +132,7 @@ def attach_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record:
 
 
 def attach_version_blocks(db: sqlite3.Connection, version: Cid, *, record: int) -> None:
-    """Attach another version's blocks to a record with the same content."""
+    """Note that `record` uses the same blocks as `version`, which has the same content."""
     db.execute(
         "INSERT OR IGNORE INTO block_use (cid, record) SELECT cid, ? FROM block_use"
         " WHERE record = (SELECT rowid FROM record WHERE id = ?)",
@@ -135,14 +141,14 @@ def attach_version_blocks(db: sqlite3.Connection, version: Cid, *, record: int) 
 
 
 class StoredBlock(NamedTuple):
-    """A stored block's size, and whether the given record uses it."""
+    """A stored block's size, and whether the record passed to `find_stored_blocks` uses the block."""
 
     size: int
     is_used: bool
 
 
 def find_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> dict[Cid, StoredBlock]:
-    """Look up which of the blocks are stored, for any record, and whether `record` uses each."""
+    """Look up which of the blocks in `cids` are stored, and whether `record` uses each stored block."""
     stored = {}
     for cid in cids:
         row = db.execute(
@@ -171,7 +177,10 @@ def list_record_blocks(db: sqlite3.Connection, record: int) -> list[Cid]:
 
 
 def sum_record_bytes(db: sqlite3.Connection, record: int) -> int:
-    """Sum the sizes of a record's stored blocks, except those in changed or missing own files."""
+    """Sum the sizes of a record's stored blocks.
+
+    Blocks that are read from a user's original file do not count if that file has changed or is missing.
+    """
     row = db.execute(
         "SELECT coalesce(sum(size), 0) FROM block WHERE cid IN (SELECT cid FROM block_use WHERE record = ?)",
         (record,),
@@ -180,7 +189,10 @@ def sum_record_bytes(db: sqlite3.Connection, record: int) -> int:
 
 
 def put_own_file(db: sqlite3.Connection, own_file: OwnFile, *, record: int) -> None:
-    """Register a user's file as the source of its chunks, replacing earlier files with those chunks."""
+    """Register a user's file as the place from which its chunks are read.
+
+    Chunks that were read from another of the user's files until now are read from this file instead.
+    """
     cursor = db.execute(
         "INSERT INTO own_file (path, size, mtime_ns, key, pieces) VALUES (?, ?, ?, ?, ?)",
         (
@@ -226,7 +238,10 @@ def set_complete(db: sqlite3.Connection, record: int) -> None:
 
 
 def is_complete(db: sqlite3.Connection, record: int) -> bool:
-    """Tell whether a record's whole payload is readable. An own file must be unchanged."""
+    """Tell whether a record's whole payload is readable.
+
+    A payload that is read from the user's original file is readable only while that file is unchanged.
+    """
     row = db.execute("SELECT complete FROM payload WHERE record = ?", (record,)).fetchone()
     return row is not None and bool(row[0]) and lost_original_error(db, record) is None
 
@@ -248,7 +263,10 @@ def is_in_own_file(db: sqlite3.Connection, cid: Cid) -> bool:
 
 
 def read_unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
-    """Read a stored block without checking it for damage. Return None for one in an own file."""
+    """Read a stored block without checking it for damage.
+
+    Return None if the block is missing, or would have to be read from a user's original file.
+    """
     row = db.execute(
         "SELECT place, data FROM block WHERE cid = ? AND place <> ?", (cid, _IN_OWN_FILE)
     ).fetchone()
@@ -258,7 +276,7 @@ def read_unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) ->
 def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
     """Read a block, or return None if it is missing or damaged.
 
-    Raises OriginalChanged if its own file changed or is gone.
+    Raises OriginalChanged if the block is read from a user's original file that has changed or is gone.
     """
     row = db.execute("SELECT place, data, own_file, position FROM block WHERE cid = ?", (cid,)).fetchone()
     if row is None:
@@ -289,7 +307,10 @@ def read_own_file_chunk(
     *,
     pieces: Sequence[Piece] = (),
 ) -> bytes:
-    """Read chunk `position` of an own file's content. Raises OriginalChanged if the file differs."""
+    """Read chunk number `position` of the content of a user's original file.
+
+    Raises OriginalChanged if the file has changed or cannot be read.
+    """
     chunk_bytes = BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES
     try:
         # Do not block, since the path may now be a pipe.
@@ -313,16 +334,27 @@ def read_own_file_chunk(
 
 
 COPY_SCOPE = b"\x01"
-"""Placeholder scope of a copy from beyond the horizon. Strangers must not learn what the user opened."""
+"""Placeholder scope for a cached copy of a stranger's public item.
+
+A scope says which peers may get a record. Only the user's neighbours may get records of this scope, because
+strangers must not learn which items the user has opened.
+"""
 _SCOPE_SQL = (
     f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {RECORD_COPY}"  # noqa: S608
     f" AND record.scope = x'' AND NOT EXISTS ({KNOWN_SHARES} AND +share.scope = x'')), record.scope)"
 )
-"""SQL for a record's scope. A lapsed copy gets a scope that no peer has."""
+"""SQL expression for a record's scope, which says which peers may get the record.
+
+A cached copy of a stranger's item gets `COPY_SCOPE`. If that copy has lapsed (was not confirmed in time), it
+gets a scope that no peer may read.
+"""
 
 
 def scopes_using_block(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
-    """Return the scopes of the records that use a block. A reader of any such scope may get it."""
+    """Return the scopes of the records that use a block.
+
+    A scope says which peers may get a record. A peer that may read any of these scopes may get the block.
+    """
     rows = db.execute(
         f"SELECT DISTINCT {_SCOPE_SQL} FROM block_use JOIN record ON record.rowid = block_use.record"  # noqa: S608
         " WHERE block_use.cid = ?",
@@ -332,7 +364,10 @@ def scopes_using_block(db: sqlite3.Connection, cid: Cid) -> set[bytes]:
 
 
 def list_in_row_block_uses(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[tuple[Cid, int, bytes]]:
-    """List (CID, size, scope) for each use of the given blocks, if their data is inside the database."""
+    """List (CID, size, scope) for those of the given blocks that are stored inside the database.
+
+    A block is listed once for each scope among the records that use it.
+    """
     return select_from_values(
         db,
         f"SELECT DISTINCT block.cid, size, {_SCOPE_SQL} FROM found CROSS JOIN block ON block.cid = column1"  # noqa: S608
@@ -344,7 +379,10 @@ def list_in_row_block_uses(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[
 
 
 def put_payloads(db: sqlite3.Connection, files: BlockFiles, payloads: Mapping[Cid, bytes]) -> list[int]:
-    """Store verified one-block payloads, by record id. Return the rows of the records that still exist."""
+    """Store verified payloads that consist of one block each. `payloads` maps record ids to the blocks.
+
+    Records that no longer exist are skipped. Return the rowids of the other records.
+    """
     targets = select_from_values(
         db,
         "SELECT id, cid, record FROM found CROSS JOIN record ON id = column1"

@@ -55,9 +55,10 @@ def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[Circ
 def read_copy_holders(
     db: sqlite3.Connection, *, now: int, for_version: Cid | None = None
 ) -> dict[Cid, CopyHolders]:
-    """Return the devices that have announced a copy, by version.
+    """Map each version of a file to the devices that have announced that they store a copy.
 
-    With `for_version`, only announcements that name that version are read. They may name other versions too.
+    With `for_version`, only the announcements that name this version are read. An announcement can name
+    several versions, so the result may still include other versions.
     """
     rows = db.execute(
         "SELECT block FROM record WHERE kind = ? AND NOT wire AND understood AND time <= ?"  # noqa: S608

@@ -11,7 +11,10 @@ from pknd.storage.store.contents.own_pieces import content_length
 
 
 def write_file_blocks(files: BlockFiles, file: OwnFile) -> None:
-    """Write a file's blocks to disk for a later `register_copied_file`. Blocks; raises OriginalChanged."""
+    """Write a file's blocks to disk, for a later call of `register_copied_file`.
+
+    This does blocking I/O. Raises OriginalChanged.
+    """
     for position in range(len(file.chunks)):
         files.write(file.chunks[position], _read_chunk(file, position))
 

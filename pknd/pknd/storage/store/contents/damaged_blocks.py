@@ -1,4 +1,7 @@
-"""Blocks that the disk has lost or damaged. Their contents count as missing, so they are fetched again."""
+"""Handling of blocks that the disk has lost or damaged.
+
+A content with such a block is marked as missing, so that it is fetched again.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +22,13 @@ def mark_damaged_as_missing(
     record: int | None = None,
     except_author: AuthorId | None = None,
 ) -> int:
-    """Mark contents with a lost or damaged block as missing, and count those blocks.
+    """Mark each content that has a lost or damaged block as missing. Return the number of such blocks.
 
-    `record` limits this to one record, and `except_author` spares an author's blocks. Damaged files stay
-    until replaced, since no other device may have them and the disk may only be unplugged.
+    With `record`, only that record's blocks are considered. With `except_author`, that author's blocks are
+    skipped.
+
+    A damaged block's file is not deleted until a good copy replaces it. There may be no copy on any other
+    device, and the disk may only be unplugged.
     """
     count = 0
     for cid in tuple(files.damaged_cids):
@@ -43,7 +49,10 @@ def mark_damaged_as_missing(
 
 
 def forget_lost_files(db: sqlite3.Connection, files: BlockFiles) -> int:
-    """Forget blocks whose files are gone, and mark their contents as missing; return how many."""
+    """Delete the rows of blocks whose files are gone, and mark the affected contents as missing.
+
+    Return the number of those blocks.
+    """
     stored_cids = set(files.stored_cids())
     lost = [
         (cid,)

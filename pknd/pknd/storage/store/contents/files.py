@@ -20,10 +20,13 @@ from pknd.storage.store.contents.partials import PartialBlocks, PartialFile
 _UNFINISHED_FOLDER = "unfinished"
 _PARTIAL_FOLDER = "partial"
 _SYNC_THREADS = 4
-"""Four parallel syncs measured three times as fast as serial ones."""
+"""Number of threads that flush files to disk. Four were measured to be three times as fast as one."""
 
 _MAX_CACHED_FILES = 64
-"""Newest blocks left in the page cache. These 64 MiB are some seconds of transfer."""
+"""Number of the newest received blocks that may stay in the system's page cache.
+
+They take 64 MiB, which is a few seconds of a transfer.
+"""
 
 
 _UNREADABLE_ERRNOS = {errno.EIO, errno.EBADMSG, getattr(errno, "EUCLEAN", errno.EIO)}
@@ -31,7 +34,10 @@ _UNREADABLE_ERRNOS = {errno.EIO, errno.EBADMSG, getattr(errno, "EUCLEAN", errno.
 
 
 class BlockFiles:
-    """The folder of block files, sharded by the last two letters since CIDs share a prefix."""
+    """The folder of block files.
+
+    The files are spread over subfolders by the last two letters of their CID, since all CIDs begin alike.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -40,7 +46,10 @@ class BlockFiles:
         self._sync_pool: ThreadPoolExecutor | None = None
         self._cached_cids: deque[Cid] = deque()
         self.damaged_cids: set[Cid] = set()
-        """Blocks found lost or damaged in this run, in files or the database, until they are replaced."""
+        """CIDs of the blocks that this process has found to be lost or damaged.
+
+        Blocks inside the database are included. A CID stays in the set until its block is replaced.
+        """
 
     @property
     def folder_exists(self) -> bool:
@@ -55,10 +64,10 @@ class BlockFiles:
         return self.path(cid).exists()
 
     def write(self, cid: Cid, block: bytes) -> None:
-        """Write a verified block durably, replacing a damaged one.
+        """Write a verified block durably. A damaged file of the same block is replaced.
 
-        Any thread may call this before `put_block`, to spare the writer's thread the wait. Raises OSError, as
-        on a full disk, and leaves nothing behind.
+        Any thread may call this before `put_block`, so that the database's writer thread need not wait for
+        the disk. Raises OSError, for example on a full disk, and then leaves no partial file behind.
         """
         path = self.path(cid)
         if path.exists() and self.read(cid) == block:
@@ -73,14 +82,15 @@ class BlockFiles:
         self.damaged_cids.discard(cid)
 
     def start_sync(self, block: PartialFile) -> Future[None]:
-        """Start syncing a complete block. The future may raise OSError."""
+        """Start flushing a completely received block to disk, in a thread. The future may raise OSError."""
         return self._executor.submit(block.sync)
 
     def move_into_place(self, blocks: Sequence[tuple[Cid, PartialFile]]) -> None:
-        """Durably rename verified and synced blocks into place.
+        """Durably rename the partial files of verified and flushed blocks to their final paths.
 
-        A batch costs little more than one, since the file system commits it together. Files that
-        `PartialBlocks.remove_all` deleted are skipped. Raises OSError, as on a full disk.
+        A batch of blocks costs little more than a single block, since the file system commits the renames
+        together. Files that `PartialBlocks.remove_all` has deleted are skipped. Raises OSError, for example
+        on a full disk.
         """
         folders = {self.path(cid).parent for cid, _ in blocks}
         new_folders = [folder for folder in folders if not folder.exists()]
@@ -100,7 +110,10 @@ class BlockFiles:
             return self._sync_pool
 
     def _evict_from_page_cache(self, received: Iterable[Cid]) -> None:
-        """Drop all but the newest blocks from the page cache, so that a large download cannot flush it."""
+        """Drop all but the newest received blocks from the system's page cache.
+
+        This keeps a large download from pushing all other data out of that cache.
+        """
         with self._lock:
             self._cached_cids.extend(received)
             old = [self._cached_cids.popleft() for _ in range(len(self._cached_cids) - _MAX_CACHED_FILES)]

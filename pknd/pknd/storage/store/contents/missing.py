@@ -13,13 +13,15 @@ from pknd.storage.store.settings import OWNER_SQL
 
 
 class MissingContent(NamedTuple):
-    """A version whose content must still be fetched. `id` is its record, and `cid` its first block."""
+    """A version whose content must still be fetched."""
 
     row: int
     id: Cid
+    """The id of the version's record."""
     author: AuthorId
     signer: DeviceId
     cid: Cid
+    """The CID of the content's first block."""
     size: int
     is_partly_stored: bool
 
@@ -27,9 +29,10 @@ class MissingContent(NamedTuple):
 def missing_contents(
     db: sqlite3.Connection, rows: Collection[int], *, short_bytes: int = 0
 ) -> Iterator[MissingContent]:
-    """Yield the missing contents of visible records among `rows`, in the order for fetching.
+    """Yield the missing contents of the visible records among `rows`, in the order for fetching.
 
-    The user's own come first, then those up to `short_bytes`. Within each group the newest come first.
+    The user's own contents come first. Contents of at most `short_bytes` come before larger ones. Within each
+    group, the newest come first.
     """
     matching_rows = db.execute(
         "SELECT record.rowid, record.id, author, signer, cid, size,"  # noqa: S608
@@ -43,9 +46,10 @@ def missing_contents(
 
 
 def missing_content_rows(db: sqlite3.Connection) -> list[int]:
-    """List the rows of all versions without content, reading only indexes.
+    """List the rowids of all versions whose content is not stored. The query reads only indexes.
 
-    Versions by leads (second-degree contacts) are left out, since they are fetched only on request.
+    Versions written by leads (friends of friends or colleagues) are left out, since their contents are
+    fetched only on request.
     """
     rows = db.execute(
         "SELECT record FROM payload WHERE NOT complete AND +record NOT IN"

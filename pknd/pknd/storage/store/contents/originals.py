@@ -1,4 +1,8 @@
-"""Detection of changed or missing originals, the user's files that are read in place."""
+"""Detection of originals that have changed or are missing.
+
+An original, or "own file", is a user's file that pkn reads where it lies instead of copying it into the
+store.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,10 @@ class OriginalChanged(Exception):
 
 
 class OwnFileRow(NamedTuple):
-    """The row of a user's file that is read in place. Databases that await migration have no `pieces`."""
+    """A row of the table `own_file`: a user's file that is read where it lies, without being copied.
+
+    A database that is not yet migrated lacks the column `pieces`.
+    """
 
     path: bytes
     size: int
@@ -33,21 +40,22 @@ class OwnFileRow(NamedTuple):
 
 
 def own_file_row(db: sqlite3.Connection, number: int) -> OwnFileRow:
-    """Read the row of an own file, also from a database that an earlier program wrote."""
+    """Read a row of the table `own_file`. This also works on a database of an earlier release."""
     _, *columns = db.execute("SELECT * FROM own_file WHERE rowid = ?", (number,)).fetchone()
     return OwnFileRow(*columns)
 
 
 def lost_original_error(db: sqlite3.Connection, record: int) -> OriginalChanged | None:
-    """Return the error for a record's changed or missing original, if any.
+    """Return an error if the user's file that holds a record's content has changed or is missing.
 
-    The reference stays, since an unplugged disk may return.
+    Return None if the file is intact. The store keeps its reference to the file in any case, since an
+    unplugged disk may be connected again.
     """
     return next((error for _, error in lost_own_files(db, record)), None)
 
 
 def bytes_in_lost_originals(db: sqlite3.Connection, record: int) -> int:
-    """Sum the sizes of a record's blocks in changed or missing originals."""
+    """Sum the sizes of a record's blocks that lie in user's files which have changed or are missing."""
     return sum(
         db.execute(
             "SELECT coalesce(sum(size), 0) FROM block WHERE own_file = ?"
@@ -59,9 +67,10 @@ def bytes_in_lost_originals(db: sqlite3.Connection, record: int) -> int:
 
 
 def drop_lost_block_references(db: sqlite3.Connection, cids: Sequence[Cid]) -> None:
-    """Drop references into lost originals for blocks that were received again.
+    """Stop reading the blocks `cids` from user's files that have changed or are missing.
 
-    Other references stay, since the file may return.
+    Call this for blocks that were received again. The references of other blocks to such a file stay, since
+    the file may come back.
     """
     if db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is None:
         return
@@ -90,7 +99,7 @@ def cids_of_lost_originals(db: sqlite3.Connection, cids: Iterable[Cid]) -> set[C
 
 
 def lost_own_files(db: sqlite3.Connection, record: int) -> Iterator[tuple[int, OriginalChanged]]:
-    """Yield row and error for each changed or missing original of a record."""
+    """Yield (rowid in `own_file`, error) for each changed or missing file that holds a record's blocks."""
     if db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is None:
         return
     rows = db.execute(

@@ -1,7 +1,7 @@
-"""Pieces that define the content of a file that is shared without some parts.
+"""Description of a file's shared content as a list of pieces, for when parts of the file are not shared.
 
-A piece is a (begin, end) range of the file, literal bytes, or a count of zeros. No pieces means the whole
-file.
+A piece is one of three things: a (begin, end) range of the file, literal bytes, or a number of zero bytes. An
+empty list means that the content is the whole file.
 """
 
 from __future__ import annotations
@@ -31,12 +31,15 @@ def decode_pieces(text: str | None) -> tuple[Piece, ...]:
 
 
 def content_length(pieces: Sequence[Piece], size: int) -> int:
-    """Return the length of the content of a file with `size` bytes."""
+    """Return the length of the content that `pieces` describe. `size` is the size of the whole file."""
     return sum(map(_piece_length, pieces)) if pieces else size
 
 
 def read_content(descriptor: int, pieces: Sequence[Piece], begin: int, count: int) -> bytes:
-    """Read a range of the content. The result is short at its end, or if the file shrank."""
+    """Read `count` bytes from offset `begin` of the content that `pieces` describe.
+
+    Fewer bytes are returned at the end of the content, or if the file has shrunk.
+    """
     if not pieces:
         return system.read_at(descriptor, count, begin)
     parts = []

@@ -18,7 +18,7 @@ from pkn_system import system
 _MAX_FILES = 64
 """Number of idle partial files to keep, each of at most 1 MiB. The oldest are deleted first."""
 _MIN_KEPT_BYTES = 64 * 1024
-"""Smaller parts are cheaper to fetch again."""
+"""Smallest partial file that is kept for resuming. Fewer bytes are cheaper to fetch again."""
 _READ_BYTES = 256 * 1024
 _NO_DESCRIPTOR = -1
 
@@ -50,9 +50,9 @@ class PartialBlocks:
                 system.delete(path)
 
     def remove_all(self) -> None:
-        """Delete all partial blocks, since some may be retracted.
+        """Delete all partial blocks, since some may belong to retracted items.
 
-        Transfers in progress fetch theirs again.
+        A transfer in progress fetches its block again.
         """
         for path in self._folder.glob("*"):
             system.delete(path)
@@ -68,16 +68,17 @@ class PartialBlocks:
 
 
 class PartialFile:
-    """The file of a block that is being received. The caller must `close` it.
+    """The file of a block that is being received. The caller must `close` the file.
 
-    `length` counts all its bytes, and `resumed_bytes` those from an earlier transfer. It implements the
-    protocol `BlockSink`.
+    This class implements the protocol `BlockSink`.
     """
 
     def __init__(self, path: Path, max_bytes: int, on_closed: Callable[[Path], None]) -> None:
         self.path = path
         self.length = 0
+        """Number of bytes in the file, including `resumed_bytes`."""
         self.resumed_bytes = 0
+        """Number of bytes that an earlier transfer had left in the file."""
         self._max_bytes = max_bytes
         self._digest = sha256()
         self._on_closed = on_closed
@@ -86,7 +87,10 @@ class PartialFile:
         self._is_closed = False
 
     def begin(self) -> None:
-        """Open and hash the file, clearing it if it exceeds the block's size. Raises OSError."""
+        """Open the file, and hash the bytes that it already has. Raises OSError.
+
+        A file that is longer than the block is emptied.
+        """
         try:
             self._descriptor = self._open_descriptor()
         except FileNotFoundError:
@@ -104,7 +108,7 @@ class PartialFile:
         return system.open_descriptor(self.path, os.O_RDWR | os.O_CREAT)
 
     def append(self, piece: memoryview) -> None:
-        """Append bytes. On OSError the earlier ones stay."""
+        """Append bytes to the file. After an OSError, the file keeps the bytes that it had before."""
         self._digest.update(piece)
         written = 0
         try:
@@ -133,7 +137,10 @@ class PartialFile:
         system.sync_file(self._descriptor)
 
     def close(self, *, keep: bool = True) -> None:
-        """Close the file, keeping it if it is large enough. This is idempotent and thread-safe."""
+        """Close the file. Delete it if `keep` is false, or if it is too small to be worth resuming.
+
+        This method is idempotent and thread-safe.
+        """
         with self._close_lock:
             if self._is_closed:
                 # Another transfer may be using this name by now.

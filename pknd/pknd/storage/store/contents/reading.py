@@ -22,14 +22,16 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import StoredRecord
 
 MAX_SHOWN_TEXT_BYTES = 2 * 1024 * 1024
-"""Text beyond this is cut in `show`; `get` gives all of it."""
+"""Most bytes of a text that `pkn show` shows. `pkn get` gives the whole text."""
 
 
 def first_missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> WantedBlock | None:
-    """Return the first block of a payload that is not stored, or None. This walks the stored manifests.
+    """Return the first block of a payload that is not stored, or None if all blocks are stored.
+
+    The search follows the stored manifests, the blocks that list a payload's other blocks.
 
     Raises:
-        BadManifest: the tree is not that of the payload's size.
+        BadManifest: the tree of blocks does not fit the payload's size.
     """
     walk = PayloadWalk(payload)
     while (wanted := walk.wanted) is not None:
@@ -70,7 +72,9 @@ def read_chunk(db: sqlite3.Connection, files: BlockFiles, payload: Payload, numb
     """Read the plaintext of one chunk.
 
     Raises:
-        LookupError: it is not here. BadChunk: the key does not open it. OriginalChanged.
+        LookupError: the chunk is not stored.
+        BadChunk: the payload's key does not decrypt the chunk.
+        OriginalChanged: the user's file that holds the chunk has changed or is gone.
     """
     block = get_block(db, files, cid)
     if block is None:
@@ -82,7 +86,7 @@ def read_payload(db: sqlite3.Connection, files: BlockFiles, payload: Payload) ->
     """Read a payload's entire plaintext into memory. Use this only for payloads that are not large.
 
     Raises:
-        LookupError: it is not here. BadManifest, BadChunk, OriginalChanged.
+        LookupError: a block of the payload is not stored. BadManifest, BadChunk, OriginalChanged.
     """
     return b"".join(
         read_chunk(db, files, payload, number, cid)

@@ -33,15 +33,14 @@ _FROM_QUEUE_SQL = (
 
 
 class RecognitionScope(NamedTuple):
-    """The selection of files that a device recognises.
-
-    These are the files that it signed, outside teams or in `teams`, where it may write. With `everybody`,
-    other devices' files in those teams count too.
-    """
+    """The selection of files in which a device recognises words (by OCR or transcription)."""
 
     device: bytes
+    """This device. The files that it has signed outside any team are always selected."""
     teams: Collection[str]
+    """The teams in which this device may write. The files that it has signed there are selected too."""
     everybody: bool
+    """Whether other devices' files in `teams` are selected too."""
 
     @property
     def sql_parameters(self) -> dict[str, object]:
@@ -49,18 +48,19 @@ class RecognitionScope(NamedTuple):
 
 
 class RecognitionJob(NamedTuple):
-    """The state of one file's recognition, as stored in the table `recognition`.
-
-    `no_words` is the reason why the file has no words. `asked` counts the open requests to recognise it
-    again. `agreed` is a digest of the erasures that the user was warned of, or None until the first try has
-    ended.
-    """
+    """The state of one file's recognition, as stored in the table `recognition`."""
 
     is_done: bool = False
     problem: str | None = None
     no_words: str | None = None
+    """The reason why no words were recognised in the file, if none were."""
     asked: int = 0
+    """Number of the user's pending requests to recognise the file again."""
     agreed: bytes | None = None
+    """A digest of the erasures that the user was warned of before the file was recognised again.
+
+    The value is None until the first attempt has ended.
+    """
 
 
 _JOB_COLUMNS = ", ".join(RecognitionJob._fields)
@@ -82,7 +82,11 @@ def list_unqueued_files(db: sqlite3.Connection, scope: RecognitionScope) -> list
 
 
 def enqueue(db: sqlite3.Connection, files: Collection[StoredRecord]) -> None:
-    """Add files to the queue. A version with the same payload as an earlier one inherits its outcome."""
+    """Add files to the queue.
+
+    If a file's version has the same payload as an earlier version, it takes over the earlier version's
+    result.
+    """
     # A new title is no reason to read a file again.
     db.executemany(
         f"INSERT OR IGNORE INTO recognition (record, kind, is_offered, {_JOB_COLUMNS})"  # noqa: S608
@@ -122,9 +126,13 @@ def next_file(
     absent: Collection[int],
     paused: Collection[int],
 ) -> StoredRecord | None:
-    """Choose the next waiting file. Prefer stored contents, then first tries, then scans, then the newest.
+    """Choose the next waiting file to recognise.
 
-    The `absent` rows are skipped until their content has arrived, and the `paused` rows in any case.
+    The criteria are, in this order: files whose content is stored, first attempts before repeated ones, scans
+    before recordings, and newer files.
+
+    A rowid in `absent` is skipped until the file's content has arrived. A rowid in `paused` is always
+    skipped.
     """
     row = db.execute(
         f"SELECT record.rowid {_FROM_QUEUE_SQL} AND NOT is_done"  # noqa: S608
@@ -148,7 +156,10 @@ def is_in_scope(db: sqlite3.Connection, version: StoredRecord, scope: Recognitio
 
 
 def finish_job(db: sqlite3.Connection, version: StoredRecord, job: RecognitionJob, *, offer: bool) -> None:
-    """End a job, unless the user has asked for it again meanwhile."""
+    """Mark a job as done, unless the user has meanwhile asked to recognise the file again.
+
+    With `offer`, the user is offered another attempt.
+    """
     db.execute(
         "UPDATE recognition SET is_done = 1, problem = ?, no_words = ?, asked = 0, agreed = ?,"
         " is_offered = is_offered OR ? WHERE record = (SELECT rowid FROM record WHERE id = ?) AND asked = ?",
@@ -157,11 +168,14 @@ def finish_job(db: sqlite3.Connection, version: StoredRecord, job: RecognitionJo
 
 
 def record_engines(db: sqlite3.Connection, names: Mapping[str, str], missing_packs: Collection[str]) -> bool:
-    """Record the language packs or model for each kind of file, and return whether any has changed.
+    """Store which engine (language packs or speech model) recognises each kind of file.
 
-    After an upgrade all count as changed. If a kind's have changed, its finished files are offered to the
-    user for another recognition. `missing_packs` are the wanted packs that are not installed. Losing a pack
-    causes no offer, since it promises no better result.
+    Return whether any engine has changed. The result is also True if none was stored yet, as after an
+    upgrade.
+
+    When the engine for a kind of file changes, the user is offered to recognise the finished files of that
+    kind again. No offer is made if the earlier engine had one of the `missing_packs`, the packs that are
+    wanted but not installed. Losing a pack promises no better result.
     """
     stored = {kind: RECOGNISED_WITH.of(kind).get(db) for kind in names}
     for kind, name in names.items():
@@ -173,9 +187,10 @@ def record_engines(db: sqlite3.Connection, names: Mapping[str, str], missing_pac
 
 
 def withdraw_offers(db: sqlite3.Connection, versions: Mapping[Cid, bool]) -> None:
-    """Stop offering to recognise some versions again.
+    """Stop offering the user another recognition of the given versions.
 
-    A version that maps to True has a transcript, so it no longer counts as having no words.
+    `versions` maps each version to whether it has a transcript. For a version that has one, `no_words` is
+    cleared.
     """
     db.executemany(
         "UPDATE recognition SET is_offered = 0, no_words = CASE WHEN NOT ?2 THEN no_words END"
@@ -199,7 +214,11 @@ def queued_rows(db: sqlite3.Connection, scope: RecognitionScope, *, offered: boo
 
 
 def requeue_versions(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answered: Collection[Cid]) -> None:
-    """Queue the `agreed` versions again. Stop offering another try for them and the `answered` ones."""
+    """Queue the versions in `agreed` for another recognition.
+
+    `agreed` maps each version to its new `RecognitionJob.agreed`. The offer of another attempt is withdrawn
+    for these versions, and also for the versions in `answered`.
+    """
     version = "WHERE record = (SELECT rowid FROM record WHERE id = ?1)"
     db.executemany(f"UPDATE recognition SET is_offered = 0 {version}", zip((*agreed, *answered)))  # noqa: S608
     db.executemany(

@@ -1,8 +1,10 @@
 """Automatic copies of the database in the home's folder `backups`.
 
-A copy is made after the first items, daily, when the database doubles, and before a migration. The latest two
-are kept, but a retraction deletes all older ones. An old copy is deleted only after a newer one was verified.
-Block files are not copied, so a restored database reports deleted blocks as missing.
+A copy is made after the first items, daily, when the database doubles in size, and before a migration. The
+latest two copies are kept. After a retraction, a new copy replaces all earlier copies. An old copy is deleted
+only after a newer copy was verified.
+
+Block files are not copied. So a restored database reports blocks that were deleted meanwhile as missing.
 """
 
 from __future__ import annotations
@@ -24,13 +26,13 @@ from pknd.storage.store.pause import COPY, Rollback, save_rollback
 
 BACKUPS_NAME = "backups"
 KEPT_BACKUPS = 2
-"""The latest, and the one before it in case the latest already holds the damage."""
+"""Number of copies to keep: the latest, and the one before it in case the latest is damaged too."""
 BACKUP_INTERVAL_MS = 24 * 3_600_000
 _GROWTH_FACTOR = 2
-"""Growth factor that triggers an early backup, as after an import."""
+"""Factor by which the database must grow, as in an import, for a backup to be due early."""
 _PAGES_PER_STEP = 2048
 _SPARE_SPACE_DIVISOR = 8
-"""A new backup must leave free space of at least the database's size divided by this."""
+"""Divisor of the database's size that gives the disk space which must stay free after a new backup."""
 _SNAPSHOT_PREFIX = "backup-"
 _NAME_FORMAT = "pkn-%Y%m%dT%H%M%S.db"
 
@@ -51,7 +53,11 @@ def newest_backup(home: Path) -> Path | None:
 
 
 def is_backup_due(home: Path, *, now: int, size: int) -> bool:
-    """Tell whether the last backup is a day old at `now` (ms), or far below the database's `size`."""
+    """Tell whether a new backup is due at `now` (ms).
+
+    One is due if there is none, if the last backup is a day old, or if the database's `size` has doubled
+    since.
+    """
     newest = newest_backup(home)
     if newest is None:
         return True
@@ -81,10 +87,11 @@ def make_backup(
     replace_all: bool = False,
     check_cancelled: Callable[[], None] = lambda: None,
 ) -> Path:
-    """Copy a snapshot and verify it. Then keep KEPT_BACKUPS copies, or only this one with `replace_all`.
+    """Copy a snapshot of the database into the backups folder, verify the copy, and delete old copies.
 
-    Writers continue meanwhile. The copy is synced before it is renamed. `check_cancelled` is called
-    periodically and may raise.
+    KEPT_BACKUPS copies are kept, or only the new copy if `replace_all` is true. Other connections may write
+    meanwhile. The copy is flushed to disk before it gets its final name. `check_cancelled` is called
+    periodically, and may raise to cancel the backup.
 
     Raises StoreDamaged, DiskFull, BackupFailed, sqlite3.Error or OSError. A failed copy leaves all earlier
     backups in place.
@@ -152,14 +159,20 @@ def _copy_database(
 
 
 def remove_unfinished_backups(home: Path) -> None:
-    """Delete partial backups. Only the daemon may call this, as it may be writing one."""
+    """Delete partly written backups.
+
+    Only the daemon may call this. Another process could delete the backup that the daemon is just writing.
+    """
     for path in (home / BACKUPS_NAME).glob("pkn-*.new*"):
         system.delete(path)
     remove_orphaned_snapshots(home)
 
 
 def remove_orphaned_snapshots(home: Path) -> None:
-    """Delete snapshots left by a killed `pkn backup`, which would keep retracted texts."""
+    """Delete the database snapshots that a killed `pkn backup` has left behind.
+
+    Such a snapshot would preserve texts that are retracted later.
+    """
     for folder in home.glob(f"{_SNAPSHOT_PREFIX}*"):
         process = folder.name.removeprefix(_SNAPSHOT_PREFIX).partition("-")[0]
         if not process.isdecimal() or not system.is_running(int(process)):

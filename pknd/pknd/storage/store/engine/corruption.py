@@ -49,7 +49,8 @@ class CorruptionState:
     def guard_write(self, connection: sqlite3.Connection) -> Iterator[None]:
         """Check before and after a write that the database's files were not replaced or deleted.
 
-        SQLite itself goes on writing to a deleted or renamed file. Known damage also refuses the write.
+        SQLite itself would go on writing to a deleted or renamed file. The write is also refused if the
+        database is known to be damaged.
         """
         self.check()
         self._update_file_stats(has_written=self._was_checkpointed(connection))
@@ -59,7 +60,10 @@ class CorruptionState:
             self.record_write()
 
     def record_write(self) -> None:
-        """Remember the files' state after a write. Raises StoreReplaced if they were replaced meanwhile."""
+        """Remember the state of the database's files after a write.
+
+        Raises StoreReplaced if a file was replaced meanwhile.
+        """
         self._update_file_stats(has_written=True)
 
     def _was_checkpointed(self, connection: sqlite3.Connection) -> bool:
@@ -90,7 +94,10 @@ class CorruptionState:
         return stats
 
     def check_before_opening(self) -> None:
-        """Refuse a new connection to a replaced file, since it would corrupt the other connections' log."""
+        """Raise StoreReplaced if a file of the database was replaced. Call this before opening a connection.
+
+        A new connection to the replacement would corrupt the write-ahead log of the existing connections.
+        """
         if isinstance(self.damage, StoreReplaced):
             self.check()
         with self._stats_lock:

@@ -20,9 +20,11 @@ def open_damaged_database(
 ) -> Iterator[sqlite3.Connection | None]:
     """Open a damaged database for reading. Yield None if no table can be found.
 
-    Faults that stop SQLite are mended in a copy in `work_dir`. All intact pages of a damaged log are applied.
-    A damaged beginning is replaced by the first page of `backup`, which has the tables in the same places, or
-    else by the header of `new_database`.
+    Faults that would stop SQLite are mended in a copy in `work_dir`. If the write-ahead log is damaged, all
+    its intact pages are applied to the copy.
+
+    If the beginning of the file is damaged, the first page of `backup` replaces it. That works because a
+    backup has its tables in the same places. Without a backup, the header of `new_database` is used.
 
     Raises:
         OSError: there is no room for the copy.

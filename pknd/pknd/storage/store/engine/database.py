@@ -33,18 +33,24 @@ from pknd.storage.store.settings import OWNER
 DATABASE_NAME = "pkn.db"
 APPLICATION_ID = 0x706B6E31
 SCHEMA_VERSION = len(MIGRATIONS)
-"""The number of migrations. An older pkn refuses a home with a higher one."""
+"""The schema version, which is the number of migrations. A database with a higher version is refused."""
 OLDEST_SQLITE = (3, 36, 0)
 """The first SQLite version whose RETURNING works on a temporary table. start.py repeats this number."""
 ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
-"""Files up to this size are checked at every start (about 0.2 s). Larger ones are checked at the start after
-a crash, and otherwise in the background."""
+"""Largest database that is checked for damage at every start, which takes about 0.2 s.
+
+A larger database is checked during the start only after a crash. After a clean stop, it is checked in the
+background.
+"""
 _CACHED_STATEMENTS = 128
-"""The default of sqlite3."""
+"""Number of prepared statements that Python's `sqlite3` caches for each connection by default."""
 # Room for one group commit. Beyond it SQLite harmlessly spills into the log.
 _WRITER_CACHE_KIB = 16 * 1024
 _CHECKPOINT_PAGES = 4000
-"""Checkpoint threshold, about 16 MiB. A page that many writes changed is then copied and synced once."""
+"""Size of the write-ahead log, in pages, at which SQLite checkpoints it: about 16 MiB.
+
+With a log this large, a page that many writes have changed is copied and flushed only once.
+"""
 
 # sqlite3 looks for an adapter for these types. A miss raises and discards an AttributeError, which costs more
 # than SQLite's work on the value.
@@ -56,10 +62,11 @@ sqlite3.register_adapter(type(None), lambda _: None)
 def open_database(
     path: Path, *, max_checked_bytes: int = ALWAYS_CHECKED_BYTES, now: Callable[[], int] = machine.now
 ) -> sqlite3.Connection:
-    """Return the writer's connection, creating or migrating the file as needed.
+    """Open the database for the writer thread, and return the connection.
 
-    A damaged or newer file is refused unchanged. A backup precedes each migration. Raises StoreDamaged,
-    StoreTooNew, StoreUnreadable, DiskFull or SqliteTooOld.
+    The file is created or migrated as needed. A backup is made before a migration. A file that is damaged, or
+    from a newer release, is refused and left unchanged. Raises StoreDamaged, StoreTooNew, StoreUnreadable,
+    DiskFull or SqliteTooOld.
     """
     if sqlite3.sqlite_version_info < OLDEST_SQLITE:
         raise SqliteTooOld(sqlite3.sqlite_version)
@@ -83,7 +90,10 @@ def open_database(
 
 
 def empty_caches(connection: sqlite3.Connection) -> None:
-    """Free a connection's cached pages and statements. A statement keeps the values of its last batch."""
+    """Free a connection's cached pages and cached statements.
+
+    The statements matter because each one holds on to the values that it was last run with.
+    """
     # sqlite3 has no call for this, so short statements push the others out.
     for number in range(_CACHED_STATEMENTS):
         connection.execute(f"SELECT {number}").close()
@@ -98,8 +108,8 @@ def wal_path(path: Path) -> Path:
 def read_only_uri(path: Path) -> str:
     """Return a URI that opens a database without changing any file.
 
-    Closing a writable connection would checkpoint the log. A file without a log is not in use, and
-    `immutable` avoids creating one.
+    The URI is read-only, because closing a writable connection would checkpoint the write-ahead log. A
+    database that has no log is not in use. It is opened as `immutable`, so that SQLite does not create a log.
     """
     return f"file:{quote(bytes(path))}?mode=ro" + ("" if wal_path(path).exists() else "&immutable=1")
 
@@ -120,7 +130,10 @@ def find_database_problem(path: Path) -> str | None:
 
 
 def read_database_owner(path: Path) -> bytes | None:
-    """Return the database's owner, or None if it is unreadable or from an older pkn."""
+    """Return the id of the person who owns the database.
+
+    Return None if the database is unreadable, or is from an older release that did not store its owner.
+    """
     with contextlib.suppress(sqlite3.Error), _open_for_inspection(path) as connection:
         return OWNER.get(connection)
     return None

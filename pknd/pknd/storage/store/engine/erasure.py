@@ -1,9 +1,11 @@
-"""Erasure of deleted data from the log, unused page space, block files and backups.
+"""Erasure of deleted data from the write-ahead log, unused page space, block files and backups.
 
-Secure delete overwrites only the row itself. The log keeps earlier page images, and page splits and merges
-leave copies in unused space (1 of 1,500 deleted rows in a trial). So a retraction zeroes all unused space,
-truncates the log and replaces the backups, in small steps between writes. Pending work is noted in table
-`erasure` within the deleting transaction, so it survives a crash.
+SQLite's secure delete overwrites only the row itself. The log keeps earlier images of the page. Splitting and
+merging pages also leaves copies of rows in unused space: in a trial, of 1 in 1,500 deleted rows.
+
+So after a retraction, an erasure pass zeroes all unused space, truncates the log and replaces the backups.
+The pass runs in small steps between writes. The deleting transaction notes the pending work in the table
+`erasure`, so the work survives a crash.
 """
 
 from __future__ import annotations
@@ -33,24 +35,29 @@ from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.index.index import purge_removed_documents
 
 IN_FILE = 1
-"""The `place` of a block that is stored as a file (SPEC, On disk)."""
+"""Value of the column `block.place` for a block that is stored as a file (SPEC, On disk)."""
 _COOLDOWN_FACTOR, _MAX_COOLDOWN_SECONDS = 100, 3600.0
-"""Passes for other people's deletions begin so many of their durations apart, but within an hour."""
+"""Spacing of the erasure passes that other people's deletions cause.
+
+The time from the start of one pass to the start of the next is the last pass's duration times
+`_COOLDOWN_FACTOR`, but at most `_MAX_COOLDOWN_SECONDS`.
+"""
 IDLE_SECONDS = 0.5
 """Idle time before erasing, so that a series of retractions shares one pass."""
 _PAUSE_SECONDS = 0.02
-"""Pause between steps, for writes."""
+"""Pause between two steps of an erasure, in which waiting writes can run."""
 _READER_RETRY_SECONDS = 0.25
-"""Retry delay while a reader's snapshot pins the log."""
+"""Delay before a checkpoint is tried again, when an open read still needs the write-ahead log."""
 _MAX_TRIES = 8
 _PAGES_FREED_PER_STEP = 1024
 """Pages returned to the system per step."""
 
 
 def schedule_erasure(db: sqlite3.Connection, *, may_wait: bool = False) -> None:
-    """Schedule erasure, within the transaction that deletes retracted data.
+    """Schedule an erasure pass. Call this within the transaction that deletes retracted data.
 
-    Other people's deletions `may_wait` for a shared pass, unless they are a team's erasures.
+    With `may_wait`, the pass may be delayed, so that one pass covers many deletions. Callers allow that for
+    deletions by other people, except for erasures in a team.
     """
     # REPLACE announces `Topic.ERASURES` also while an earlier erasure is pending.
     db.executemany(
@@ -87,7 +94,7 @@ class Eraser:
         self._monotonic = monotonic
         self._cooldown_until = monotonic()
         self._pass_started_at: float | None = None
-        """The start of the pass in progress, if other people's deletions have caused it."""
+        """Monotonic time at which the current erasure pass began, if other people's deletions caused it."""
         self._connection = connection
         self._path = path
         self._files = files
@@ -120,18 +127,20 @@ class Eraser:
 
     @property
     def is_done(self) -> bool:
-        """Whether no trace is left."""
+        """Whether all scheduled erasure work is done, so that no trace of deleted data is left."""
         return not self._pending_tasks()
 
     def retry(self) -> None:
-        """Allow postponed work again."""
+        """Let erasure work run again that was postponed after a failure."""
         self._is_postponed = False
         self._tries = 0
 
     def step(self) -> float | None:
-        """Do one step. Return the seconds until the next, or None if finished or postponed.
+        """Do one step of the erasure.
 
-        A failure, such as a full disk or another reader, is logged and leaves the work pending.
+        Return the seconds until the next step, or None if the work is finished or postponed. A step can fail,
+        for example on a full disk or because a reader blocks the checkpoint. The failure is logged, and the
+        work stays pending.
         """
         if not self.is_due:
             return None
@@ -147,9 +156,9 @@ class Eraser:
         return None
 
     def remove_stray_files(self) -> None:
-        """Delete block files without a row, left by a refused write or a crash.
+        """Delete the block files that have no row in the database. A refused write or a crash leaves them.
 
-        If a pending write needs one, `put_block` writes it again.
+        If a pending write still needs such a file, `put_block` writes the file again.
         """
         self._files.remove_all(self._filter_unneeded_files(self._files.stored_cids()))
 
@@ -260,7 +269,7 @@ class Eraser:
         return None
 
     def _checkpoint(self, mode: str) -> bool:
-        """Checkpoint without waiting for readers, and tell whether it was complete."""
+        """Checkpoint the write-ahead log without waiting for readers. Return whether all of it was copied."""
         timeout = self._read_pragma("busy_timeout")
         self._connection.execute("PRAGMA busy_timeout = 0")
         try:

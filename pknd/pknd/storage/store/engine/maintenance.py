@@ -22,10 +22,10 @@ from pknd.storage.store.errors import StoreDamaged
 
 _CLOSE_TIMEOUT_SECONDS = 1.0
 _PAUSE_TO_WORK_RATIO = 9
-"""Ratio of pause to work, which leaves nine tenths of the disk's time to others."""
+"""How much longer the damage check pauses than it works. Other work gets nine tenths of the disk's time."""
 _MIN_PAUSE_SECONDS = 0.1
 _FULL_SPEED_SECONDS = 1.0
-"""The check runs without pauses for this long, which is enough to finish it in most homes."""
+"""Time for which the damage check runs without pauses. In most homes the check is finished by then."""
 
 
 class StoreClosing(Exception):
@@ -33,7 +33,10 @@ class StoreClosing(Exception):
 
 
 class Maintenance:
-    """Runner of background threads for backups, one at a time, and for one damage check after the start."""
+    """Runner of the store's background threads.
+
+    The threads make backups, one at a time, and check the database for damage once after the start.
+    """
 
     def __init__(
         self, path: Path, page_file: PageFile, corruption: CorruptionState, now: Callable[[], int]
@@ -70,9 +73,9 @@ class Maintenance:
         return self._backup_lock.locked()
 
     def start_damage_check(self) -> Future[None]:
-        """Start an incremental damage check. The future resolves after its first second.
+        """Start an incremental damage check in a thread. If it finds damage, all writes are stopped.
 
-        Any damage stops all writes.
+        The returned future resolves when the check has run for a second, or has ended.
         """
         initial_check: Future[None] = Future()
         initial_check.set_running_or_notify_cancel()

@@ -10,14 +10,14 @@ from pkn_system import system
 from pknd.storage.store.engine.pages import PageLayout, find_unused_ranges, is_btree_page, pointer_map_type
 
 PIECE_BYTES = 4 * 1024 * 1024
-"""Bytes per step, about 10 ms of work that may delay a write."""
+"""Bytes of the file that one step handles. A step takes about 10 ms, and may delay a write that long."""
 
 
 class PageFile:
     """The database file, opened for raw access to its pages in pieces of `PIECE_BYTES`.
 
-    It must outlive the store's last connection, since closing any descriptor of the file drops all SQLite
-    locks of the process.
+    Close this object only after the store's last connection. Closing any descriptor of the file releases all
+    locks that SQLite holds on the file in this process.
     """
 
     def __init__(self, path: Path) -> None:
@@ -33,10 +33,10 @@ class PageFile:
         return os.fstat(self._descriptor).st_size
 
     def erase_unused(self, begin: int) -> int:
-        """Zero the unused bytes in one piece from offset `begin`, and return the next offset.
+        """Zero the unused bytes in the piece that starts at offset `begin`. Return the next piece's offset.
 
-        The log must be checkpointed and the writer idle, or a page could change meanwhile. Readers and power
-        cuts do no harm. Raises PageDamaged or OSError.
+        The write-ahead log must be checkpointed and the writer idle, so that no page changes meanwhile.
+        Concurrent readers and power cuts do no harm. Raises PageDamaged or OSError.
         """
         end = begin
         for page_offset, page, unused_ranges in self._read_pages(begin):

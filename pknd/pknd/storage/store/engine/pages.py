@@ -11,14 +11,14 @@ import struct
 from pkn_protocol.values import value_class
 
 _HEADER_BYTES = 100
-"""Page 1 begins with the header of the file; its B-tree follows."""
+"""Size of the database file's header. Page 1 begins with this header, and its B-tree data follows."""
 _LOCK_BYTE = 0x4000_0000
-"""The page with this byte is for locks, and holds nothing."""
+"""File offset of the byte that SQLite uses for locking. The page that contains this byte holds no data."""
 _MAP_ENTRY_BYTES = 5
 _INTERIOR_PAGE_TYPES = frozenset({2, 5})
 _LEAF_PAGE_TYPES = frozenset({10, 13})
 _BTREE_MAP_TYPES = frozenset({1, 5})
-"""Pointer map types of a B-tree's root and its other pages."""
+"""The types in a pointer map that mark a B-tree page: 1 for a root page, and 5 for any other."""
 _VALID_MAP_TYPES = range(1, 6)
 _TREE_HEADER = struct.Struct(">BHHHB")
 _FREEBLOCK_HEADER = struct.Struct(">HH")

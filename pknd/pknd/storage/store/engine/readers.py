@@ -1,4 +1,4 @@
-"""Reader threads, with a connection each and a snapshot per job."""
+"""Threads that read the database. Each thread has its own connection, and each read sees one snapshot."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ def open_reader(path: Path) -> sqlite3.Connection:
 
 
 def open_checked_reader(path: Path, corruption: CorruptionState) -> sqlite3.Connection:
-    """Open a reader beside this process's writer. Raises StoreReplaced."""
+    """Open a read-only connection to a database that this process also has open for writing.
+
+    Raises StoreReplaced if another program has replaced one of the database's files.
+    """
     corruption.check_before_opening()
     return open_reader(path)
 
@@ -60,11 +63,14 @@ class ReaderPool:
             return await asyncio.get_running_loop().run_in_executor(self._executor, self._run, work)
 
     def read_blocking(self, work: Callable[[sqlite3.Connection], T]) -> T:
-        """Run `work` in the calling thread, off the event loop."""
+        """Run `work` in the calling thread, which must not be the thread of the event loop."""
         return self._run(work)
 
     def release_memory(self) -> None:
-        """Close all connections with their caches, unless a read is in progress. Reads open new ones."""
+        """Close all connections to free their caches, unless a read is in progress.
+
+        Later reads open new connections.
+        """
         with self._state_changed:
             if not self._active_reads and not self._closed:
                 self._close_connections()

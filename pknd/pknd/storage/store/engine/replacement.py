@@ -1,8 +1,11 @@
-"""Replacement of a damaged database by a repaired one. A power cut at any moment loses neither.
+"""Replacement of a damaged database by a repaired one. A power cut at any moment loses neither file.
 
 The damaged files are first hard-linked or copied to a folder below `damaged/`. Then the new file is renamed
-to `repaired.db`. From then on the repair counts as done, and the next start finishes it. The old log is
-deleted before the new file takes its place, because SQLite would replay it into the new file.
+to `repaired.db`. From then on the repair counts as done, and the next start finishes an interrupted
+replacement.
+
+The old write-ahead log is deleted before the new file replaces the database, because SQLite would replay that
+log into the new file.
 """
 
 from __future__ import annotations
@@ -20,10 +23,12 @@ DAMAGED_FOLDER_NAME = "damaged"
 
 
 def save_damaged_database(database: Path, *, now: int) -> Path:
-    """Link or copy the database and its log into a new folder, and return that. `now` is in ms since 1970.
+    """Hard-link or copy the database and its write-ahead log into a new folder. Return the folder.
+
+    `now` is in ms since 1970.
 
     Raises:
-        OSError: there is no room for copies, on a volume without hard links.
+        OSError: the volume has no hard links, and no room for copies.
     """
     parent = database.parent / DAMAGED_FOLDER_NAME
     parent.mkdir(mode=0o700, exist_ok=True)

@@ -40,37 +40,48 @@ SETUP_TABLES = (
     *("lead_list", "lead", "lead_cut"),
     *("circle_change", "circle_key", "live_draft", "live_entry", "private_draft", "draft_file", "early_file"),
 )
-"""Tables of the user's setup and drafts, and of the daemon's knowledge, copied unchecked."""
+"""Tables that are copied without verification.
+
+They hold the user's setup, the user's drafts, and what the daemon has learnt, such as the addresses of peers.
+"""
 MERGED_TABLES = (
     *("source", "import_run", "import_item", "kept_back"),
     *("floor", "retracted", "retracted_record", "erased_record"),
 )
-"""Tables that prevent repeated imports and ingests, merged with the backup's."""
+"""Tables whose salvaged rows are added to the backup's rows instead of replacing them.
+
+These tables keep files from being imported twice, and deleted records from being stored again.
+"""
 KEPT_WORDS_TABLES = ("kept_record", "kept_block", "kept_copy")
-"""Tables of the user's words that others erased. Peers no longer have them."""
+"""Tables that keep the user's own text after other people erased it. No peer has that text any more."""
 _BATCH_SIZE = 500
 _MAX_SKIPPED_ROWS = 2**40
-"""More rows than any table has. Damage that reaches this far covers the rest of the table."""
+"""Most rowids to skip in the search for the end of a damaged range. No table has this many rows.
+
+If the damage reaches this far, the rest of the table is unreadable.
+"""
 _DAMAGE_ERRORS = (sqlite3.Error, RecordError, BadEncoding, CannotOpen, ValueError, TypeError, OverflowError)
 
 
 @dataclass(slots=True)
 class SalvageResult:
-    """The result of a salvage.
-
-    `records` counts the records that the backup did not have. `refused` counts the readable but rejected
-    records by author. `damaged_tables` names the tables with unreadable rows.
-    """
+    """The result of a salvage."""
 
     records: int = 0
+    """Number of salvaged records that the backup did not have."""
     refused: Counter[bytes] = field(default_factory=Counter)
+    """For each author, the number of records that were readable but that the new database rejected."""
     damaged_tables: set[str] = field(default_factory=set)
+    """Names of the tables that have unreadable rows."""
 
 
 def salvage(
     source: sqlite3.Connection, target: sqlite3.Connection, files: BlockFiles, *, now: int
 ) -> SalvageResult:
-    """Copy the readable data that `target` lacks from `source`. `now` is in ms since 1970."""
+    """Copy all readable data from the damaged database `source` into `target`, unless `target` has it.
+
+    `now` is in ms since 1970.
+    """
     result = SalvageResult()
     with target:
         target.execute("BEGIN IMMEDIATE")
@@ -111,7 +122,10 @@ def _copy_delivery_stages(source: sqlite3.Connection, target: sqlite3.Connection
 def readable_rows(
     db: sqlite3.Connection, table: str, columns: str, damaged_tables: set[str]
 ) -> Iterator[tuple[object, ...]]:
-    """Yield a table's readable rows, each with its rowid first. Skip damage, and add the table to the set."""
+    """Yield a table's readable rows, each with its rowid first.
+
+    Damaged rows are skipped. If there are any, the table's name is added to `damaged_tables`.
+    """
     query = f"SELECT rowid, {columns} FROM {table} NOT INDEXED WHERE rowid >= ? ORDER BY rowid"  # noqa: S608
     next_rowid: int | None = 0
     while next_rowid is not None:
@@ -172,7 +186,10 @@ def _copy_table(
 def _read_from_both_ends(
     source: sqlite3.Connection, target: sqlite3.Connection, table: str
 ) -> tuple[list[tuple[object, ...]], list[str], bool]:
-    """Return the rows on both sides of any damage, their columns, and whether the table is intact."""
+    """Read a table from its start up to any damage, and then backwards from its end.
+
+    Return the rows, the names of the columns, and whether the table is intact.
+    """
     table_info = target.execute("SELECT name, pk FROM pragma_table_info(?)", (table,)).fetchall()
     keys = sorted((pk, name) for name, pk in table_info if pk)
     rows_by_key: dict[tuple[object, ...], tuple[object, ...]] = {}
@@ -196,7 +213,11 @@ def _read_from_both_ends(
 
 
 def _reapply_departures(target: sqlite3.Connection) -> None:
-    """Keep former members' late retractions from taking effect, since their deletions cannot be undone."""
+    """Apply the departures of former team members to the new database before records are salvaged.
+
+    A retraction that a former member wrote after leaving must not take effect, because its deletion could not
+    be undone.
+    """
     # `former_member` may be the damaged table, and the lists of their work in `listed_record` name them too.
     target.execute(
         "INSERT OR IGNORE INTO former_member SELECT DISTINCT author, circle, x'', 0 FROM listed_record"
@@ -241,10 +262,12 @@ def _remove_retracted(target: sqlite3.Connection) -> None:
 
 @value_class
 class _SalvagedRecord:
-    """A signed record as peers exchange it, and the rowid of its content in the damaged database."""
+    """A record that was read from the damaged database."""
 
     block: bytes
+    """The signed record, encoded as peers exchange it."""
     content_rowid: int
+    """The rowid under which the damaged database stores the record's content."""
 
 
 def _read_unknown_records(
@@ -320,7 +343,10 @@ class _BlockCopier:
             set_complete(self._target, target_rowid)
 
     def copy_unused_block(self, cid: Cid) -> None:
-        """Copy the row of a block that no record uses. Each read checks it against its CID."""
+        """Copy the row of a block that no record uses.
+
+        The block is not verified here, since every later read checks the block against its CID.
+        """
         with suppress(*_DAMAGE_ERRORS):
             size, place, data, own_file, position = self._source.execute(
                 "SELECT size, place, data, own_file, position FROM block WHERE rowid = ?",
@@ -356,7 +382,10 @@ class _BlockCopier:
     def _reference_own_file(
         self, cid: Cid, size: int, place: int, original: OwnFileRow, position: int
     ) -> None:
-        """Reference a part of the user's file. Each read checks it against its CID."""
+        """Add the row of a block that is read from a user's original file.
+
+        The block is not verified here, since every later read checks the block against its CID.
+        """
         same_file_sql = "path = ? AND size = ? AND mtime_ns = ? AND key IS ? AND pieces IS ?"
         own_file = self._target.execute(
             f"SELECT rowid FROM own_file WHERE {same_file_sql}",  # noqa: S608

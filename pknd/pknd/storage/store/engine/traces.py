@@ -1,4 +1,8 @@
-"""Markers in table `erasure` for traces of deleted data, and their erasure from a copy of the database."""
+"""Markers for traces of deleted data, and the erasure of such traces from a copy of the database.
+
+Each row of the table `erasure` is a pending task. Its column `cid` names a block file to delete, or holds one
+of these markers (a pseudo-CID).
+"""
 
 from __future__ import annotations
 
@@ -10,30 +14,33 @@ from pknd.storage.store.engine.corruption import check_integrity
 from pknd.storage.store.engine.page_file import PageFile
 
 PAGE_TRACES = b""
-"""Pseudo-CID for deleted data in unused page space."""
+"""Marker in the table `erasure`: unused space in the database's pages may hold deleted data."""
 STRAY_FILES = b"\x00"
-"""Pseudo-CID for partial blocks and files without a row."""
+"""Marker in the table `erasure`: partly fetched blocks and block files without a row must be deleted."""
 BACKUP_TRACES = b"\x01"
-"""Pseudo-CID for deleted data that only the backups still hold."""
+"""Marker in the table `erasure`: only the backups still hold the deleted data."""
 PASS_IN_PROGRESS = b"\x02"
-"""Pseudo-CID that replaces `PAGE_TRACES` while an erasure pass runs.
+"""Marker in the table `erasure` that replaces `PAGE_TRACES` while an erasure pass runs.
 
 A retraction during the pass adds `PAGE_TRACES` again, and so gets another pass.
 """
 DEFERRED_TRACES = b"\x03"
-"""Pseudo-CID for other people's deletions. It later turns into `PAGE_TRACES` and `STRAY_FILES`."""
-_MIN_SCHEMA_VERSION = 59
-"""Oldest schema whose copies are erased, since older databases may have another index.
+"""Marker in the table `erasure` for other people's deletions, whose erasure may wait.
 
-They are copied only before an upgrade, and an erasure pass follows that.
+The marker is later replaced by `PAGE_TRACES` and `STRAY_FILES`.
+"""
+_MIN_SCHEMA_VERSION = 59
+"""Oldest schema version on which `erase_from_copy` works. Older databases may have another search index.
+
+An older database is copied only just before an upgrade, and an erasure pass follows the upgrade.
 """
 
 
 def erase_from_copy(path: Path) -> str | None:
     """Erase the traces of deleted data from an intact copy of the database.
 
-    Return the integrity problem if erasing has damaged the copy, else None. No connection to the copy may
-    write afterwards.
+    Return None on success. If erasing has damaged the copy, return the problem that the integrity check
+    found. Any connection to the copy that is still open must not write afterwards.
     """
     with closing(sqlite3.connect(path)) as db, db:
         if db.execute("PRAGMA user_version").fetchone()[0] < _MIN_SCHEMA_VERSION:

@@ -1,8 +1,10 @@
-"""Detection of silent damage in SQLite's write-ahead log, and recovery of later pages.
+"""Detection of silent damage in SQLite's write-ahead log, and recovery of the pages after the damage.
 
-SQLite treats the first bad checksum as the log's end. That is right after a power cut, which spoils only the
-last transaction. If complete transactions follow, the frame was damaged later, and SQLite would silently drop
-them. The format is documented and stable (sqlite.org/fileformat2.html, section 4).
+SQLite treats the first frame with a bad checksum as the log's end. That is correct for a power cut, which
+spoils only the last transaction. But if complete transactions follow the bad frame, the frame was damaged
+later, and SQLite would silently drop those transactions.
+
+The format is documented and stable (sqlite.org/fileformat2.html, section 4).
 """
 
 from __future__ import annotations
@@ -29,16 +31,14 @@ _Uint32Array = npt.NDArray[np.uint32]
 
 @value_class
 class _FrameBatch:
-    """Consecutive frames of the write-ahead log, as parallel arrays.
-
-    `commit_sizes` has the database's page count for a commit frame, else 0. `valid_checksums` marks the
-    frames whose checksum follows from the previous frame's.
-    """
+    """Consecutive frames of the write-ahead log, as parallel arrays."""
 
     page_numbers: _Uint32Array
     commit_sizes: _Uint32Array
+    """The database's size in pages for each frame that ends a transaction, and 0 for other frames."""
     salts: npt.NDArray[np.uint64]
     valid_checksums: npt.NDArray[np.bool_]
+    """Whether each frame's checksum is right, when computed from the checksum in the previous frame."""
     raw: npt.NDArray[np.uint8]
 
 
@@ -54,10 +54,10 @@ class LogDamage:
 
 
 def find_log_damage(log: Path, database: Path) -> LogDamage | None:
-    """Find a frame of the write-ahead log that was damaged after it had been synced to disk.
+    """Find a frame of the write-ahead log that was damaged after it had been flushed to disk.
 
-    Only an intact frame after the end of the damaged transaction proves that. Damage in the last transaction
-    looks like a power cut. Raises OSError.
+    Such damage is certain only if an intact frame follows the end of the damaged transaction. Damage in the
+    last transaction cannot be told from a power cut, and is not reported. Raises OSError.
     """
     page_size = _read_page_size(log, database)
     damage = None if page_size is None else _scan_for_damage(log, page_size)
@@ -66,10 +66,12 @@ def find_log_damage(log: Path, database: Path) -> LogDamage | None:
 
 
 def apply_log(log: Path, database: Path) -> None:
-    """Write all intact pages of a log into a copy of its database, also those after a damaged frame.
+    """Write all intact pages of a write-ahead log into `database`, a copy of the log's database.
+
+    Pages after a damaged frame are written too.
 
     Raises:
-        OSError: there is no room.
+        OSError: the disk is full.
     """
     page_size = _read_page_size(log, database)
     if page_size is None:
@@ -84,7 +86,10 @@ def apply_log(log: Path, database: Path) -> None:
 
 
 def _scan_for_damage(log: Path, page_size: int) -> LogDamage | None:
-    """Return the first bad frame if an intact frame follows the end of its transaction, else None."""
+    """Return the first bad frame, if an intact frame comes after the bad frame's transaction.
+
+    Return None in all other cases.
+    """
     salts = _salts_in_header(log)
     frame_number = 0
     is_past_commit = False
@@ -106,7 +111,10 @@ def _scan_for_damage(log: Path, page_size: int) -> LogDamage | None:
 
 
 def _read_page_size(log: Path, database: Path) -> int | None:
-    """Return the page size from the database's header, else from the log's, else None."""
+    """Read the page size from the database's header, or from the log's header if the former is damaged.
+
+    Return None if both headers are damaged.
+    """
     with database.open("rb") as database_file, log.open("rb") as log_file:
         try:
             return PageLayout.from_header(database_file.read(100)).page_size
@@ -116,9 +124,10 @@ def _read_page_size(log: Path, database: Path) -> int | None:
 
 
 def _salts_in_header(log: Path) -> int | None:
-    """Return the log's salts, or None if its header is damaged.
+    """Return the salts (random numbers that identify a log) from the log's header, or None if it is damaged.
 
-    Frames of earlier logs, with other salts, may follow the current ones.
+    The salts matter because the file may still hold frames of earlier logs, with other salts, after the
+    current frames.
     """
     with log.open("rb") as file:
         header = file.read(_HEADER.size)
@@ -167,7 +176,7 @@ def _read_frames(log: Path, page_size: int) -> Iterator[_FrameBatch]:
 
 
 def _checksums(seeds: _Uint32Array, words: npt.NDArray[np.uint32]) -> _Uint32Array:
-    """Compute each frame's checksum from its seed."""
+    """Compute each frame's checksum over its `words`, starting from the frame's value in `seeds`."""
     columns = np.ascontiguousarray(words.T).astype(np.uint32)
     first = seeds[:, 0].copy()
     second = seeds[:, 1].copy()

@@ -20,21 +20,24 @@ Work = Callable[[sqlite3.Connection], T]
 MAX_WAITING_WRITES = 512
 """Maximum number of queued writes. Further callers wait."""
 MAX_WRITES_PER_COMMIT = 256
-"""Limit on the writes in one transaction: enough to make the fsync cheap, few enough to answer soon."""
+"""Limit on the writes in one transaction.
+
+The limit is high enough that many writes share one fsync, and low enough that callers get their results soon.
+"""
 
 
 @dataclass(slots=True, eq=False)
 class WriteJob:
-    """A queued write, with the future that its caller awaits.
-
-    An `outside_transaction` job runs between transactions. See `Store.write` for `large` and `quiet`.
-    """
+    """A queued write, with the future that its caller awaits."""
 
     work: Work[Any]
     future: asyncio.Future[Any]
     outside_transaction: bool = False
+    """Whether the job runs between transactions instead of inside one."""
     large: bool = False
+    """Whether the job gets a transaction of its own. See `Store.write`."""
     quiet: bool = False
+    """Whether the job is not announced as `Topic.COMMITS`. See `Store.write`."""
     result: Any = None
     error: BaseException | None = None
 
@@ -54,12 +57,8 @@ class WriteJob:
 class GroupWriter:
     """The thread that owns the write connection, and commits queued jobs in groups.
 
-    It refuses all work once damage is known. `announce` runs in the event loop before results are delivered.
-    The other callbacks run in the writer's thread.
-
-    `before_commit` runs at the end of each group's transaction, and `on_rollback` runs if the transaction
-    fails. `after_commit` gets False after `quiet` or `outside_transaction` jobs. It returns the seconds until
-    `on_idle` runs. `on_idle` returns the seconds until its next run or None, and first runs at the start.
+    The thread refuses all work once the database is known to be damaged. The callback `announce` runs in the
+    event loop. All other callbacks run in the writer's thread.
     """
 
     def __init__(
@@ -76,10 +75,21 @@ class GroupWriter:
         self._connection = connection
         self._corruption = corruption
         self._before_commit = before_commit
+        """Callback that runs at the end of each group's transaction, before the commit."""
         self._on_rollback = on_rollback
+        """Callback that runs if a group's transaction fails."""
         self._after_commit = after_commit
+        """Callback that runs after a group of jobs, and returns the seconds until `on_idle` runs.
+
+        Its argument is False if the jobs were all `quiet`, or ran `outside_transaction`.
+        """
         self._announce = announce
+        """Callback that runs before the results of jobs are delivered to their callers."""
         self._on_idle = on_idle
+        """Callback that runs at the start, and later when no job has come for a while.
+
+        It returns the seconds until its next run, or None if it has no more work.
+        """
         self._jobs: queue.SimpleQueue[WriteJob | None] = queue.SimpleQueue()
         self._queue_slots = asyncio.Semaphore(MAX_WAITING_WRITES)
         self._closed = False
@@ -210,10 +220,10 @@ class GroupWriter:
         self._idle_timeout = self._after_commit(not all(job.quiet for job in jobs))
 
     def _run_in_savepoint(self, job: WriteJob) -> None:
-        """Run one job of a group in a savepoint.
+        """Run one job of a group in a savepoint, so that an error undoes only this job.
 
-        Raises StoreDamaged, or sqlite3.Error if SQLite aborted the transaction, as on a full disk. Both fail
-        the whole group.
+        Two errors are raised instead, and fail the whole group. One is StoreDamaged. The other is a
+        sqlite3.Error by which SQLite has aborted the transaction, as on a full disk.
         """
         connection = self._connection
         connection.execute("SAVEPOINT job")

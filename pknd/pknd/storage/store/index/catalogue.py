@@ -1,4 +1,7 @@
-"""In-memory list of each document's author and audience, for restricting the index to one reader."""
+"""In-memory list of each indexed document's author and audience.
+
+The list serves to restrict a search to the documents that one person may read.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,11 @@ _SELECT_DOCUMENTS = (
 )
 _SELECT_CHANGED = "SELECT doc FROM document_change WHERE seq > ?"
 _MAX_SNAPSHOTS = 3
-"""Snapshots to keep. Another thread may read an older one, in which a row number means another record."""
+"""Number of catalogue snapshots to keep.
+
+A thread that still reads an older state of the database needs the matching snapshot, because a rowid may mean
+another record in that state.
+"""
 
 
 class DocumentGroup(NamedTuple):
@@ -40,17 +47,28 @@ class DocumentGroup(NamedTuple):
 
 
 class _CatalogueSnapshot(NamedTuple):
-    """The catalogue after change `seq`: the groups, numbered from 1, and each document's group and length."""
+    """The catalogue as it was after one change of the index."""
 
     seq: int
+    """The number of that change in the table `document_change`."""
     groups: dict[DocumentGroup, int]
+    """The number of each group of documents, counting from 1."""
     group_numbers: Uint32Array
+    """Each document's group, indexed by document number. 0 means that there is no such document."""
     lengths: Uint32Array
+    """Each document's length, indexed by document number."""
     stand_ins: SubstitutePostings
+    """Postings that replace the stored ones for bookmarks with a saved web page.
+
+    The stored postings have all words of the saved page, which only the user may read.
+    """
 
 
 class Catalogue:
-    """Thread-safe cache of each document's group and length. Later uses read only the changed documents."""
+    """Thread-safe cache of each document's `DocumentGroup` and length.
+
+    After the first use, only the documents that have changed are read from the database.
+    """
 
     def __init__(self) -> None:
         self._snapshots = deque[_CatalogueSnapshot](maxlen=_MAX_SNAPSHOTS)

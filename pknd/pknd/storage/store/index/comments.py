@@ -1,7 +1,7 @@
 """Indexing and scoring of comments.
 
-Their postings are separate from those of items, so they affect neither word statistics nor answers to peers.
-Triggers note new and deleted comments (migration 10).
+The postings of comments are separate from the postings of items. So comments do not affect word statistics,
+or the answers to peers' queries. Triggers note new and deleted comments (migration 10).
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ from pknd.storage.store.index.postings import (
 
 
 def add_comments(db: sqlite3.Connection, comments: Sequence[IndexedTerms]) -> None:
-    """Make comments findable by their stems, in the caller's transaction; `doc` is the record's row."""
+    """Make comments findable by their stems, in the caller's transaction.
+
+    Each comment's `doc` is the rowid of its record.
+    """
     if comments:
         purge_reused_rowids(db, [comment.doc for comment in comments])
         recent.put_postings(db, postings_of_comments(comments))
@@ -45,10 +48,11 @@ class CommentScore:
 
 
 def matching_comments(index: IndexReader, query: Query, statistics: Statistics) -> dict[int, CommentScore]:
-    """Score the comments that match a query, by row. The caller checks the word order of phrases.
+    """Score the comments that match a query. The result is keyed by the rowid of the comment's record.
 
-    Each word counts once. A short comment is scored as if it had the mean length, so that brevity gives it no
-    advantage over items.
+    The caller must check the word order of phrases. A word counts once, however often a comment repeats it. A
+    short comment is scored as if it had the mean length, so that its brevity gives it no advantage over
+    items.
     """
     if not index.has_comments():
         return {}

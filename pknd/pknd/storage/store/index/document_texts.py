@@ -1,4 +1,7 @@
-"""Texts that this machine extracted from documents. Each lasts as long as its file and its index entry."""
+"""Storage of the texts that this machine has extracted from document files.
+
+A text is kept only as long as its file exists and is in the search index.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ def _compress(text: str) -> bytes:
 
 
 def put_text(db: sqlite3.Connection, doc: int, extracted: DocumentText) -> None:
-    """Store the extracted text of an indexed document, and remove the document from the reading queue."""
+    """Store the text extracted from an indexed document, and take the document off the extraction queue."""
     db.execute(
         "INSERT OR REPLACE INTO document_text SELECT doc, ?, ? FROM document WHERE doc = ?",
         (extracted.problem and extracted.problem.name, _compress(extracted.text), doc),
@@ -49,7 +52,10 @@ def documents_failed_with(db: sqlite3.Connection, *problems: ExtractionProblem) 
 
 
 def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> DocumentText | None:
-    """Read a document's extracted text, or its first `max_bytes`. Return None if none was extracted yet."""
+    """Read a document's extracted text. With `max_bytes`, read at most that many bytes of the text.
+
+    Return None if no text was extracted yet.
+    """
     row = db.execute("SELECT text, problem FROM document_text WHERE doc = ?", (doc,)).fetchone()
     if row is None:
         return None
@@ -60,7 +66,10 @@ def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> Do
 def extraction_problems(
     db: sqlite3.Connection, author: AuthorId
 ) -> list[tuple[int, ExtractionProblem, bool]]:
-    """List (row, problem, has some text) for an author's documents with missing text, newest first."""
+    """List an author's documents whose text could not be extracted completely, newest first.
+
+    Each entry is (rowid of the record, problem, whether some text was extracted).
+    """
     rows = db.execute(
         "SELECT doc, problem, length(text) > ? FROM document_text CROSS JOIN record ON record.rowid = doc"
         " WHERE problem IS NOT NULL AND author = ? ORDER BY doc DESC",

@@ -1,6 +1,8 @@
-"""Authors whose sketches the index ignores, because one sketch contradicted its text.
+"""Lookup of doubted authors, whose sketches the index ignores.
 
-`pknd.storage.store.index.sketches` marks them.
+A sketch is the compact list of a text's words that the author puts into a record. An author is doubted once
+one of their sketches has contradicted its text. The module `pknd.storage.store.index.sketches` marks authors
+as doubted.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from pknd.storage.store.settings import DOUBTED_AUTHOR
 
 
 def is_doubted(db: sqlite3.Connection, author: AuthorId) -> bool:
-    """Tell whether the index ignores an author's sketches."""
+    """Tell whether the index ignores an author's sketches (compact lists of their texts' words)."""
     return bool(doubted_among(db, [author]))
 
 

@@ -1,8 +1,10 @@
 """Embedding vectors for search by meaning, and the queue of documents to embed (SPEC, On disk).
 
-Triggers fill the queue while a model is chosen, and delete vectors with their document. The vectors of an
-item's previous version wait in table `former_embedding` for the next version, and are deleted with their
-record.
+While a model is chosen, triggers add documents to the queue. Triggers also delete a document's vectors when
+the document is deleted.
+
+When an item gets a new version, the old version's vectors are kept in the table `former_embedding` for the
+new version to reuse. Those vectors are deleted with the old version's record.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.rows import select_in
 
 SUMMARY_STAGE, PASSAGES_STAGE = 0, 1
-"""The stages of the queue."""
+"""The two stages of embedding a document: first its summary, then the passages of its full text."""
 _ITEM_OF_DOC = "(SELECT item FROM record WHERE rowid = ?1)"
 _SELECT_QUEUED = (
     "SELECT doc, stage, record.id, doc IN (SELECT doc FROM whole_document)"
@@ -25,12 +27,13 @@ _SELECT_QUEUED = (
 
 @value_class
 class QueuedDocument:
-    """A document that waits to be embedded. `has_full_text` tells whether the index has read its text."""
+    """A document that waits to be embedded."""
 
     doc: int
     stage: int
     id: bytes
     has_full_text: bool
+    """Whether the index has read the document's full text."""
 
 
 def model_fingerprint(db: sqlite3.Connection) -> str | None:
@@ -40,7 +43,7 @@ def model_fingerprint(db: sqlite3.Connection) -> str | None:
 
 
 def choose_model(db: sqlite3.Connection, fingerprint: str | None) -> None:
-    """Switch the embedding model. If it differs, delete all vectors and queue all documents again."""
+    """Set the embedding model. If the model changes, delete all vectors and queue all documents again."""
     if model_fingerprint(db) == fingerprint:
         return
     for table in ("embedding_model", "embedding", "former_embedding", "unembedded_document"):
@@ -51,7 +54,10 @@ def choose_model(db: sqlite3.Connection, fingerprint: str | None) -> None:
 
 
 def count_queued(db: sqlite3.Connection) -> int:
-    """Count the queued documents, and those that will be queued once the index has read their text."""
+    """Count the documents that still need embedding.
+
+    These are the queued documents, plus the documents that will be queued once the index has read their text.
+    """
     [count] = db.execute(
         "SELECT (SELECT count(*) FROM unembedded_document) + count(*) FROM unread_document"
         " WHERE doc NOT IN (SELECT doc FROM unembedded_document)"
@@ -72,9 +78,10 @@ def next_queued(db: sqlite3.Connection, limit: int) -> list[QueuedDocument]:
 
 
 def put_vectors(db: sqlite3.Connection, embedded: Iterable[tuple[QueuedDocument, bytes, bytes]]) -> None:
-    """Store (document, vectors, sentences) and advance the queue.
+    """Store the result of embedding, given as (document, vectors, sentences) for each document.
 
-    Documents that have changed meanwhile are skipped.
+    Each document moves to its next stage, or leaves the queue. A document that has changed meanwhile is
+    skipped.
     """
     for queued, vectors, sentences in embedded:
         row = db.execute(f"{_SELECT_QUEUED} WHERE doc = ?", (queued.doc,)).fetchone()
@@ -92,7 +99,10 @@ def put_vectors(db: sqlite3.Connection, embedded: Iterable[tuple[QueuedDocument,
 
 
 def former_embedding(db: sqlite3.Connection, doc: int) -> tuple[int, bytes, bytes] | None:
-    """Return the row, vectors and sentences of another version of a document's item."""
+    """Find the embedding of another version of the item that `doc` belongs to.
+
+    Return (rowid of that version, vectors, sentences), or None if there is no such embedding.
+    """
     row: tuple[int, bytes, bytes] | None = db.execute(
         f"SELECT record, vectors, sentences FROM former_embedding WHERE item = {_ITEM_OF_DOC}"  # noqa: S608
         " UNION ALL SELECT doc, vectors, sentences FROM record CROSS JOIN embedding ON doc = record.rowid"
@@ -119,6 +129,6 @@ def last_embedding_seq(db: sqlite3.Connection) -> int:
 
 
 def vectors_after(db: sqlite3.Connection, seq: int, limit: int) -> list[tuple[int, int, bytes]]:
-    """Return (seq, document, vectors) in the order of writing."""
+    """Return (seq, document, vectors) for the embeddings that were stored after `seq`, oldest first."""
     statement = "SELECT seq, doc, vectors FROM embedding WHERE seq > ? ORDER BY seq LIMIT ?"
     return db.execute(statement, (seq, limit)).fetchall()

@@ -1,4 +1,7 @@
-"""Table of the attachments that no current item links. Triggers mark the rows that may be out of date."""
+"""The table `file_use`, which tracks the attachments that no current item links to.
+
+Triggers mark the rows that may be out of date.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,10 @@ from pkn_protocol.records.ids import Cid
 
 
 def queue_link_check(db: sqlite3.Connection, file: Cid) -> None:
-    """Queue a file for a check whether any item links to it. An attachment counts as unlinked until then."""
+    """Queue a file for a check whether any item links to the file.
+
+    An attachment counts as unlinked until its first check.
+    """
     db.execute(
         "INSERT INTO file_use (item, is_unlinked)"
         " VALUES (?1, NOT EXISTS (SELECT 1 FROM item_state WHERE item = ?1 AND NOT attached))"
@@ -30,7 +36,8 @@ def stale_files(db: sqlite3.Connection, limit: int) -> list[Cid]:
 def put_link_check(db: sqlite3.Connection, file: Cid, keys: Collection[bytes], *, unlinked: bool) -> None:
     """Store the result of checking whether any item links to a file.
 
-    The result is valid until an item in `keys` changes, or a link to one of the keys is added.
+    `keys` are the item ids and link targets that the result depends on. The result is valid until one of
+    those items changes, or a link to one of the keys is added.
     """
     db.execute("UPDATE file_use SET is_unlinked = ?, is_stale = 0 WHERE item = ?", (unlinked, file))
     db.execute("DELETE FROM file_use_key WHERE item = ?", (file,))

@@ -1,4 +1,7 @@
-"""One stem's postings across all runs, read whole or probed for single documents."""
+"""The posting list of one stem, gathered from all runs (the sorted segments of the index).
+
+The list can be read whole, or probed for single documents.
+"""
 
 from __future__ import annotations
 
@@ -23,24 +26,26 @@ from pknd.storage.store.index.postings import (
 from pknd.storage.store.index.runs import PostingSpan
 
 BLOCK_POSTINGS = 1024
-"""Postings per partial read, which fill one SQLite page."""
+"""Number of postings in a block, the unit in which a list is partly read. A block fills one SQLite page."""
 _BLOCK_SEARCH_COST = 8
-"""Cost of finding a document's block, in sequential block reads."""
+"""Cost of searching for the block that holds one document. Reading one block in sequence costs 1."""
 
 
 @dataclass(slots=True)
 class PostingList:
     """A stem's postings, including those of removed documents.
 
-    `recent_parts` has the entries and length codes that are in memory, and `spans` locates the rest in the
-    runs. `postings_read` counts the entries read from runs. Name and comment postings of other stems rarely
-    collide with this key, and then count only in `len` and `public_count`.
+    In rare cases, another stem's name postings or comment postings have the same key as this stem. Such
+    postings are counted by `len` and `public_count`, but are never returned as text postings.
     """
 
     db: sqlite3.Connection
     recent_parts: Sequence[tuple[Uint32Array, LengthCodes]]
+    """The postings that are in memory, as pairs of arrays: entries and length codes."""
     spans: Sequence[PostingSpan]
+    """The locations of the other postings, which are in runs on disk."""
     postings_read: int = field(default=0)
+    """Number of entries that were read from runs so far."""
     _length: int = field(init=False)
 
     def __post_init__(self) -> None:
@@ -71,7 +76,7 @@ class PostingList:
             yield entries[begin:end], codes[begin:end]
 
     def name_postings(self) -> Iterator[tuple[Uint32Array, LengthCodes]]:
-        """Yield the name postings under this key."""
+        """Yield the name postings under this key, which mark a stem in a title or tag."""
         for entries, codes in self.all_postings():
             begin = first_name_index(entries)
             yield entries[begin:], codes[begin:]
@@ -92,7 +97,11 @@ class PostingList:
             yield span.read(self.db)
 
     def probe(self, docs: Uint32Array) -> tuple[NDArray[np.bool_], Uint32Array]:
-        """Return a mask of the sorted, distinct `docs` that have the stem, and their entries."""
+        """Look up which of the `docs` have the stem. `docs` must be sorted and without duplicates.
+
+        Return two arrays parallel to `docs`: whether each document has the stem, and its posting's entry if
+        so.
+        """
         has_stem = np.zeros(len(docs), np.bool_)
         found_entries = np.zeros(len(docs), np.uint32)
         if not len(docs):

@@ -1,13 +1,15 @@
 """Postings as arrays (SPEC, On disk, Postings).
 
-A posting has a stem (24 bits), a 32-bit entry (document x 8 + public x 4 + frequency class), and a one-byte
-length code. So it can be scored without reading its document.
+A posting says that a stem occurs in a document. It has three parts: the stem (24 bits), an entry (32 bits),
+and a code for the document's length (one byte). The entry is document x 8 + public x 4 + frequency class. The
+frequency class says roughly how often the stem occurs. So a posting can be scored without reading its
+document.
 
-A **name posting** marks a stem in a title or tag. It has a separate key (`name_key`), its entry's highest bit
-set, and a `pkn_protocol.search.names.Name` instead of the class.
+A **name posting** marks a stem in a title or tag. It is stored under a separate key (`name_key`). The highest
+bit of its entry is set. The entry holds a `pkn_protocol.search.names.Name` instead of the frequency class.
 
-A **comment posting** marks a stem in a comment (`store.index.comments`). It has a separate key
-(`comment_key`), and the second highest bit set.
+A **comment posting** marks a stem in a comment (`store.index.comments`). It is stored under a separate key
+(`comment_key`). The second highest bit of its entry is set.
 """
 
 from __future__ import annotations
@@ -35,21 +37,30 @@ _COMMENT_FLAG = 1 << 30
 MAX_DOCUMENT = (_COMMENT_FLAG >> _DOC_SHIFT) - 1
 """Highest document number that fits in an entry, 134,217,727. Document numbers are rowids of records."""
 _NAME_KEY_MASK = 0x5A5A5A
-"""An arbitrary mask that separates name postings from the long lists of the same words in texts."""
+"""Arbitrary bits that are XORed with a stem to give the key of its postings in titles and tags.
+
+This keeps those postings apart from the much longer list of the same stem in texts.
+"""
 _COMMENT_KEY_MASK = 0x3C3C3C
-"""An arbitrary mask that separates comment postings from the lists of the same words in texts."""
+"""Arbitrary bits that are XORed with a stem to give the key of its postings in comments.
+
+This keeps those postings apart from the list of the same stem in texts.
+"""
 _LITTLE_ENDIAN_UINT32 = np.dtype("<u4")
 
 
 @value_class
 class IndexedTerms:
-    """The terms of one document to index: frequency class by stem, length in stems, and name stems."""
+    """The terms under which one document is to be indexed."""
 
     doc: int
     classes: Mapping[int, int]
+    """The frequency class of each stem, which says roughly how often the stem occurs."""
     length: int
+    """The document's length in stems."""
     public: bool
     names: Mapping[int, int] = field(default_factory=dict)
+    """The stems of the title and tags, each with its `Name` role."""
 
 
 @value_class
@@ -73,18 +84,20 @@ class Postings:
 
 @value_class
 class SketchedDocument:
-    """A document that is indexed by its decoded sketch and a few `extra_stems`, which count once each."""
+    """A document that is indexed by its sketch (a compact list of its words) instead of its full text."""
 
     doc: int
     length: int
     public: bool
     extra_stems: Collection[int] = ()
+    """A few stems to index besides those in the sketch. Each counts as occurring once."""
 
 
 def postings_of_sketches(documents: Sequence[SketchedDocument | None], decoded: Entries) -> Postings:
-    """Build postings for documents that are given in the order of their sketches, skipping None.
+    """Build the postings of documents from their decoded sketches (compact word lists).
 
-    Raises ValueError for a document number above `MAX_DOCUMENT`.
+    `documents` are in the same order as the sketches in `decoded`. A sketch whose document is None is
+    skipped. Raises ValueError for a document number above `MAX_DOCUMENT`.
     """
     base_entries = np.array(
         [
@@ -155,7 +168,10 @@ def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
 
 
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
-    """Build comment postings, which have no frequency classes. Raises ValueError above `MAX_DOCUMENT`."""
+    """Build the postings of comments. These postings have no frequency classes.
+
+    Raises ValueError for a document number above `MAX_DOCUMENT`.
+    """
     sizes = [len(comment.classes) for comment in comments]
     stems = np.array([comment_key(stem) for comment in comments for stem in comment.classes], np.uint32)
     entries = np.array(
@@ -197,7 +213,7 @@ def merge_postings(parts: Iterable[Postings]) -> Postings:
 
 
 def name_key(stem: int) -> int:
-    """Return the key of a stem's name postings."""
+    """Return the key of a stem's name postings, which mark the stem in titles and tags."""
     return stem ^ _NAME_KEY_MASK
 
 
@@ -212,7 +228,10 @@ def first_name_index(entries: Uint32Array) -> int:
 
 
 def first_comment_index(entries: Uint32Array) -> int:
-    """Return the index of the first comment posting. These lie between text and name postings."""
+    """Return the index of the first comment posting in one key's sorted entries.
+
+    Text postings sort first, then comment postings, then name postings.
+    """
     return _first_flagged_index(entries, _COMMENT_FLAG)
 
 
@@ -235,12 +254,12 @@ def documents_of(entries: Uint32Array) -> Uint32Array:
 
 
 def lowest_entries(docs: Uint32Array) -> Uint32Array:
-    """Return each document's lowest possible entry."""
+    """Return the lowest posting entry that each document can have, for a binary search among entries."""
     return docs << np.uint32(_DOC_SHIFT)
 
 
 def clear_low_bits(entries: Uint32Array) -> Uint32Array:
-    """Clear the public bit and class of entries."""
+    """Clear the public flag and the frequency class in posting entries."""
     return entries & ~np.uint32(_PUBLIC_FLAG | CLASS_MASK)
 
 

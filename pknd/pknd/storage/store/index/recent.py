@@ -1,6 +1,7 @@
-"""The newest postings, which are not in a run yet (SPEC, On disk, Postings).
+"""The newest postings, which are not yet in a run, a sorted index segment (SPEC, On disk, Postings).
 
-Each write is one row, and a query reads all rows. Small rows are merged, and enough postings become a run.
+Each write adds one row to the table `recent_posting`, and each query reads all rows. Small rows are merged.
+Once the rows hold enough postings, they are turned into a run.
 """
 
 from __future__ import annotations
@@ -25,15 +26,28 @@ from pknd.storage.store.index.postings import (
 from pknd.storage.store.index.runs import match_pairs, write_run
 
 MAX_SMALL_ROWS = 8
-"""This many small rows are merged, since a query searches each row for each stem."""
+"""Number of small rows at which these rows are merged into one.
+
+Many rows are slow, since a query searches each row for each stem.
+"""
 _SMALL_ROW_POSTINGS = 16 * 1024
-"""A larger row is not written again until it goes into a run."""
+"""Number of postings below which a row counts as small.
+
+Larger rows are not merged with other rows. They stay until their postings go into a run.
+"""
 MAX_POSTINGS = 128 * 1024
-"""Limit on the recent postings. These are about 2,000 documents, searched in under a millisecond."""
+"""Number of recent postings at which they are turned into a run.
+
+This many postings stand for about 2,000 documents, and are searched in under a millisecond.
+"""
 
 
 def put_postings(db: sqlite3.Connection, postings: Postings) -> None:
-    """Store sorted postings. Merge small rows, or turn all rows into a run, when there are enough."""
+    """Store sorted postings as a new row.
+
+    If there are then enough postings, all rows are turned into a run (a sorted index segment). Failing that,
+    the small rows are merged if there are enough of them.
+    """
     if len(postings) >= MAX_POSTINGS:
         write_run(db, postings, level=0)
         return
@@ -58,7 +72,10 @@ def read_all(db: sqlite3.Connection) -> list[Postings]:
 def find_postings(
     parts: Sequence[Postings], stems: Sequence[int]
 ) -> dict[int, list[tuple[Uint32Array, LengthCodes]]]:
-    """Map each of the given stems to its entries and length codes in `parts`, as `read_all` returns them."""
+    """Map each of the given stems to its entries and length codes in `parts`.
+
+    `parts` are sorted postings, such as the result of `read_all`.
+    """
     parts_by_stem: dict[int, list[tuple[Uint32Array, LengthCodes]]] = {}
     # With numbers of another type numpy would convert all stems first.
     bounds = np.array([(stem, stem + 1) for stem in stems], np.uint32)

@@ -20,7 +20,10 @@ from pknd.storage.store.index.posting_lists import PostingList
 from pknd.storage.store.index.postings import LengthCodes, Postings, Uint32Array, documents_of, postings_of
 
 _MAX_SMALL_VIEW_DOCS = 500
-"""Up to this many documents, reading their word lists is quicker than checking the index's words."""
+"""Most documents for which a view of the index builds its own vocabulary from their word lists.
+
+For a larger view, it is quicker to check the words of the whole index against the view.
+"""
 _WORDS_PER_BATCH = 64
 
 
@@ -32,12 +35,13 @@ class SubstitutePostings(NamedTuple):
 
 
 class DocumentSubset(NamedTuple):
-    """A set of documents, with their total length and their languages.
-
-    `mask` is indexed by document number. It ends in False, which stands for all higher numbers.
-    """
+    """A set of documents, with their total length and their languages."""
 
     mask: NDArray[np.bool_]
+    """Whether each document is in the set, indexed by document number.
+
+    The last element is False, and stands for all higher document numbers.
+    """
     length: int
     languages: set[str]
     substitutes: SubstitutePostings = SubstitutePostings()
@@ -56,7 +60,8 @@ def subset_of(db: sqlite3.Connection, docs: Collection[int]) -> DocumentSubset:
 class RestrictedIndex(IndexReader):
     """A view of the index with only the documents of a subset.
 
-    Every posting, count, word and language comes from the subset. Limits apply after that.
+    Every posting, count, word and language comes from the subset. Any limit on the number of results is
+    applied only after the other documents were filtered out.
     """
 
     def __init__(self, db: sqlite3.Connection, subset: DocumentSubset) -> None:
@@ -127,16 +132,19 @@ class RestrictedIndex(IndexReader):
 
 
 class Exclusion(NamedTuple):
-    """The public documents that a `ReducedIndex` leaves out.
-
-    `mask` ends in True, and is False only for the excluded documents. `documents` and `length` are the totals
-    of the excluded documents. `languages` are the languages of the remaining documents.
-    """
+    """The public documents that a `ReducedIndex` leaves out."""
 
     mask: NDArray[np.bool_]
+    """False for each excluded document and True for all others, indexed by document number.
+
+    The last element is True, and stands for all higher document numbers.
+    """
     documents: int
+    """Number of excluded documents."""
     length: int
+    """Total length of the excluded documents."""
     languages: set[str]
+    """Languages of the documents that are not excluded."""
 
 
 class ReducedIndex(IndexReader):
@@ -185,7 +193,11 @@ class ReducedIndex(IndexReader):
 
 
 class ExtendedIndex(IndexReader):
-    """A view of the whole index whose prefix completions include all those of a smaller core view."""
+    """A view of the whole index that completes prefixes with the help of a smaller view, the core.
+
+    The number of completions is limited. This view always includes the core's completions, so that words from
+    other documents cannot crowd them out.
+    """
 
     def __init__(self, db: sqlite3.Connection, get_core: Callable[[], IndexReader]) -> None:
         super().__init__(db)
@@ -199,7 +211,10 @@ class ExtendedIndex(IndexReader):
 
 
 def _recount_in_view(index: IndexReader, stems: Uint32Array, counts: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Replace the stored document counts of the stems with their counts in a view of the index."""
+    """Recount how many documents have each stem, within one view of the index.
+
+    `counts` has the counts for the whole index. It is updated in place and returned.
+    """
     counted_stems = stems[counts > 0].tolist()
     index.prefetch(counted_stems)
     counts[counts > 0] = [len(index.posting_list(stem)) for stem in counted_stems]

@@ -1,8 +1,9 @@
-"""Immutable sorted runs of postings, chunked by stem and merged incrementally (SPEC, On disk).
+"""Runs: immutable sorted segments of the index's postings (SPEC, On disk).
 
-As in a log-structured merge tree (O'Neil and others, 1996), new postings are written at once and merged into
-larger runs in idle time. Each step moves a range of stems in one transaction. So every posting is in exactly
-one run, and queries can ignore merges.
+A run is stored in chunks, each of which covers a range of stems. As in a log-structured merge tree (O'Neil
+and others, 1996), new postings are written at once, and are merged into larger runs in idle time. Each step
+of a merge moves a range of stems in one transaction. So every posting is always in exactly one run, and
+queries can ignore merges.
 """
 
 from __future__ import annotations
@@ -32,11 +33,17 @@ from pknd.storage.store.index.postings import (
 )
 
 CHUNK_POSTINGS = 8192
-"""Postings per chunk, unless one stem has more. These 40 KiB bound the cost of a rare word."""
+"""Number of postings in a chunk. A chunk is larger only to keep one stem's postings together.
+
+A chunk takes 40 KiB, which limits how much is read to look up a rare word.
+"""
 FAN_IN = 4
-"""Number of runs of one level that are merged into one run of the next level."""
+"""Number of runs that are merged into one run.
+
+The merged runs all have the same level (size tier), and the resulting run has the next level.
+"""
 MERGE_STEP_POSTINGS = 256 * 1024
-"""Postings merged per transaction, in tens of milliseconds."""
+"""Number of postings that one transaction merges, which takes some tens of milliseconds."""
 _MAX_STEM = 1 << 24
 _UINT32 = struct.Struct("<I")
 
@@ -104,7 +111,7 @@ def find_spans(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[P
 
 
 def count_postings(db: sqlite3.Connection, run: int, stems: Uint32Array) -> NDArray[np.int64]:
-    """Count a run's postings for each sorted stem, reading each chunk once."""
+    """Count a run's postings for each of the `stems`, which must be sorted. Each chunk is read only once."""
     stem_counts = np.zeros(len(stems), np.int64)
     start = 0
     while start < len(stems):
@@ -129,7 +136,10 @@ def is_merge_due(db: sqlite3.Connection) -> bool:
 
 
 def advance_merge(db: sqlite3.Connection, removed_docs: Collection[int]) -> None:
-    """Continue a merge, or start one at a full level, omitting removed documents."""
+    """Do one step of merging runs, and leave out the postings of `removed_docs`.
+
+    The step continues a merge in progress, or starts a merge at a level (size tier) that has `FAN_IN` runs.
+    """
     active_merge = _active_merge(db)
     full_level = _lowest_full_level(db)
     if active_merge is None and full_level is None:
@@ -192,7 +202,7 @@ def _new_run(db: sqlite3.Connection, level: int) -> int:
 
 
 def _active_merge(db: sqlite3.Connection) -> tuple[int, int] | None:
-    """Return the level and the target run of the lowest merge in progress, or None."""
+    """Return (level, target run) for the merge in progress at the lowest level, or None if there is none."""
     row = db.execute(
         "SELECT level, target FROM posting_run WHERE target IS NOT NULL ORDER BY level LIMIT 1"
     ).fetchone()
@@ -224,7 +234,7 @@ def _merge_step(db: sqlite3.Connection, target: int, removed_docs: Collection[in
 
 
 def _next_chunks(db: sqlite3.Connection, target: int) -> tuple[list[_Chunk], int]:
-    """Return the next step's chunks, and the stem at which it ends."""
+    """Return the chunks for the next step of a merge, and the first stem that the step leaves for later."""
     chunks: list[_Chunk] = []
     size = 0
     for chunk in _select_chunks(db, "run IN (SELECT run FROM posting_run WHERE target = ?)", (target,)):
@@ -266,7 +276,7 @@ def _write_chunks(db: sqlite3.Connection, run: int, postings: Postings) -> None:
 
 
 def _stem_starts(stems: Uint32Array) -> NDArray[np.intp]:
-    """Return the first index of each sorted stem."""
+    """Return the index at which each distinct stem first occurs in the sorted array `stems`."""
     return np.flatnonzero(np.diff(stems, prepend=np.uint32(_MAX_STEM)))
 
 

@@ -1,8 +1,10 @@
 """Top-k retrieval from the postings alone (SPEC, Search, The text score).
 
-This is MaxScore (Turtle and Flood, 1995). Scores accumulate in one array, rarest words first, until the
-remaining words could not lift a new document to the top. Those frequent words are then looked up only for the
-candidates. The result is exact, since asking for more documents accumulates more words.
+The algorithm is MaxScore (Turtle and Flood, 1995). The scores of the query's words are added up in one array,
+rarest word first. That stops when the remaining words could not lift a new document to the top. Those
+frequent words are then looked up only for the candidates.
+
+The result is exact. If the caller asks for more documents, more words are added up in full.
 """
 
 from __future__ import annotations
@@ -33,30 +35,32 @@ _CODE_MASK = (1 << _CODE_BITS) - 1
 _FIRST_BATCH_SIZE = 64
 _BATCH_GROWTH = 8
 _LOOKUP_COST = 8
-"""Cost of looking up one document, in accumulated postings."""
+"""Cost of looking up one document in a posting list. Adding one posting to the scores costs 1."""
 _CHECK_COST = 2
-"""Cost of checking whether a document is a candidate."""
+"""Cost of checking whether a document is a candidate. Adding one posting to the scores costs 1."""
 _FIXED_COST = 8192
-"""Fixed cost of a lookup or a check, in accumulated postings."""
+"""Overhead of one round of lookups or checks. Adding one posting to the scores costs 1."""
 _ROUNDING_MARGIN = 1e-9
-"""Relative margin for rounding errors in the bounds."""
+"""Share by which the upper bounds on scores are raised, to allow for rounding errors."""
 
 
 @value_class
 class _TermMatches:
-    """A term's distinct documents. `class_codes` packs each one's frequency class and length code."""
+    """The documents that match one term of a query, without duplicates."""
 
     docs: Uint32Array
     class_codes: NDArray[np.intp]
+    """For each document, the term's frequency class and the document's length code in one number."""
 
 
 @value_class
 class _PlannedTerm:
-    """A term's stems, weight, gain by class and length code, and number of postings."""
+    """A term of the query, prepared for scoring."""
 
     stems: frozenset[int]
     weight: float
     gains: Scores
+    """The score that the term adds to a document, indexed by the values of `_TermMatches.class_codes`."""
     posting_count: int
 
 
@@ -72,9 +76,10 @@ class _Candidates:
         return _Candidates(self.docs[mask], self.codes[mask], self.scores[mask])
 
     def prune_to_top(self, limit: int, max_gain: float) -> _Candidates | None:
-        """Return the candidates that can reach the top `limit` by gaining at most `max_gain`.
+        """Return the candidates that could still be among the best `limit` documents.
 
-        Return None if documents that are not candidates could reach the top too.
+        `max_gain` is the most that the remaining terms can add to a score. Return None if a document that is
+        not a candidate could also reach the top.
         """
         high_scores = self.scores[self.scores > max_gain]
         if len(high_scores) < limit:
@@ -87,7 +92,8 @@ class _Candidates:
 class RankedMatches:
     """Lazy iterator over the documents that match a query, best first.
 
-    Pass `index` to reuse a reader of the same snapshot. A `plain` score is BM25 without names and headings.
+    Pass `index` to reuse an `IndexReader` of the same database snapshot. With `plain`, the score is pure
+    BM25, without the extra weight for titles, tags and headings.
     """
 
     def __init__(
@@ -116,14 +122,17 @@ class RankedMatches:
         self._scores: Scores = np.full(self._index.last_document() + 1, 0.0)
         self._terms_added = 0
         self._scored_docs: list[Uint32Array] = []
-        """Documents with a score, each once, and their length codes."""
+        """The documents that have a score so far, each listed once.
+
+        `_scored_codes` has their length codes.
+        """
         self._scored_codes: list[LengthCodes] = []
         if not plain:
             self._score_name_matches()
         self._apply_exclusions()
 
     def __iter__(self) -> Iterator[tuple[int, float]]:
-        """Yield (document, text score), best first, ties by number."""
+        """Yield (document, text score), best first. Equal scores are ordered by document number."""
         yielded_count = 0
         limit = _FIRST_BATCH_SIZE
         if self._query.quoted:
@@ -139,13 +148,19 @@ class RankedMatches:
             limit *= _BATCH_GROWTH
 
     def scores_of(self, docs: Collection[int]) -> dict[int, float]:
-        """Score given documents, with 0 for those without a term. Excluded ones are left out."""
+        """Return the scores of the given documents. A document that has no term of the query scores 0.
+
+        Documents that the query excludes are left out.
+        """
         self._accumulate_remaining()
         scores = {doc: float(self._scores[doc]) for doc in docs if doc < len(self._scores)}
         return {doc: score for doc, score in scores.items() if score >= 0}
 
     def _plan_terms(self, statistics: Statistics) -> list[_PlannedTerm]:
-        """Order the terms by their largest gain. A repeated term counts twice."""
+        """Order the query's terms by the most that each can add to a score, highest first.
+
+        A term that the query has twice gets twice the weight.
+        """
         weights: dict[frozenset[int], float] = defaultdict(float)
         for term, weight in zip(self._query.terms, statistics.weights(), strict=True):
             weights[term.stems] += weight
@@ -171,7 +186,7 @@ class RankedMatches:
         return _sort_top(candidates, limit)
 
     def _collect_candidates(self, limit: int) -> _Candidates:
-        """Accumulate terms until the remaining ones cannot bring a new document to the top."""
+        """Add up scores term by term, until the remaining terms cannot bring a new document to the top."""
         while self._terms_added < len(self._plan):
             remaining_postings = self._remaining_postings[self._terms_added]
             scored_count = sum(map(len, self._scored_docs))
@@ -211,7 +226,7 @@ class RankedMatches:
         self._terms_added = len(self._plan)
 
     def _add_term_by_lookup(self, candidates: _Candidates, position: int) -> _Candidates:
-        """Add a term's gain to the candidates by lookup."""
+        """Add one term's score to the candidates, by looking them up in the term's posting lists."""
         term = self._plan[position]
         classes = np.full(len(candidates.docs), -1, np.intp)
         for stem in term.stems:
@@ -308,7 +323,10 @@ class RankedMatches:
 def _merge_matches(
     parts: Sequence[tuple[Uint32Array, LengthCodes]], *, is_distinct: bool = False
 ) -> _TermMatches:
-    """Merge postings into one match for each document. `is_distinct` promises no duplicates."""
+    """Merge postings into one match for each document.
+
+    With `is_distinct`, the caller promises that no document occurs twice in `parts`.
+    """
     parts = [part for part in parts if len(part[0])]
     if not parts:
         return _TermMatches(np.zeros(0, np.uint32), np.zeros(0, np.intp))
@@ -327,9 +345,10 @@ def _merge_matches(
 
 
 def _require_whole_words(term_matches: Sequence[_TermMatches], words: Sequence[str]) -> list[_TermMatches]:
-    """Keep only the name matches that have all terms of their word.
+    """Keep a term's matches in titles and tags only for documents that match the term's whole word.
 
-    A word has several terms in a script without spaces.
+    In a script without spaces, such as Chinese, one word of the query is split into several terms. A document
+    must match all terms of that word.
     """
     filtered = []
     for matches, word in zip(term_matches, words, strict=True):
@@ -365,7 +384,7 @@ def _sort_top(candidates: _Candidates, limit: int) -> list[tuple[int, float]]:
 
 @lru_cache(maxsize=16)
 def _gain_table(mean_length: float) -> Scores:
-    """Return BM25's saturated frequency for each class and length code."""
+    """Return BM25's term frequency factor for each combination of frequency class and length code."""
     norms = np.array([norm_of(length_of_code(code), mean_length) for code in range(LENGTH_CODES)])
     gains: Scores = np.concatenate([count * (K1 + 1) / (count + norms) for count in CLASS_FREQUENCY])
     gains.flags.writeable = False

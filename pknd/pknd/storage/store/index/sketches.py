@@ -1,4 +1,8 @@
-"""Marking an author as doubted. The index ignores all their sketches once one contradicts its text."""
+"""Marking of an author as doubted.
+
+A sketch is the compact list of a text's words that the author puts into a record. Once one sketch contradicts
+its text, the index ignores all sketches of that author.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +19,10 @@ _DOCUMENTS_PER_BATCH = 500
 
 
 def doubt_author(db: sqlite3.Connection, author: AuthorId, evidence: Cid) -> bool:
-    """Ignore all sketches of an author because of the item `evidence`. Return False if already doubted.
+    """Make the index ignore an author's sketches (word lists), because the item `evidence` had a false one.
 
-    From now on the author's items are found by titles and tags alone.
+    From now on the author's items are found by titles and tags alone. Return False if the author was already
+    doubted.
     """
     if is_doubted(db, author):
         return False

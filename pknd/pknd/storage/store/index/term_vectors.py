@@ -1,4 +1,7 @@
-"""Term vectors and passages of the fully indexed texts. Triggers delete them with their document."""
+"""Storage of the term vectors and passages of the texts that are fully indexed.
+
+When a document is deleted, triggers delete its term vector and passages.
+"""
 
 from __future__ import annotations
 
@@ -20,12 +23,18 @@ from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.rows import insert_rows
 
 _MAX_SCANNED_BYTES, _MAX_SCAN_RESULTS = 32 * 1024 * 1024, 1000
-"""Bounds of a search without postings: some 15 million words."""
+"""Limits for `newest_with_hashes`, which scans texts instead of using postings.
+
+The limit in bytes covers some 15 million words.
+"""
 _SELECT_WORD_HASHES = "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))"
 
 
 def put_texts(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch | None]]) -> None:
-    """Store the term vectors and passages of (document, record, text), and index the texts' headings."""
+    """Store the term vector and the passages of each text, and index the text's headings.
+
+    Each element of `texts` is (document number, record, text).
+    """
     full_texts = {
         # A bookmark is searched together with its web page, so the passages of its note do not fit.
         doc: replace(text, passages=None, headings={}) if has_page(record) else text
@@ -64,7 +73,7 @@ def passages_of(
 def vector_and_passages(
     db: sqlite3.Connection, stored: StoredRecord
 ) -> tuple[TermVector, PassageIndex] | None:
-    """Read `vector_of` and `passages_of` together."""
+    """Return the results of `vector_of` and `passages_of` together, read by one query."""
     row = db.execute(
         "SELECT length, tokens, stems, sizes, starts, words FROM passage_index JOIN term_vector USING (doc)"
         " JOIN record ON record.rowid = doc WHERE doc = ? AND +id = ?",

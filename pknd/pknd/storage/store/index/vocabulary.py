@@ -1,7 +1,9 @@
-"""Word lists for prefix search, since the index has only hashes.
+"""Word lists for prefix search. They are needed because the index itself has only hashes of words.
 
-Each document has its list. In idle time the lists are counted into one sorted table, so an import does not
-wait for that. Like the texts, the words are stored unencrypted. They are deleted with their documents.
+Each document has its own list of words. The lists are added to one sorted table of word counts. That counting
+is done in idle time, so that an import need not wait for it.
+
+The words are stored unencrypted, as the texts are. A document's words are deleted with the document.
 """
 
 from __future__ import annotations
@@ -19,13 +21,16 @@ from pknd.storage.store.index.postings import Uint32Array
 from pknd.storage.store.rows import insert_rows
 
 MAX_COMPLETIONS = 200
-"""A prefix expands to this many of its most frequent words."""
+"""Most words that a prefix is expanded to. The most frequent words are chosen."""
 _MAX_SCANNED_LISTS = 10_000
-"""Limit on the uncounted word lists that are scanned to expand a prefix, newest first."""
-_MAX_UNCOUNTED_LISTS = 100
-"""Word lists that may stay uncounted.
+"""Most word lists that are scanned to expand a prefix, newest first.
 
-Scanning this many lists costs less than writing all over the table after each new note.
+Only the lists that are not yet in the table of word counts need scanning.
+"""
+_MAX_UNCOUNTED_LISTS = 100
+"""Number of word lists that may wait before they are added to the table of word counts.
+
+Scanning this many lists costs less than updating rows all over that table after each new note.
 """
 _CHARS_PER_STEP = 200_000
 """Characters of word lists that are counted in one step."""
@@ -34,7 +39,10 @@ _UNCOUNTED_LISTS = "uncounted_words CROSS JOIN document_words USING (doc)"
 
 
 def put_word_lists(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) -> None:
-    """Store the words of each (number, record, `IndexedText.words`), with title, tags and file name."""
+    """Store each document's word list: the words of its text, title, tags and file name.
+
+    Each element of `documents` is (document number, record, `IndexedText.words`).
+    """
     rows = [(doc, _build_word_list(record, words)) for doc, record, words in documents]
     if rows:
         # REPLACE would not run the trigger that takes the old words out of the count.
@@ -91,7 +99,7 @@ def read_word_lists(db: sqlite3.Connection, docs: Sequence[int]) -> str:
 
 
 def completions_in(words: str, prefix: str) -> list[str]:
-    """List the most frequent words with a prefix in a string from `read_word_lists`."""
+    """List the most frequent words that begin with `prefix`. `words` is a result of `read_word_lists`."""
     listed_prefix = listed_form(prefix)
     completions = sorted(
         listed_prefix + rest.partition("\n")[0] for rest in words.split(f"\n{listed_prefix}")[1:]
@@ -120,7 +128,7 @@ def stems_of_words(words: Iterable[str], langs: Collection[str]) -> set[int]:
 def words_beginning_with(
     db: sqlite3.Connection, prefix: str, limit: int | None = MAX_COMPLETIONS
 ) -> list[str]:
-    """List the words that begin with a prefix, those that occur in the most documents first."""
+    """List the words that begin with a prefix. Words that occur in more documents come first."""
     listed_prefix = listed_form(prefix)
     counted = db.execute(
         "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",

@@ -1,6 +1,7 @@
-"""Queue of items and comments not yet checked for news (SPEC, On disk).
+"""Queue of arrivals: the new items and comments that are not yet checked for news (SPEC, On disk).
 
-Rowids cannot give the order, since SQLite reuses the newest one after a deletion.
+The queue has its own sequence numbers. The records' rowids cannot give the order of arrival, since SQLite
+reuses the highest rowid after a deletion.
 """
 
 from __future__ import annotations
@@ -16,7 +17,11 @@ IS_MERGED_BY_JOIN = (
     "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
     " WHERE replaced.old = record.id AND later.head AND later.is_join)"
 )
-"""SQL condition for the versions that a current join has merged. A join is not news, so they stay news."""
+"""SQL condition: the version was replaced by a join that is still current.
+
+A join is a version that is written automatically, and only holds the merged text of concurrent versions. The
+join itself is not news, so the versions that it merged remain news.
+"""
 
 
 def queue_arrivals(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
@@ -32,10 +37,7 @@ def last_arrival_seq(db: sqlite3.Connection) -> int:
 
 @value_class
 class QueuedArrival:
-    """A queued item or comment that is not yet checked for news, with its record's columns.
-
-    `is_head` is also true for a version that a current join has merged.
-    """
+    """A queued item or comment that is not yet checked for news, with columns of its record."""
 
     seq: int
     rowid: int
@@ -46,12 +48,15 @@ class QueuedArrival:
     audience: str | None
     is_later_version: bool
     is_head: bool
+    """Whether the version is current. Also true if a current join (see `is_join`) has merged it."""
     is_shown: bool
     is_cutting: bool = False
+    """Whether the item is derived from another item, as an excerpt or fork is."""
     has_mentions: bool = False
     is_join: bool = False
+    """Whether the version is a join, which only holds the merged text of concurrent versions."""
     is_text: bool = False
-    """Whether the record arrived earlier, and is queued again because the index has now read its text."""
+    """Whether the record is queued a second time, because the index has now read the record's text."""
 
 
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[QueuedArrival]:

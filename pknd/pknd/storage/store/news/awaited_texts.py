@@ -12,10 +12,12 @@ from typing import NamedTuple
 
 
 class AwaitedText(NamedTuple):
-    """An item that awaits its text: its first arrival's number, and the saved searches it has matched."""
+    """An item that was matched against saved searches, and whose full text is not indexed yet."""
 
     seq: int
+    """The number that the item had in the queue of arrivals when it first arrived."""
     watches: Sequence[int] = ()
+    """The numbers of the saved searches that the item has matched so far."""
 
 
 def awaited_text(db: sqlite3.Connection, rowid: int) -> AwaitedText | None:
@@ -24,16 +26,20 @@ def awaited_text(db: sqlite3.Connection, rowid: int) -> AwaitedText | None:
 
 
 def requeue_for_matching(db: sqlite3.Connection, rowid: int) -> None:
-    """Queue an item that has lost words for matching again. No trigger does so if it has no words left."""
+    """Queue an item to be matched against saved searches again, after words of it left the index.
+
+    Triggers queue an item only when its text is indexed. That does not happen if the item has no words left.
+    """
     db.execute(
         "INSERT INTO arrival (record, is_text) SELECT record, 1 FROM awaited_text WHERE record = ?", (rowid,)
     )
 
 
 def record_matches(db: sqlite3.Connection, arrival_seq: int, state: AwaitedText, *, is_final: bool) -> None:
-    """Store which saved searches a queued arrival matches, and withdraw matches that its text has refuted.
+    """Store which saved searches a queued item matches.
 
-    With `is_final` the item no longer awaits its text.
+    Earlier matches that the item's text has proved wrong are deleted. With `is_final`, the item stops waiting
+    for its full text to be indexed.
     """
     row = db.execute("SELECT record FROM arrival WHERE seq = ?", (arrival_seq,)).fetchone()
     if row is None:

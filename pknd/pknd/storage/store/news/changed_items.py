@@ -1,4 +1,7 @@
-"""Log of the items whose news may have changed. Triggers write it, and keep its latest rows."""
+"""Log of the items whose news may have changed.
+
+Triggers add the log's rows, and delete all but the latest rows.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,10 @@ def last_change_seq(db: sqlite3.Connection) -> int:
 
 
 def changed_since(db: sqlite3.Connection, seq: int) -> set[Cid] | None:
-    """Return the items that changed after a number from `last_change_seq`, or None if any item may have."""
+    """Return the items whose news may have changed since `last_change_seq` returned `seq`.
+
+    Return None if the log cannot tell, so that any item may have changed.
+    """
     rows = db.execute("SELECT seq, item FROM news_change WHERE seq > ? ORDER BY seq", (seq,)).fetchall()
     items = {item for _, item in rows}
     return None if None in items or (rows and rows[0][0] != seq + 1) else items

@@ -1,4 +1,4 @@
-"""Questions that may become news after their arrival, when they get their vectors."""
+"""Questions that may become news some time after they arrive, once their embedding vectors are computed."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ _IS_UNREPORTED = (
 def embedded_questions(
     db: sqlite3.Connection, after_seq: int, *, since: int, limit: int
 ) -> list[StoredRecord]:
-    """List the newest questions since the time `since` (ms) that were embedded after `after_seq`.
+    """List the questions whose embedding is newer than number `after_seq`, newest first.
 
-    Edited questions are left out, and so are those that are personal news already or were seen.
+    Only questions from the time `since` (ms) or later are listed. Left out are edited questions, questions
+    that are already in the user's inbox, and questions that the user has seen.
     """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT doc FROM embedding WHERE seq > ?)"  # noqa: S608

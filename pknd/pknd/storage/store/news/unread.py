@@ -1,6 +1,6 @@
-"""Storage of unseen news, of the history of seen news, and of the time when the user last saw them.
+"""Storage of unseen news, of the history of seen news, and of the time when the user last read the news.
 
-See SPEC, On disk; Search, News.
+Personal news are those that concern the user, such as mentions and replies. See SPEC, On disk; Search, News.
 """
 
 from __future__ import annotations
@@ -41,15 +41,22 @@ from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_SEEN_AT
 MAX_NEWS = 10_000
 """Limit on the stored unseen news.
 
-The oldest are dropped first: ordinary news, then watched changes, and other personal news last.
+Over the limit, ordinary news are dropped first. Changes to watched pages go next, and the other personal news
+(the inbox) go last. Within each group, the oldest are dropped first.
 """
 MAX_SEEN_NEWS = 1_000
-"""Limit on the personal news in the history. The same limit applies separately to all other news."""
+"""Limit on the history of seen news. It applies once to personal news (the inbox), and once to the rest."""
 _ITEMS_PER_BATCH = 500
 _VERSIONS_WITH_NEWS = 20
-"""Latest versions of an item that keep their news entries, since a join or removal can show them again."""
+"""Number of an item's latest versions that keep their news entries although they were replaced.
+
+Such an entry can be shown again, after an automatic merge (a join) or the removal of a later version.
+"""
 _WATCHED_REASON = "watched"
-"""The stored reason of a change that the user watches. It is reported as a `version` or a `comment`."""
+"""The reason that is stored for news about a page or folder that the user watches.
+
+Clients are told the reason `version` or `comment` instead.
+"""
 _IS_PERSONAL = "coalesce(reason, '') IN ({})".format(
     ", ".join(f"'{reason}'" for reason in sorted({*PERSONAL, _WATCHED_REASON}))
 )
@@ -72,7 +79,10 @@ _IS_NEW_PAGE = (
     "(since IS 0 AND EXISTS (SELECT 1 FROM record AS one WHERE one.id = record.item"
     " AND one.author = record.author))"
 )
-"""SQL for the entry of a watched new page that is still by its first writer."""
+"""SQL condition: the news entry reports a new page that the user watches.
+
+The condition holds only if the entry's version is by the author who created the page.
+"""
 # A later version counts as a change if the first was seen, or is by another author. Remarks never do.
 _IS_CHANGE = (
     f"news.event IS NULL AND NOT {_IS_NEW_PAGE} AND (record.head OR {IS_MERGED_BY_JOIN})"  # noqa: S608
@@ -93,7 +103,9 @@ _EVENT_HOLDS = (
     f" WHEN '{TRASHED}' THEN {_HAS_STATE.format('trashed = record.time')} AND NOT {_IS_ERASED}"
     f" ELSE {_HAS_STATE.format('live')} END"
 )
+"""SQL condition: the entry's event still applies. For example, a trashed page is still in the trash."""
 _IS_PLAIN = "(news.reason IS 'published' OR (news.reason IS 'watched' AND news.event IS NULL))"
+"""SQL condition: the entry reports an ordinary publication, or a watched change without an event."""
 # This omits news from people no longer trusted, matches of removed questions, and attachments.
 _IS_REPORTED = (
     f"({_VALID_REASON} IS NOT NULL OR record.rowid IN"  # noqa: S608
@@ -109,31 +121,31 @@ _IS_REPORTED = (
 
 @value_class
 class FoundNews:
-    """An arrival that counts as news. Without a `reason` it only matches the saved searches in `watches`.
-
-    `covered_rows` are the rows of versions that it also reports, so they need no entry of their own. `actor`
-    caused the `event`. `since` is the number of a watched page's version before its unread edits, or 0 for a
-    new page.
-    """
+    """An arrival (a newly stored item or comment) that counts as news."""
 
     seq: int
     rowid: int
     reason: Reason | None
+    """Why the arrival is news. None means that it only matches the saved searches in `watches`."""
     watches: tuple[int, ...] = ()
     covered_rows: tuple[int, ...] = ()
+    """Rowids of other versions that this entry also reports, so that they need no entry of their own."""
     event: str | None = None
     actor: AuthorId | None = None
+    """The person who caused the `event`."""
     is_watched: bool = False
     since: int | None = None
+    """For a watched page, the number of its last version before the unread edits. 0 means a new page."""
 
 
 @value_class
 class NewsEntry:
-    """A piece of news with its record's row. In the history, `seen_at` is when the user read it (ms)."""
+    """A piece of news, with the rowid of its record."""
 
     piece: NewsPiece
     rowid: int
     seen_at: int | None = None
+    """For an entry in the history, the time at which the user read it (ms)."""
     audience: str | None = None
     is_watched: bool = False
     since: int | None = None
@@ -190,7 +202,10 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
 
 
 def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
-    """Drop the entries of long-replaced versions, which are never shown, from the items with new entries."""
+    """Delete the news entries of versions that were replaced long ago, since they are never shown.
+
+    Only the items that have one of the entries `new_seqs` are checked.
+    """
     rows = select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new_seqs)
     db.executemany(
         "DELETE FROM news WHERE about = ?1 AND reason IN ('version', 'published') AND event IS NULL"
@@ -202,7 +217,10 @@ def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> N
 
 
 def _coalesce_edits(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
-    """Merge the entries of a watched page's unread edits into the latest entry of its current text."""
+    """Merge the news entries for a watched page's unread edits into one entry.
+
+    The entry that stays is the latest one whose version is part of the page's current text.
+    """
     items = list(select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new_seqs))
     db.executemany(
         "UPDATE news SET since = (SELECT min(since) FROM news WHERE about = ?1)"
@@ -219,7 +237,10 @@ def _coalesce_edits(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
 
 
 def _drop_superseded_events(db: sqlite3.Connection, seq: int, events: Sequence[str]) -> None:
-    """Delete the earlier unseen `events` about the same item as the news entry `seq`, which replaces them."""
+    """Delete the unseen entries that the news entry `seq` supersedes.
+
+    These are the earlier entries that are about the same item and report one of the `events`.
+    """
     db.execute(
         f"DELETE FROM news WHERE event IN ({', '.join('?' * len(events))}) AND seq < ?"  # noqa: S608
         " AND about = (SELECT about FROM news WHERE seq = ?)",
@@ -267,7 +288,11 @@ def _reported_reason(reason: str | None, remark: str) -> Reason:
 
 
 def next_change_by_time(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> float:
-    """Return the next time (ms) at which news expire or stop being dated in the future, or infinity."""
+    """Return the next time (ms) at which the visible news change merely because time passes.
+
+    That happens when a record expires, or when a future-dated record becomes visible. Return infinity if
+    there is no such time.
+    """
     condition, item_values = _item_clause(item)
     times = db.execute(
         "SELECT min(iif(expires > ?, expires, NULL)), min(iif(time - ? > ?, time - ?, NULL))"  # noqa: S608
@@ -323,8 +348,8 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
 def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:
     """Tell whether the user has seen any of the records.
 
-    A record counts as seen if it is in the history, or if it arrived before news were last marked as seen and
-    is not unread.
+    A record counts as seen if it is in the history of seen news. It also counts as seen if it has no unread
+    entry and arrived before the user last marked the news as seen.
     """
 
     def is_in(table: str, stored: StoredRecord) -> bool:
@@ -338,7 +363,10 @@ def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:
 
 
 def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
-    """Count the unseen news at `now` (ms). Feed entries that an earlier `mark_seen` counted are left out."""
+    """Count the unseen news at `now` (ms).
+
+    Unread feed entries are left out if the user was already shown their number (see `mark_seen`).
+    """
     clause, values = _visibility_clause(now)
     [count] = db.execute(
         "SELECT count(*) FROM news JOIN record ON record.rowid = news.record"  # noqa: S608
@@ -412,8 +440,8 @@ def mark_seen(
 ) -> None:
     """Mark the news up to `last_seq` as seen, except those that are hidden because of a future date.
 
-    `entries` lists the feed entries that the user was shown. If it is given, the user saw only a count of the
-    other feed entries, so those stay unread.
+    `entries` lists the feed entries that the user was shown. If `entries` is given, all other feed entries
+    stay unread, because the user saw only their number.
     """
     counted_seq = ENTRIES_COUNTED.get(db) or 0
     if entries is not None and audience in (None, "private"):

@@ -22,33 +22,34 @@ _MAX_TIME_MS = 2**48
 
 @value_class
 class WatchTarget:
-    """The item or folder that is watched.
-
-    A folder is a `path` in a `tree`, which is a circle's audience or a person's did:key.
-    """
+    """The item or folder that is watched. A folder is given by `tree` and `path`."""
 
     item: Cid | None = None
     tree: str = ""
+    """Whose folders the path refers to: a circle's audience, or a person's did:key."""
     path: str = TOP
 
     @property
     def key(self) -> str:
-        """The key of the watch. It is a digest, since the user's devices keep it after the watch ends."""
+        """The key under which the watch is stored.
+
+        The key is a digest, so that it does not reveal the target. The user's devices keep the key after the
+        watch has ended.
+        """
         return blake2b(encode(_target_fields(self)), digest_size=_KEY_BYTES).hexdigest()
 
 
 @value_class
 class WatchedRow:
-    """A stored watch on a page or folder.
-
-    `created_at` is in ms. `former_key` is the key of the folder before it moved. `is_local` tells whether the
-    watch was created on this device.
-    """
+    """A stored watch on a page or folder."""
 
     target: WatchTarget
     created_at: int
+    """The time at which the watch was created, in ms."""
     former_key: str | None = None
+    """If the watched folder has moved, the `WatchTarget.key` that it had before the move."""
     is_local: bool = False
+    """Whether the watch was created on this device."""
 
 
 def watched_rows(db: sqlite3.Connection) -> list[WatchedRow]:

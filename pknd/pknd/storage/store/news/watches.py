@@ -15,26 +15,30 @@ from pknd.storage.store.news.arrivals import last_arrival_seq
 
 @value_class
 class SavedWatch:
-    """A saved search, which is matched against the arrivals with a number above `after`.
+    """A saved search, which is matched against newly arrived items.
 
-    `query` is as the user typed it. The filter fields were resolved when it was saved, and `made` is the time
-    of that. Times are in ms. The field names are the columns of table `watch`.
+    The fields have the names of the columns of the table `watch`. Names in the filters were resolved when the
+    search was saved. Times are in ms.
     """
 
     name: str
     query: str
+    """The query as the user typed it."""
     tags: tuple[str, ...] = ()
     author: AuthorId | None = None
     kind: str | None = None
     since: int | None = None
     made: int = 0
+    """The time at which the search was saved."""
     after: int = 0
+    """The last number in the queue of arrivals when the search was saved. Only later arrivals match."""
     number: int = 0
     audience: str | None = None
     folder: str | None = None
     dated_from: str | None = None
     dated_until: str | None = None
     sections: bool = False
+    """Whether the search also covers the sections (restricted parts) of the team in `audience`."""
     only_texts: bool = False
 
 
@@ -59,7 +63,7 @@ def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
 
 
 def remove_watch(db: sqlite3.Connection, name: str) -> None:
-    """Remove a saved search, and the news that had no other cause."""
+    """Remove a saved search, and the news entries that existed only because they matched that search."""
     db.execute("DELETE FROM watch WHERE name = ?", (name,))
     # Saved searches are private, so erase this one from SQLite's pages and backups too.
     schedule_erasure(db)

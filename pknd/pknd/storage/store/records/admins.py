@@ -9,7 +9,11 @@ from pkn_protocol.records.model import Record
 
 
 def has_admin_right(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a stored record's author is an admin, or was one and a departure lists the record."""
+    """Tell whether a stored record counts as written with admin rights in its circle.
+
+    All records of a current admin count. A former admin's record counts only if it is listed in a departure
+    record, which names the records that stay valid after a person leaves.
+    """
     row = db.execute(
         "SELECT 1 FROM admin WHERE circle = ?1 AND author = ?2 AND (lists IS NULL OR EXISTS ("
         " SELECT 1 FROM admin_record WHERE circle = ?1 AND author = ?2 AND id IN"
@@ -20,7 +24,11 @@ def has_admin_right(db: sqlite3.Connection, record: Record) -> bool:
 
 
 def stored_admins(db: sqlite3.Connection) -> dict[tuple[str, AuthorId], bytes | None]:
-    """Map each (circle, admin) to None, or for a former admin to the digest of their departure records."""
+    """Read the current and former admins of all circles, as a dict with (circle, person) keys.
+
+    The value is None for a current admin. For a former admin it is the digest of the records of their
+    departure.
+    """
     return {
         (circle, author): departure_digest
         for circle, author, departure_digest in db.execute("SELECT * FROM admin")
@@ -34,9 +42,10 @@ def put_admin(
     departure_digest: bytes | None,
     listed_ids: set[Cid],
 ) -> None:
-    """Store a person as a circle's admin, or with `departure_digest` as a former admin.
+    """Store a person as a current or former admin of a circle.
 
-    `listed_ids` are the sealed records that keep their admin right.
+    Pass `departure_digest` only for a former admin. `listed_ids` are the ids of the former admin's sealed
+    records that still count as written with admin rights.
     """
     db.execute("INSERT OR REPLACE INTO admin VALUES (?, ?, ?)", (circle, person, departure_digest))
     db.execute("DELETE FROM admin_record WHERE circle = ? AND author = ?", (circle, person))

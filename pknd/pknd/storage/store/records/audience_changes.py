@@ -15,12 +15,16 @@ from pknd.storage.store.rows import insert_rows, select_from_values
 from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
+"""SQL for the versions that claim to replace an earlier item, whose id is in the column `old`."""
 _MAX_CHAIN_LENGTH = 16
-"""Limit on the headless items that are followed from an old id. Peers can make chains of any length."""
+"""Limit on the items that are visited when following a chain of replacements from an old id.
+
+Peers can make such chains of any length.
+"""
 
 
 def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
-    """Index the earlier items that each (row, version) says it replaces."""
+    """Index which earlier items each version claims to replace. `items` has (rowid, body) pairs."""
     if rows := [(old, row) for row, item in items for old in item.was]:
         insert_rows(db, "INSERT INTO moved (old, record)", 2, rows, suffix="ON CONFLICT DO NOTHING")
         for old, _ in rows:
@@ -37,9 +41,9 @@ def replacement_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
 
 
 def replacement_or_trashed(db: sqlite3.Connection, old: Cid) -> Cid | None:
-    """Return the item that has replaced an old item, even if it is now in the trash.
+    """Return the item that has replaced an old item, even if the replacement is now in the trash.
 
-    Unlike with `replacement_of`, a trashed item then does not seem erased.
+    `replacement_of` returns None in that case, which makes the trashed item seem erased.
     """
     successors, visited = _follow_moves(db, old)
     if not successors and visited[1:]:
@@ -64,9 +68,10 @@ def current_item_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, 
 
 
 def replacement_in_range(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:
-    """Return the replacement of the item whose id is in a range, or None unless there is exactly one.
+    """Return the replacement of the old item whose id lies between `low` and `high`.
 
-    The id of a retracted version counts for its item.
+    The id of a retracted version also finds that version's item. Return None unless exactly one replacement
+    is found.
     """
     rows = db.execute(
         "SELECT old FROM moved WHERE old BETWEEN ?1 AND ?2 UNION SELECT item FROM retracted_record"
@@ -86,7 +91,11 @@ def successor_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
 
 
 def _follow_moves(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid]]:
-    """Follow an item's moves. Return the current successors, and the headless items visited from `old` on."""
+    """Follow the chain of an item's replacements, and return two lists.
+
+    The first list has the replacements that have a current version. The second has `old`, and the items
+    passed on the way that have no current version.
+    """
     successors = list[Cid]()
     visited = [old]
     for earlier in islice(visited, _MAX_CHAIN_LENGTH):
@@ -131,7 +140,10 @@ def redirect_notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 
 def unchecked_notices(db: sqlite3.Connection) -> list[Cid]:
-    """List the redirect notices that may have missed an edit made on this device."""
+    """List the redirect notices from other devices that this device has yet to check.
+
+    Such a notice may have been written without knowledge of an edit that was made on this device.
+    """
     return [
         cid
         for (cid,) in db.execute("SELECT id FROM unchecked_notice CROSS JOIN record ON record.rowid = record")
@@ -145,7 +157,10 @@ def mark_notice_checked(db: sqlite3.Connection, notice: Cid) -> None:
 
 
 def transfer_source_files(db: sqlite3.Connection, old: Cid) -> None:
-    """Point an old item's source files at its replacement, whichever machine changed the audience."""
+    """Make the files from which an old item was imported belong to the item's replacement.
+
+    This also applies if another machine changed the audience.
+    """
     if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (
         new := replacement_of(db, old)
     ):
@@ -158,7 +173,10 @@ def transfer_source_files(db: sqlite3.Connection, old: Cid) -> None:
 
 
 def is_withdrawn(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether a file's item was taken from its earlier readers by hand, and not by an import."""
+    """Tell whether an imported file's item lost readers because its audience was changed by hand.
+
+    An audience change that an import made does not count.
+    """
     return WITHDRAWN_ITEM.of(item).exists(db)
 
 
@@ -173,7 +191,10 @@ def first_stored_version(db: sqlite3.Connection, new: Cid) -> Cid:
 
 
 def restore_source_files(db: sqlite3.Connection, item: Cid, version: Record) -> None:
-    """Point an item's source files back at a version of the earlier item. They then count as changed."""
+    """Make the files from which `item` was imported belong to an earlier item again.
+
+    `version` is a version of the earlier item. The files then count as changed since their import.
+    """
     db.execute(
         "UPDATE source SET item = ?, record = ?, digest = x'' WHERE item = ?",
         (version.item_id, version.id, item),
@@ -181,7 +202,7 @@ def restore_source_files(db: sqlite3.Connection, item: Cid, version: Record) -> 
 
 
 def _is_admin_of(db: sqlite3.Connection, item: Cid, person: bytes) -> bool:
-    """Tell whether a person is an admin of an item's circle, or wrote its last version as one."""
+    """Tell whether a person is an admin of an item's circle, or wrote the item's last version as an admin."""
     row = db.execute(
         "SELECT lists IS NULL, iif(record.author = ?2, block, NULL) FROM item_state"
         " CROSS JOIN admin ON admin.circle = item_state.circle AND admin.author = ?2"
@@ -192,7 +213,10 @@ def _is_admin_of(db: sqlite3.Connection, item: Cid, person: bytes) -> bool:
 
 
 def _find_owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Find an old item's owner, whose claim to have replaced the item (`was`) is valid."""
+    """Find the owner of an old item, or return None if the owner is unknown.
+
+    The owner has the right to declare, in a version's field `was`, that a new item replaces the old item.
+    """
     proven = db.execute(
         "SELECT author FROM record WHERE id = ?1"  # noqa: S608
         " UNION ALL SELECT author FROM retracted WHERE item = ?1 AND owner"

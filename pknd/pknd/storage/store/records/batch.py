@@ -25,16 +25,15 @@ from pknd.storage.store.rows import select_in
 
 @value_class
 class IncomingRecord:
-    """A verified record to ingest, with its `inner` record if it is sealed.
-
-    `text` has all stems of the item's text, if available. `complete` means that the same transaction stores
-    its blocks.
-    """
+    """A verified record that is about to be stored."""
 
     record: Record
     inner: Record | None = None
+    """The decrypted record inside `record`, if `record` is sealed."""
     text: Sketch | None = None
+    """All word stems of the item's text, or None if the text is not available."""
     complete: bool = False
+    """Whether the same transaction also stores the blocks of the item's content."""
 
     @property
     def cited_record(self) -> Record:
@@ -114,6 +113,7 @@ class _NewItemBatch:
         self._now = now
         self._near = near
         self._facts = RefusalCache(db)
+        """The cached floors and devices by which the records are checked for refusal."""
         self._former_members = {author for author, _ in former_members(db)}
         self._next_rowid = next_rowid(db)
         # Ids that are stored, referenced, retracted, or earlier in this batch.

@@ -1,6 +1,7 @@
-"""Size caps on the records that raising an author's floor never deletes (SPEC, Trust, Caps).
+"""Size caps on the records that are never evicted to meet a quota (SPEC, Trust, Caps).
 
-Deleting such a record could undo a removal. So stored records stay, and records beyond a cap are refused.
+A quota evicts an author's oldest records, by raising the author's floor. Some records are exempt, since
+deleting one could undo a removal. So the stored records stay, and new records beyond a cap are refused.
 """
 
 from __future__ import annotations
@@ -15,10 +16,14 @@ from pkn_protocol.trust.quotas import Caps
 from pknd.storage.store.records.removed_devices import removed_at
 
 _RESERVE_FACTOR = 2
-"""Retractions and withdrawals may fill this multiple of their cap."""
+"""Multiple of a cap up to which retractions, and withdrawals of vouches, are still stored."""
 _KEY_BYTES = 4096
-"""Weight of an epoch's key. It is small on disk, but costs a proof on every connection."""
+"""The bytes that one key of a circle counts for against a cap.
+
+A key is small on disk, but costs a proof on every connection.
+"""
 _MIN_KEYS = 128
+"""Number of an author's circle keys that are stored however small the author's cap is."""
 
 _BYTES_OF_KIND = "SELECT total(length(block)) FROM record WHERE kind = :kind AND author = :author AND wire"
 _BYTES_BY_CAP_CLASS = {
@@ -31,17 +36,18 @@ _BYTES_BY_CAP_CLASS = {
 
 
 class CapCheck:
-    """Check of authors' size caps within one transaction. `exceeding_authors` had a record refused."""
+    """Checker of new records against their authors' size caps, within one transaction."""
 
     def __init__(self, db: sqlite3.Connection, caps_of: Callable[[AuthorId], Caps | None]) -> None:
         self.exceeding_authors: set[AuthorId] = set()
+        """The authors of the records that were refused for exceeding a cap."""
         self._db = db
         self._caps_of = cache(caps_of)
         self._stored_bytes: dict[tuple[AuthorId, str], int] = {}
         self._used_exceptions: set[tuple[AuthorId, bytes | None]] = set()
 
     def try_admit(self, record: Record, inner: Record | None = None) -> bool:
-        """Tell whether a record may be stored, and count it if so."""
+        """Tell whether a record may be stored. If so, count the record's size against its author's cap."""
         caps = self._caps_of(record.author)
         if caps is None:
             return True
@@ -73,7 +79,11 @@ class CapCheck:
         return caps is None or key_count < max(_MIN_KEYS, caps.each_kind // _KEY_BYTES)
 
     def _cap_class(self, record: Record) -> str:
-        """Return a record's cap class. Separate caps keep a thief's flood from blocking the removal."""
+        """Return the name of the cap that a record counts against.
+
+        The caps are separate, so that a flood of records from a stolen device cannot block the record that
+        removes the device.
+        """
         if isinstance(record.body, DeviceRetraction):
             is_known = self._row_exists(
                 "device WHERE device = ? AND author = ?", record.body.device, record.author
@@ -102,7 +112,10 @@ class CapCheck:
         return in_reserve and isinstance(body, Vouch) and not body.vouched
 
     def _claim_exception(self, author: AuthorId, target: bytes | None) -> bool:
-        """Use up an author's one exception for a target, and tell whether it was still unused."""
+        """Tell whether an author may still exceed a cap to retract `target`, and use up that right.
+
+        The right applies once for each author and target. `target` is an item or a device.
+        """
         is_new = (author, target) not in self._used_exceptions
         self._used_exceptions.add((author, target))
         return is_new

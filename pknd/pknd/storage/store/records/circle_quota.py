@@ -1,4 +1,8 @@
-"""The disk quota of named circles, enforced by raising their largest authors' floors (SPEC, Trust)."""
+"""The disk quota that all named circles share (SPEC, Trust).
+
+It is enforced by raising the floors of the authors who use the most space. An author's floor is the point in
+time below which their records are deleted and no longer fetched.
+"""
 
 from __future__ import annotations
 
@@ -13,26 +17,25 @@ from pknd.storage.store.records.retention import database_bytes, trim_to_quota
 from pknd.storage.store.settings import SPARE_BYTES_AT_FLOOR
 
 _LIFT_DIVISOR = 10
-"""A floor is lifted once the circles have gained their room divided by this number.
+"""Sets how much space must become free before an author's evicted records are fetched again.
 
-After a smaller gain the records would soon be cut again.
+The free space must have grown by the circles' quota divided by this number. After a smaller gain the records
+would soon be evicted again.
 """
 
 
 @value_class
 class CircleQuota:
-    """The disk quota that the records of all named circles share.
-
-    `circles` has each circle's authors. `personal_quotas` has the further quotas of those authors who are
-    also within the horizon.
-    """
+    """The disk quota that the records of all named circles share."""
 
     circles: Collection[frozenset[AuthorId]]
+    """The set of authors of each circle."""
     personal_quotas: Mapping[AuthorId, Quota]
+    """The additional quotas of those authors who are also within the user's trust horizon."""
     max_disk: int
 
     def enforce(self, db: sqlite3.Connection) -> None:
-        """Raise floors until the records of all circles fit."""
+        """Evict authors' oldest records, by raising their floors, until all circles fit into the quota."""
         room = circles_room(self.max_disk)
         if self.circles and database_bytes(db) > room:
             cuts = circle_cuts(self.circles, self._charged_bytes(db), room)
@@ -41,14 +44,17 @@ class CircleQuota:
             self.record_cuts(db, cuts)
 
     def record_cuts(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
-        """Remember how much room there was when the floors of these authors rose."""
+        """Remember how much of the quota is free, just after these authors' old records were evicted."""
         if authors:
             spare = self._spare_bytes(db)
             for author in authors:
                 SPARE_BYTES_AT_FLOOR.of(author).put(db, spare)
 
     def liftable_authors(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[AuthorId]:
-        """Return those of the authors whose floor was raised when there was clearly less room than now."""
+        """Return those of `authors` whose evicted records may be fetched again.
+
+        That is so if clearly more of the quota is free now than when the author's floor was raised.
+        """
         spare_by_author = {
             author: SPARE_BYTES_AT_FLOOR.of(author).get(db) for author in all_floors(db) if author in authors
         }

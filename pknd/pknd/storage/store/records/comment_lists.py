@@ -67,7 +67,10 @@ def backlink_rows(db: sqlite3.Connection, item: Cid) -> dict[Cid, int]:
 
 
 class CommentList:
-    """Reader of an item's comments, newest first. Strangers' come last, so that spam hides nothing."""
+    """Reader of an item's comments, newest first.
+
+    Comments by strangers come last, so that spam cannot hide the other comments.
+    """
 
     def __init__(self, db: sqlite3.Connection, item: Cid, *, now: int) -> None:
         self._db = db
@@ -119,7 +122,10 @@ class CommentList:
         return list(self._select("record_about", condition, id=comment, most=limit))
 
     def with_quotes(self, limit: int) -> list[StoredRecord]:
-        """List known people's newest comments that quote a passage, except clearly resolved ones."""
+        """List the newest comments by known people that quote a passage of the item.
+
+        A comment is left out if it was marked as resolved and never reopened.
+        """
         version_ids = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
         has_marked_reply = (
             f"EXISTS (SELECT 1 {_FROM_REPLIES} AND subject IN ({version_ids}) AND "

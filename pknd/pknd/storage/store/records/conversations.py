@@ -31,15 +31,19 @@ _BY_SOLVER = (
     " CROSS JOIN record AS answer ON answer.id = named"
     f" WHERE mark.item = ?1 AND mark.author = ?2 AND mark.mark = '{SOLVED}')"
 )
+"""SQL condition for comments by a person whose answer the asker has marked as the solution."""
 _SELECT_COMMENTS = (
     f"SELECT block, received FROM record WHERE item = ?1 AND kind = 'comment' AND {IS_REMARK} AND understood"  # noqa: S608
     f" AND (audience NOT NULL OR author = ?2 OR {BY_KNOWN} OR {BY_COLLEAGUE} OR {_BY_SOLVER})"
 )
-"""SQL for the comments that can bear on a conversation. Strangers can write any number on a public one."""
+"""SQL that selects the comments that can matter to the conversation on a question.
+
+Strangers' public comments are left out, since strangers can write any number of them.
+"""
 
 
 def read_side(db: sqlite3.Connection, item: Cid, extra_comments: Iterable[Record] = ()) -> Side:
-    """Read a question or referral with its comments.
+    """Read one side of a conversation: a question or a referral (a forwarded question), with comments.
 
     Strangers' public comments are left out, except those in `extra_comments`.
     """
@@ -63,7 +67,7 @@ def read_side(db: sqlite3.Connection, item: Cid, extra_comments: Iterable[Record
 
 
 def read_referrals(db: sqlite3.Connection, question: Side, me: AuthorId) -> tuple[ReferralCandidate, ...]:
-    """Read the user's items that may be referrals of a question, the oldest first."""
+    """Read the user's items that may be referrals (forwarded copies) of a question, the oldest first."""
     reported = [progress.referral for progress in forwarding_reports(question) if progress.carrier == me]
     linking = [item for item in _derived_items(db, question.item, "question") if owner_of(db, item) == me]
     referrals = []
@@ -77,7 +81,10 @@ def read_referrals(db: sqlite3.Connection, question: Side, me: AuthorId) -> tupl
 
 
 def read_carried_question(db: sqlite3.Connection, item: Cid, me: AuthorId) -> CarriedQuestion:
-    """Read a question with the user's referrals of it, and all that the user needs to relay its answers."""
+    """Read a question that the user has forwarded, with all that is needed to relay the answers.
+
+    The result includes the user's referrals, which are the forwarded copies of the question.
+    """
     question = read_side(db, item)
     referrals = read_referrals(db, question, me)
     sides = (question, *(referral.side for referral in referrals))
@@ -96,18 +103,26 @@ def read_carried_question(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Ca
 
 
 def copied_originals(sides: Iterable[Side], carrier: AuthorId) -> set[Cid]:
-    """Return the ids of the original comments that a go-between has copied to any of the sides."""
+    """Return the ids of the original comments that `carrier` has copied to any of the `sides`.
+
+    `carrier` is the go-between, who forwards the question. A side is the question or one forwarded copy of
+    it.
+    """
     copies = (record for side in sides for record in side.comments if record.author == carrier)
     return set(filter(None, map(original_of, copies)))
 
 
 def question_of(version: Record) -> Cid | None:
-    """Return the question that a version of a referral names."""
+    """Return the id of the original question, if `version` belongs to a forwarded question."""
     return next(iter(body_of(version).links), None) if referral_in(version) else None
 
 
 def enclosing_comment(db: sqlite3.Connection, note: Cid, author: AuthorId | None = None) -> Record | None:
-    """Find the comment that encloses a note. Any author can claim to, so pass `author` if it is known."""
+    """Find the comment to which a note is attached.
+
+    Any author can claim that a note is attached to their comment. So pass `author` if the true author is
+    known.
+    """
     rows = db.execute(
         "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE brings = ?1"
         " UNION SELECT record FROM named_id WHERE named = ?1)"
@@ -126,7 +141,10 @@ def enclosing_comment(db: sqlite3.Connection, note: Cid, author: AuthorId | None
 
 
 def kept_notes(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> list[StoredRecord]:
-    """List the copies that an asker has kept of an enclosed note, oldest first. Some may be in the trash."""
+    """List the asker's copies of a note that was attached to an answer, oldest first.
+
+    Some of the copies may be in the trash.
+    """
     items = (item for item in _derived_items(db, note, "note") if owner_of(db, item) == asker)
     notes = (stored for item in items if not has_ended(db, item) and (stored := current_version(db, item)))
     return [
@@ -137,7 +155,10 @@ def kept_notes(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> lis
 
 
 def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) -> bool:
-    """Tell whether a record was deleted. After a restore or on a new device it may only be missing."""
+    """Tell whether the record with the id `name` was deleted by a retraction.
+
+    Absence alone is no proof: after a restore or on a new device, a record may just be missing.
+    """
     query = "SELECT 1 FROM retracted WHERE item = ? AND author = coalesce(?, author)"
     return bool(db.execute(query, (name, by)).fetchone()) and not (
         get_record(db, name) or current_version(db, name)
@@ -168,7 +189,7 @@ def _derived_items(db: sqlite3.Connection, target: Cid, kind: str) -> list[Cid]:
 
 
 def _is_copy_forbidden(db: sqlite3.Connection, original: Cid, me: AuthorId) -> bool:
-    """Tell whether a comment must not be copied again, because a person has deleted its copy."""
+    """Tell whether the user must not forward a comment again, because a person deleted the forwarded copy."""
     query = (
         "SELECT 1 FROM named_id CROSS JOIN record ON record.rowid = named_id.record"
         " WHERE named = ? AND +kind = 'retraction' AND +author = ?"

@@ -1,8 +1,9 @@
 """Tracking of the user's sealed records and deletions that no other person is known to have yet.
 
-See SPEC, Keeping, Receipts.
+See SPEC, Keeping, Receipts. A receipt is the evidence that another person has a record.
 
-A row is written with its record, and deleted with the first receipt. So the table is mostly empty.
+A row of table `undelivered` is written together with its record, and is deleted when the first receipt
+arrives. So the table is mostly empty.
 """
 
 from __future__ import annotations
@@ -22,21 +23,28 @@ from pknd.storage.store.records.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
 
 _MAX_PACKED_BYTES = 1024 * 1024
-"""A larger payload is stored outside the mailbox's packs, so a pack's receipt does not cover it."""
+"""Largest payload that travels inside a mailbox's pack (a file with a batch of records).
+
+A larger payload is stored separately, so the receipt for a pack does not cover that payload.
+"""
 PUBLIC_AUDIENCE = "public"
 DELETION_KINDS = ("retraction", "drop")
 """The only public records that wait for a receipt."""
 _HEADLESS_KINDS = ("comment", *DELETION_KINDS, "departure")
+"""The tracked kinds of records that are no versions of an item, and so are never marked as `head`."""
 _IS_CURRENT = f"(record.head OR record.kind IN {_HEADLESS_KINDS})"
 _UNDELIVERED = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
 _BY_SEALED_ID = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = ? AND wire)"
 
 
 class DeliveryStage(IntEnum):
-    """The furthest place that a record without a receipt is known to have reached."""
+    """How far a record is known to have travelled, while no other person has confirmed having it."""
 
     UNKNOWN = 0
-    """Another device of the user wrote the record, and has not reported on it. No front end shows it."""
+    """Another device of the user wrote the record, and has not reported how far the record got.
+
+    No front end shows this stage.
+    """
     LOCAL = 1
     OWN_DEVICES = 2
     MAILBOX = 3
@@ -64,7 +72,10 @@ class UndeliveredCounts(NamedTuple):
 
 
 def track_new_records(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
-    """Start tracking those of the new (row, record) pairs that the user wrote for other people."""
+    """Start tracking the delivery of the new records that the user wrote for other people.
+
+    `records` has (rowid, record) pairs. All other records among them are ignored.
+    """
     db.executemany(
         "INSERT OR IGNORE INTO undelivered SELECT ?, ? IS (SELECT value FROM setting WHERE key = ?)"
         " FROM setting WHERE key = ? AND value = ?",
@@ -78,9 +89,10 @@ def track_new_records(db: sqlite3.Connection, records: Iterable[tuple[int, Recor
 
 
 def track_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> None:
-    """Start tracking this device's public deletion of an item or comment, before it takes effect.
+    """Start tracking the delivery of a record by which this device deletes a public item or comment.
 
-    Other retractions are ignored, since pknd also retracts records of its own.
+    Call this before the deletion takes effect. Other retractions are ignored, since pknd also retracts its
+    internal records.
     """
     if record.by == DEVICE.get(db):
         kinds = db.execute(
@@ -101,7 +113,7 @@ def record_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
 def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
     """Record that another person has taken these records from the mailbox.
 
-    A large file still waits for a `copies` record.
+    A large file stays undelivered until a member's `copies` record says that the member stores the file.
     """
     large_file_query = (
         f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_BY_SEALED_ID}"  # noqa: S608
@@ -114,7 +126,7 @@ def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -
 
 
 def record_copies_receipt(db: sqlite3.Connection, record: Record) -> None:
-    """Treat another member's `copies` record as a receipt for the files that it says are stored."""
+    """Mark as delivered the files that another member stores, according to that member's `copies` record."""
     if record.kind == COPIES and record.understood:
         db.executemany(
             "DELETE FROM undelivered"
@@ -196,7 +208,11 @@ def count_undelivered(db: sqlite3.Connection) -> list[UndeliveredCounts]:
 
 
 def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> DeliveryStage | None:
-    """Return the stage of one record without a receipt. It is MAILBOX only if all are there."""
+    """Return one stage that sums up the undelivered records of `audiences`, or None if there are none.
+
+    The stages are tried in the order LOCAL, OWN_DEVICES, UNKNOWN, MAILBOX. So the result is MAILBOX only if
+    all the records are in the mailbox.
+    """
     query = (
         f"SELECT stage FROM {_UNDELIVERED} WHERE stage = ? AND {_IS_CURRENT}"  # noqa: S608
         f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC LIMIT 1"
@@ -241,14 +257,16 @@ def last_blocks(db: sqlite3.Connection, row: int, limit: int) -> list[Cid]:
 
 
 class ReceiptState(NamedTuple):
-    """The state of a sealed record that is stored with its content, for answering a receipt request.
+    """The facts about a sealed record that are needed to answer a peer's request for a receipt.
 
-    `stage` is None unless the record waits for a receipt.
+    Only a record that is stored with its content has such a state.
     """
 
     scope: bytes
+    """The tag of the circle key with which the record is sealed."""
     is_current: bool
     stage: int | None
+    """The record's `DeliveryStage`, or None unless the record itself waits for a receipt."""
 
 
 def receipt_state_of(db: sqlite3.Connection, sealed_id: Cid, author: bytes) -> ReceiptState | None:

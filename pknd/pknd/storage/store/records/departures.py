@@ -1,6 +1,7 @@
-"""The effect of a member's departure on their stored records.
+"""The effect that a member's departure from a circle has on that member's stored records.
 
-Records that the departure does not list lose their effect, and listed records gain it.
+A departure record lists the member's records that stay valid. Listed records get their effect back. Unlisted
+records are withheld: they stay stored, but have no effect.
 """
 
 from __future__ import annotations
@@ -41,12 +42,15 @@ def apply_departure(
     complete: bool = False,
     earlier_epochs: Collection[bytes] | None = None,
 ) -> bool:
-    """Record that a person has left a circle or become a reader, and withhold their unlisted records.
+    """Record that a person has left a circle, or has been reduced to the reader role.
 
-    Return whether records that were refused earlier may now be received again.
+    The person's records that the departure does not list are withheld, so they lose their effect. Return
+    whether records that were refused earlier may now be received again.
 
-    `complete` means that no further part of the departure is expected. `earlier_epochs` means that the person
-    is now a reader, and has the epochs from before that role.
+    `complete` means that no further part of the departure is expected.
+
+    Pass `earlier_epochs` only if the person now has the reader role. It has the tags of the circle's keys
+    from before that role.
     """
     _clear_departure(db, circle, person)
     since = 0 if complete else listed_from(parts)
@@ -70,7 +74,10 @@ def apply_departure(
 def withhold_unlisted(
     db: sqlite3.Connection, circle: str, person: AuthorId, spared_epochs: Collection[bytes] = ()
 ) -> list[StoredRecord]:
-    """Withhold and return a person's records that no departure lists, except those in `spared_epochs`."""
+    """Take the effect from a person's records in a circle that no departure lists as still valid.
+
+    Return these records. Records that are sealed with the keys of `spared_epochs` are left alone.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ?1 AND audience = ?2 AND understood"  # noqa: S608
         " AND rowid NOT IN (SELECT inner FROM listed_record CROSS JOIN record USING (id)"
@@ -99,9 +106,9 @@ def apply_admin(
     departure_digest: bytes | None,
     listed_ids: set[Cid],
 ) -> bool:
-    """Store a current or former admin, and apply their records again.
+    """Store a person as a current or former admin, and apply the person's records again.
 
-    Return whether any of their drops now lacks admin rights.
+    Return whether any of the person's `drop` records, which delete versions, now lacks admin rights.
     """
     put_admin(db, circle, person, departure_digest, listed_ids)
     rows = db.execute(

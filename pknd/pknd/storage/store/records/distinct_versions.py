@@ -1,6 +1,7 @@
-"""SQL for an item's distinct versions, which stand in for all its other versions in queries.
+"""SQL for an item's distinct versions, which queries read instead of all the item's versions.
 
-The module `version_list` maintains them.
+A version is distinct if it is current, or differs from earlier versions in more than its text. The module
+`version_list` keeps track of which versions are distinct.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Deletion and permanent refusal of dropped versions and remarks (SPEC, Pages, Erasing)."""
+"""Application of `drop` records (SPEC, Pages, Erasing).
+
+A drop is a tombstone that lists versions and remarks of one item. The listed records are deleted, and are
+refused if they arrive again.
+"""
 
 from __future__ import annotations
 
@@ -38,23 +42,27 @@ from pknd.storage.store.settings import OWNER
 
 
 def drops_of(db: sqlite3.Connection, item: Cid, *, by_admins: bool = False) -> list[Drop]:
-    """Read an item's effective drops, oldest first. `by_admins` keeps only those with admin rights."""
+    """Read an item's `drop` records that are in effect, oldest first.
+
+    With `by_admins`, read only the drops that were written with admin rights.
+    """
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY +time, +id"
     records = (decode_stored(block) for (block,) in db.execute(query, (item, DROP)).fetchall())
     return [read_drop(record) for record in records if not by_admins or has_admin_right(db, record)]
 
 
 def is_level_proven(db: sqlite3.Connection, state: ItemState) -> bool:
-    """Tell whether an admin's drop confirms the item's erasure level.
+    """Tell whether an admin's `drop` record confirms an item's erasure level.
 
-    Any writer can claim a level in a version.
+    The level is a number that tells which erasure of words a version follows. It needs confirming, since any
+    writer can claim a level in a version.
     """
     drops = drops_of(db, state.item, by_admins=True) if state.level else ()
     return any(drop.cleaned == state.level for drop in drops)
 
 
 def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
-    """Delete the records that a stored `drop` lists, as far as its author has the right to."""
+    """Delete the records that a stored `drop` lists, as far as the drop's author may delete them."""
     item = drop.item_id
     parsed = read_drop(drop)
     targets = [
@@ -106,9 +114,12 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
 
 
 def find_forbidding_drop(db: sqlite3.Connection, record: Record) -> Cid | None:
-    """Find the drop that forbids storing a version, a remark or hidden comments, and return its id.
+    """Return the id of a `drop` record that forbids storing `record`, or None.
 
-    If the record is a first version, it also proves the owner that the drop claims.
+    `record` is a version, a remark, or a record with hidden comments.
+
+    If `record` is an item's first version, it shows who owns the item. A drop that names the same owner is
+    then marked as proven.
     """
     if record.kind == HIDDEN:
         ids: tuple[Cid | None, ...] = (about_of(record),)
@@ -154,9 +165,10 @@ def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
 
 
 def _deletes_part(drop: Record, part: Record) -> bool:
-    """Tell whether a version's drop also deletes a part of its recognised text.
+    """Tell whether a drop that deletes a version also deletes `part`.
 
-    In a circle, any writer's drop does.
+    `part` is a piece of the text that OCR or transcription found in that version. In a circle, any writer's
+    drop deletes such parts.
     """
     return drop.audience == part.audience and (
         drop.author == part.author or bool(name_in(part.audience or ""))
@@ -166,9 +178,10 @@ def _deletes_part(drop: Record, part: Record) -> bool:
 def _collect_orphaned_parts(
     db: sqlite3.Connection, drop: Record, deleted_versions: Collection[Cid]
 ) -> list[int]:
-    """Return the rows of recognised text whose version a drop deletes, or has deleted.
+    """Return the rowids of the OCR or transcript parts that belong to versions which a drop deletes.
 
-    The user's own parts are also added to table `dropped_part`, unless the drop ends the item.
+    Versions that the drop has deleted earlier count too. The user's own parts are also added to table
+    `dropped_part`, unless the drop erases the whole item.
     """
     absent = tuple(cid for cid in drop.replaces if cid in deleted_versions or get_record(db, cid) is None)
     parts = {row: part for row, part in parts_about(db, drop.item_id, absent) if _deletes_part(drop, part)}
@@ -190,7 +203,7 @@ def _records_deleted_by_end(db: sqlite3.Connection, drop: Record) -> list[Stored
 
 
 def _later_remarks(db: sqlite3.Connection, drop: Record) -> list[int]:
-    """Find the later versions of the remarks that a drop names."""
+    """Return the rowids of the later versions of the remarks that a `drop` record lists."""
     rows = db.execute(
         "SELECT record.rowid FROM replaced CROSS JOIN record ON record.rowid = replaced.record"  # noqa: S608
         f" WHERE old IN ({','.join('?' * len(drop.replaces))}) AND +item = ? AND +audience = ?"
@@ -201,7 +214,7 @@ def _later_remarks(db: sqlite3.Connection, drop: Record) -> list[int]:
 
 
 def dropped_versions(db: sqlite3.Connection, item: Cid) -> set[Cid]:
-    """Return the ids that an item's drops list, and that are not stored."""
+    """Return the ids that an item's `drop` records list for deletion, except those still stored."""
     rows = db.execute(
         "SELECT old FROM record CROSS JOIN replaced ON replaced.record = record.rowid"
         " WHERE item = ? AND kind = ? AND NOT EXISTS (SELECT 1 FROM record WHERE id = old)",
@@ -211,7 +224,10 @@ def dropped_versions(db: sqlite3.Connection, item: Cid) -> set[Cid]:
 
 
 def items_of_dropped(db: sqlite3.Connection, low: bytes, high: bytes) -> list[Cid]:
-    """Find up to two items with a dropped version in a range of ids. A stranger could name any id."""
+    """Find up to two items that have lost, to a `drop` record, a version with an id in this range.
+
+    Only drops by known people count, since a stranger could list any id.
+    """
     query = (
         f"SELECT DISTINCT item FROM {DROPS} AND old >= ? AND old <= ?"  # noqa: S608
         f" AND item NOT NULL AND {BY_KNOWN} LIMIT 2"

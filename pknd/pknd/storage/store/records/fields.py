@@ -1,6 +1,7 @@
-"""Columns that copy the record fields that queries need, so that no query searches a record's bytes.
+"""Columns of table `record` that duplicate the fields which queries need.
 
-A new column needs a migration that requests the recomputation `fields`.
+So no query has to search a record's bytes. A new column needs a migration that requests the recomputation
+named `fields`.
 """
 
 from __future__ import annotations
@@ -21,10 +22,18 @@ from pkn_protocol.sign_offs.marks import parse_sign_off
 from pknd.storage.store.rows import insert_rows
 
 NAMED_IDS = "(SELECT named FROM named_id WHERE named_id.record = record.rowid)"
-"""SQL for a version's co-writers, a sign-off's requests, a comment's links, the versions in `copies`,
-the answer that a mark calls the solution, or the originals that a retraction forbids to copy."""
+"""SQL for the ids that a record refers to. What the ids mean depends on the record's kind.
+
+A version names its co-writers. A sign-off names the requests that it answers. A `copies` record names
+versions.
+
+A comment names the items that it links to. A comment that marks a question as solved also names the solving
+answer.
+
+A retraction names the original comments that must not be copied again.
+"""
 STATUS_MARK = "!status"
-"""The value of the column `mark` for a go-between's report of progress."""
+"""The value of the column `mark` for a progress report by a person who forwards a question."""
 _RECORD_ID = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
@@ -33,6 +42,7 @@ class RecordFields(NamedTuple):
 
     signer: bytes
     subject: bytes | None = None
+    """The id of the record that a comment, or a record with hidden comments, is about."""
     mark: str | None = None
     url: str | None = None
     source_hash: bytes | None = None
@@ -44,14 +54,20 @@ class RecordFields(NamedTuple):
     has_page_sketch: bool = False
     is_derived: bool = False
     is_join: bool = False
+    """Whether the version only records the merge of the versions that it replaces."""
     is_notice: bool = False
+    """Whether the version is the redirect notice that an audience change leaves in the old item."""
     sets_trash: bool = False
     dated: int | None = None
     has_feed: bool = False
     feed_url: str | None = None
     is_enclosure: bool = False
+    """Whether the version is an enclosure: a note for one person that is attached to a comment."""
     brings: bytes | None = None
-    """The note that a comment delivers to its final reader. Invitations and notes to pass on do not count."""
+    """The id of the note that is attached to a comment, if the note is meant for its recipient to read.
+
+    The value is None if the note is an invitation, or if the recipient is to forward the note.
+    """
 
 
 FIELD_COLUMNS = ", ".join(RecordFields._fields)

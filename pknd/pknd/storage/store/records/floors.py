@@ -1,6 +1,7 @@
 """Floors: for each author, the (time, id) below which records are evicted and no longer requested.
 
-A floor only rises and everything below it is deleted together, so periods get no holes.
+A floor only rises, and all records below the floor are deleted together. So the time periods that sync
+compares get no holes.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from pknd.storage.store.records.removal import Removal, remove_records
 
 @value_class
 class Floor:
-    """The lowest kept record, by claimed time in ms and then id."""
+    """The position of an author's oldest record that is kept: its claimed time in ms, and its id."""
 
     time: int
     id: Cid
@@ -43,9 +44,9 @@ def is_below_floor(db: sqlite3.Connection, record: Record) -> bool:
 
 @contextmanager
 def without_floors(db: sqlite3.Connection, authors: Collection[AuthorId]) -> Iterator[None]:
-    """Remove the authors' floors for the duration of the block, so that older records can be stored.
+    """Remove the authors' floors during a `with` block, so that older records can be stored.
 
-    The sums leave such records out.
+    Records below a floor are left out of the sums of ids that sync compares with peers.
     """
     query = "DELETE FROM floor WHERE author = ? RETURNING author, time, id"
     rows = [row for author in authors for row in db.execute(query, (author,)).fetchall()]
@@ -54,7 +55,10 @@ def without_floors(db: sqlite3.Connection, authors: Collection[AuthorId]) -> Ite
 
 
 def raise_author_floor(db: sqlite3.Connection, author: AuthorId, floor: Floor) -> Removal:
-    """Raise an author's floor and delete what lies below it; standing records, grants and copies stay.
+    """Raise an author's floor, and delete the author's records below the new floor.
+
+    Standing records (profiles, devices, vouches and retractions) stay. So do grants of keys, and the cached
+    copies of items that the user has opened.
 
     A floor that is not above the present one changes nothing.
     """

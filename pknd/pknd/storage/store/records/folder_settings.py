@@ -1,7 +1,7 @@
-"""The titles and ranks of folders (SPEC, Pages, The tree).
+"""The titles of folders, and their ranks in the sort order (SPEC, Pages, The tree).
 
-Each record has a row, and reading picks the latest by (time, id). So a withheld or deleted record needs no
-undoing.
+Each record that sets a title or rank has its own row, and reading picks the latest by (time, id). So nothing
+needs undoing when such a record is withheld or deleted.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.settings import OWNER_SQL
 
 OWN_TREE = "private"
-"""The audience of the settings of the user's own tree. A circle's tree has the circle's audience."""
+"""The audience of the records that set folder titles and ranks in the user's own folder tree.
+
+In a circle's tree, such records have the circle's audience.
+"""
 
 
 class FolderSetting(NamedTuple):
@@ -29,7 +32,7 @@ class FolderSetting(NamedTuple):
 
 
 def add_folder_setting(db: sqlite3.Connection, row: int, record: Record) -> None:
-    """Store the folder title and rank of a `place` record that has no item."""
+    """Store the title and rank from a `place` record that is about a folder, and not about an item."""
     placement = read_placement(record)
     tree = record.audience or ""
     if placement.folder not in (None, TOP) and (tree == OWN_TREE or name_in(tree) is not None):
@@ -42,7 +45,10 @@ def add_folder_setting(db: sqlite3.Connection, row: int, record: Record) -> None
 def subfolder_settings(
     db: sqlite3.Connection, tree: str | None, parent: str, name: str | None = None
 ) -> dict[str, FolderSetting]:
-    """Read the settings of a folder's subfolders by name, or only those of one name."""
+    """Read the titles and ranks of the subfolders of `parent`, as a dict by subfolder name.
+
+    If `name` is given, read only that subfolder.
+    """
     rows = db.execute(
         "SELECT name, title, rank, time FROM folder_setting"  # noqa: S608
         " CROSS JOIN record ON record.rowid = folder_setting.record"

@@ -1,4 +1,7 @@
-"""Deletion of the data of a blocked person, a stranger or a former lead (SPEC, On disk, Room)."""
+"""Deletion of the data of a blocked person, a stranger or a former lead (SPEC, On disk, Room).
+
+A lead is a second-degree contact whose public records are kept for searches.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ from pknd.storage.store.records.removal import remove_records
 TOMBSTONE_BYTES = 100
 """Size of a retraction's tombstone row."""
 _MAX_KEPT_DEVICES = 32
-"""Devices of one person whose removals are kept: twice as many as a person can have at a time."""
+"""Limit on the devices of one person whose removal records are kept.
+
+The limit is twice the number of devices that a person can have at a time.
+"""
 _SELECT_DEVICES = (
     "SELECT record.rowid AS row, device FROM device JOIN record ON record.id = device.record"
     " WHERE device.author = ?1 ORDER BY row LIMIT ?2"
@@ -29,7 +35,11 @@ def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
 
 
 def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Delete a blocked person's standing records, except removals and what the list of people shows."""
+    """Delete a blocked person's standing records (profiles, devices, vouches and retractions).
+
+    The removals of devices stay. So do the newest profile and one device record, which the list of people
+    needs. Return the number of deleted records.
+    """
     kept_rows = _device_removal_rows(db, author) | {
         row for row, _ in db.execute(_SELECT_DEVICES, (author, 1))
     }
@@ -44,7 +54,7 @@ def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
 
 
 def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -> int:
-    """Delete a stranger's records and floor, and count the records.
+    """Delete a stranger's records and eviction floor, and return the number of deleted records.
 
     Device removals and retractions stay in force unless `wholly` is set.
     """
@@ -55,10 +65,14 @@ def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -
 
 
 def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: bool) -> int:
-    """Delete a former lead's records, and count them.
+    """Delete the records of a former lead (a second-degree contact), and return how many were deleted.
 
-    Those of copies and shared items stay, with their author's name. A copy's retraction stays too, since
-    friends who opened it through the user have yet to learn of it. Sealed records did not come with the lead.
+    The records of cached copies and of shared items stay, and so does the profile with their author's name.
+
+    The retraction of a cached copy stays too. Friends who opened the copy through the user have yet to learn
+    of that retraction.
+
+    Sealed records stay, since they were not fetched because their author was a lead.
     """
     rows = db.execute(
         "SELECT rowid FROM record WHERE author = ? AND wire AND (scope <> x''"  # noqa: S608
@@ -84,9 +98,12 @@ def tombstone_bytes(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def trim_tombstones(db: sqlite3.Connection, author: AuthorId, *, limit: int = STRANGER_RECORDS) -> None:
-    """Delete the ids of an author's retracted versions, and the tombstones of retractions not stored.
+    """Delete most of the tombstone rows that an author's retractions have left.
 
-    Up to `limit` tombstones stay, for items that were once stored here.
+    All rows with the ids of retracted versions are deleted. An item's tombstone is deleted if the retraction
+    record itself is not stored.
+
+    As an exception, up to `limit` tombstones stay for items that were once stored here.
     """
     db.execute(
         "DELETE FROM retracted_record"
@@ -101,7 +118,10 @@ def trim_tombstones(db: sqlite3.Connection, author: AuthorId, *, limit: int = ST
 
 
 def _device_removal_rows(db: sqlite3.Connection, author: AuthorId) -> set[int]:
-    """Find the rows that shut out removed devices: each one's record, and its smallest retraction."""
+    """Return the rowids of the records that are needed to keep refusing an author's removed devices.
+
+    For each removed device these are its `device` record, and the smallest record that retracts the device.
+    """
     rows = db.execute(
         f"SELECT known.row, said.record, min(length(block)) FROM ({_SELECT_DEVICES}) AS known"  # noqa: S608
         " JOIN device_retraction AS said ON said.author = ?1 AND said.device = known.device"

@@ -1,8 +1,9 @@
 """The rule that withholds records of a circle's former members and readers (SPEC, Keeping; Roles).
 
-A withheld record's row has `understood` cleared. So the record has no effect, but keeps its content. A member
-with the reader role has a row in `former_member` too, and a setting that distinguishes them from a former
-member.
+A withheld record keeps its content, but has no effect. Its row has the column `understood` cleared.
+
+A reader is a member who may comment but not edit. A reader has a row in table `former_member` too. The
+setting `READER_TAGS` tells a reader from a former member.
 """
 
 from __future__ import annotations
@@ -26,13 +27,13 @@ WRITING_KINDS = ITEM_KINDS.union(DELETING_KINDS, [PLACE])
 
 
 def former_members(db: sqlite3.Connection) -> dict[tuple[AuthorId, str], bytes]:
-    """Return the digest of the departure records that were applied, by person and circle."""
+    """Map each (person, circle) to the digest of the applied records of that person's departure."""
     rows = db.execute("SELECT author, circle, parts FROM former_member")
     return {(author, circle): parts for author, circle, parts in rows}
 
 
 def applied_floor(db: sqlite3.Connection, circle: str, person: AuthorId) -> int | None:
-    """Return the time up to which a former member's records count without being listed."""
+    """Return the time up to which a former member's records count even if no departure lists them."""
     query = "SELECT listed_from - 1 FROM former_member WHERE author = ? AND circle = ? AND listed_from > 0"
     row = db.execute(query, (person, circle)).fetchone()
     return None if row is None else int(row[0])
@@ -41,9 +42,9 @@ def applied_floor(db: sqlite3.Connection, circle: str, person: AuthorId) -> int 
 def set_reader_epochs(
     db: sqlite3.Connection, circle: str, person: AuthorId, tags: Collection[bytes] | None
 ) -> None:
-    """Store the tags of the epochs before a person got the reader role.
+    """Store the tags of the keys that a circle had before a person got the reader role.
 
-    None means that the person does not have that role.
+    None for `tags` means that the person does not have the reader role.
     """
     if tags is None:
         READER_TAGS.of(circle, person).remove(db)
@@ -58,7 +59,7 @@ def has_reader_role(db: sqlite3.Connection, circle: str, person: AuthorId) -> bo
 def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None = None) -> bool:
     """Tell whether a record must have no effect, because its author has left the circle or is a reader.
 
-    `sealed_in` is the sealed record that contains it, if that is not stored yet.
+    `sealed_in` is the sealed wrapper of `record`. Pass it if the wrapper is not stored yet.
     """
     is_deletion = record.kind in DELETING_KINDS
     departures = db.execute(
@@ -81,9 +82,9 @@ def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None
 
 
 def needs_writer_role(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a record needs the writer role.
+    """Tell whether a record's author needs the writer role for the record to count.
 
-    A retraction of an unknown record does, since that record may be an item.
+    The retraction of an unknown record needs the role, since the unknown record may be an item.
     """
     if record.kind != "retraction":
         return record.kind in WRITING_KINDS or is_recognised_part(record)
@@ -102,7 +103,10 @@ def is_stored_item(db: sqlite3.Connection, item: Cid | None) -> bool:
 
 
 def waiting_retraction(db: sqlite3.Connection, remark: Record) -> Cid | None:
-    """Find a reader's retraction of a remark, which was withheld because it arrived before the remark."""
+    """Find a stored retraction of `remark` by its author, who has only the reader role.
+
+    Such a retraction was withheld (stored without effect) because it arrived before the remark.
+    """
     if remark.audience is None or not has_reader_role(db, remark.audience, remark.author):
         return None
     ids = (remark.id, *remark.replaces)

@@ -1,6 +1,9 @@
-"""Index of items' titles and file names. Distinct versions stay in it, so an old name still resolves.
+"""Index of items' titles and file names.
 
-The names of dropped versions stay as the hashes in `formerly`. These are blobs in the column `name`.
+An old version with another name stays in the index, so an old name still resolves.
+
+The names of deleted versions survive as hashes in a later version's field `formerly`. The column `name`
+stores these hashes as blobs.
 """
 
 from __future__ import annotations
@@ -26,9 +29,15 @@ from pknd.storage.store.settings import OWNER_SQL
 
 NAMED_RECORDS = "item_name CROSS JOIN record ON record.rowid = item_name.record"
 CURRENT_FOLDER = "(SELECT item_state.folder FROM item_state WHERE item_state.item = record.item AND filed)"
-"""SQL for the folder of a record's item, as its user spelled it. A move writes no version."""
+"""SQL for the current folder of a record's item, as the user spelled it.
+
+The folder comes from table `item_state`, since moving an item to another folder writes no version.
+"""
 MAX_NAMESAKES = 2000
-"""Limit on the versions with one name that are compared. Each folder may have its own README."""
+"""Limit on the versions with the same name that a lookup compares.
+
+There can be many, since each folder may have its own README.
+"""
 _IN_TRASH = (
     "EXISTS (SELECT 1 FROM item_state AS own WHERE own.record = record.rowid AND own.trashed NOT NULL"  # noqa: S608
     f" AND iif(own.circle IS NULL, own.owner = {OWNER_SQL}, own.circle IN"
@@ -53,9 +62,12 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
 
 
 def sibling_files(db: sqlite3.Connection, item: Cid, prefix: str) -> list[StoredRecord]:
-    """List the current files with an item's folder and audience whose `name_key` begins with `prefix`.
+    """List the current files that have the same folder and audience as `item`.
 
-    Outside a circle the folder is its owner's, so one person cannot put a file next to another's item.
+    Only files whose `name_key` begins with `prefix` are listed.
+
+    Outside a circle, the files must also have the item's owner. So one person cannot put a file next to
+    another person's item.
     """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state AS own CROSS JOIN record AS lead ON lead.rowid = own.record"  # noqa: S608
@@ -98,7 +110,10 @@ def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = Fals
 
 
 def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, limit: int) -> list[str]:
-    """List the current titles that `items_with_title` finds and that begin with `prefix`, ignoring case."""
+    """List the current titles that begin with `prefix`, ignoring case.
+
+    Only the items that `items_with_title` can find are searched.
+    """
     condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "  # noqa: S608
@@ -115,9 +130,10 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
 
 
 def search_item_names(db: sqlite3.Connection, typed: str, audience: str, *, limit: int) -> list[StoredRecord]:
-    """List items whose folder and name contain all typed words: those for `audience` first.
+    """List the items whose folder path and name together contain all the `typed` words.
 
-    For a circle, the items of other circles are left out.
+    Among equally good matches, items for `audience` come first. If `audience` is a circle, the items of other
+    circles are left out.
     """
     key = name_key(typed)
     db.create_function("folder_key", 1, folder_key, deterministic=True)

@@ -1,6 +1,7 @@
 """Table of the private items that preserve the user's text from an erased page.
 
-Equal copies made by two of the user's devices have the same `handle`.
+Two of the user's devices may each make such a copy of the same text. Both copies then have the same `handle`,
+which is a short identifier in their records.
 """
 
 from __future__ import annotations
@@ -15,16 +16,19 @@ from pknd.storage.store.settings import OWNER_SQL
 
 
 class KeptCopy(NamedTuple):
-    """The facts about a private copy of erased text: who erased the page, and whether it was moved."""
+    """The facts about a private item that preserves the user's text from an erased page."""
 
     handle: bytes
+    """An identifier that is the same in equal copies made by different devices of the user."""
     title: str
     eraser: AuthorId
+    """The person who erased or moved the page."""
     has_moved: bool
+    """Whether the page was moved to another audience, and not simply erased."""
 
 
 def canonical_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
-    """Find which of several equal copies is kept, which is the one with the lowest id."""
+    """Return the copy to keep among several equal copies: the one with the lowest id."""
     query = (
         f"SELECT min(id) FROM {NAMED_RECORDS} WHERE name = ? AND item = id AND +audience = 'private'"  # noqa: S608
         f" AND +author = {OWNER_SQL} AND record.rowid IN (SELECT record FROM handle WHERE handle = ?)"

@@ -1,7 +1,7 @@
 """Temporary copies of the records that an erasure deletes, so that the user's own text can be saved.
 
-The deleting transaction cannot read or sign texts. So it copies the records, and keeps their blocks. See
-SPEC, Pages, Kept words.
+The transaction that deletes the records cannot read or sign texts. So that transaction copies the records and
+keeps their content blocks, and the user's text is saved later. See SPEC, Pages, Kept words.
 """
 
 from __future__ import annotations
@@ -47,18 +47,22 @@ _TEXT_KIND_LIST = f"{ITEM_KIND_LIST}, 'comment', 'share'"
 
 @value_class
 class SavedRecord:
-    """A copied record. `cause` is the retraction or drop that deleted it, if one did."""
+    """A temporary copy of a record, made just before an erasure."""
 
     record: Record
     cause: Cid | None
+    """The id of the retraction or `drop` record that deleted the original, or None if none did."""
     is_current: bool
     has_content: bool
     borrowed_lines: tuple[int, ...] | None
-    """Numbers of the lines that other people wrote, if the versions that showed this are erased."""
+    """The numbers of the lines in this version that other people wrote.
+
+    They are stored only once the versions that showed who wrote each line have been erased.
+    """
 
 
 def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_owner: bool) -> None:
-    """Copy an item if a retraction is about to delete words that the user did not mean to delete."""
+    """Copy an item's records before a retraction deletes words that the user did not mean to delete."""
     me = OWNER.get(db)
     item = retraction.item_id
     if me != retraction.author and not is_by_owner:
@@ -80,9 +84,13 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
 
 
 def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:
-    """Copy the signed-off versions in `rows` that a writer deletes, if the user requested or approved any.
+    """Copy the signed-off versions among `rows`, with their sign-offs, before `cause` deletes them.
 
-    Only the deleting device spares signed texts, and it may lack the signatures or run an old release.
+    This happens only if `cause` is by another writer without admin rights, and if the user has requested a
+    sign-off of the item or approved the item.
+
+    Normally the deleting device spares signed-off versions. But that device may lack the sign-offs, or run an
+    old release.
     """
     me = OWNER.get(db)
     item = cause.item_id
@@ -118,9 +126,10 @@ def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]
 
 
 def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]) -> None:
-    """Copy an item if a drop in a circle deletes the user's records, or versions that these replace.
+    """Copy an item's records before a `drop` record in a circle deletes any of the user's records.
 
-    After that, nothing else could tell the user's lines from those that a version took over.
+    Also copy them if the drop deletes a version on which one of the user's versions is based. After that
+    deletion, nothing else could tell the user's own lines from the lines that the user's version inherited.
     """
     if name_in(drop.audience or "") is None:
         return
@@ -204,7 +213,7 @@ def _read_records(
 
 
 def _cowritten_versions(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[StoredRecord]:
-    """List others' versions that name the user as a co-writer, or inherited the user's lines."""
+    """List other people's versions that name the user as a co-writer, or that inherited the user's lines."""
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT record FROM borrowed_lines) AS is_heir"  # noqa: S608
         " FROM record WHERE item = ?1 AND +understood AND +author <> ?2"
@@ -224,7 +233,7 @@ def saved_items(db: sqlite3.Connection) -> list[Cid]:
 
 
 def has_lost_records(db: sqlite3.Connection) -> bool:
-    """Tell whether any saved record is a record of the user that was deleted."""
+    """Tell whether any of the temporary copies is of a deleted record that the user wrote or co-wrote."""
     return db.execute("SELECT 1 FROM kept_record WHERE cause IS NOT NULL LIMIT 1").fetchone() is not None
 
 
@@ -249,7 +258,7 @@ def saved_records(db: sqlite3.Connection, item: Cid) -> list[SavedRecord]:
 
 
 def transfer_blocks(db: sqlite3.Connection, version: Record, copy: Record) -> None:
-    """Give a deleted version's blocks to a stored copy with the same payload."""
+    """Make the content blocks of a deleted version belong to `copy`, a stored record with equal payload."""
     if body_of(version).payload is None:
         return
     [row] = db.execute("SELECT rowid FROM record WHERE id = ?", (copy.id,)).fetchone()
@@ -263,9 +272,10 @@ def transfer_blocks(db: sqlite3.Connection, version: Record, copy: Record) -> No
 def erase_saved_records(
     db: sqlite3.Connection, item: Cid, borrowed_lines: Mapping[Cid, Sequence[int]]
 ) -> None:
-    """Erase the copies of an item's records.
+    """Erase the temporary copies of an item's records.
 
-    `borrowed_lines` maps each remaining version to the numbers of its lines that are not the user's.
+    `borrowed_lines` is stored first. It maps each remaining version of the item to the numbers of the lines
+    that the user did not write.
     """
     db.executemany(
         "INSERT OR REPLACE INTO borrowed_lines SELECT rowid, ? FROM record WHERE id = ?",

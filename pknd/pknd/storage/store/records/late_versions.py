@@ -15,7 +15,10 @@ _LATE_RECORDS = "late_version CROSS JOIN record ON record.rowid = late_version.r
 
 
 def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None:
-    """Set which rows are an item's late versions. Rows that change are checked for news again."""
+    """Set which rows are an item's late versions (edits that missed an erasure of words).
+
+    A version that becomes late, or stops being late, is checked for news again.
+    """
     known = {row for (row,) in db.execute("SELECT record FROM late_version WHERE item = ?", (item,))}
     for row in known - rows:
         db.execute("DELETE FROM late_version WHERE record = ?", (row,))
@@ -28,12 +31,16 @@ def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None
 
 
 def late_versions(db: sqlite3.Connection, *, undrafted: bool = False) -> list[StoredRecord]:
-    """List the late versions of all items. `undrafted` leaves out those that `mark_drafted` has marked."""
+    """List the late versions (edits that missed an erasure of words) of all items.
+
+    With `undrafted`, leave out the versions that `mark_drafted` has marked.
+    """
     query = f"SELECT {COLUMNS} FROM {_LATE_RECORDS} WHERE NOT (drafted AND ?)"  # noqa: S608
     return [stored_from_row(row) for row in db.execute(query, (undrafted,))]
 
 
 def mark_drafted(db: sqlite3.Connection, versions: Collection[Cid]) -> None:
+    """Record that these late versions have become private drafts, or need no draft."""
     query = "UPDATE late_version SET drafted = 1 WHERE record = (SELECT rowid FROM record WHERE id = ?)"
     db.executemany(query, [(version,) for version in versions])
 
@@ -44,7 +51,10 @@ def is_late(db: sqlite3.Connection, version: StoredRecord) -> bool:
 
 
 def is_concealed(db: sqlite3.Connection, version: StoredRecord) -> bool:
-    """Tell whether a version is late, and the user is neither one of its writers nor an admin."""
+    """Tell whether a version must be hidden from the user because it missed an erasure of words.
+
+    Such a version is shown only to its writers, and to the admins of its circle.
+    """
     if not is_late(db, version) or (me := OWNER.get(db)) in authors_of(version.record):
         return False
     query = "SELECT 1 FROM admin WHERE circle = ? AND author = ? AND lists IS NULL"

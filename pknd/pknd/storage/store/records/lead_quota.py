@@ -1,4 +1,8 @@
-"""The disk quota of leads, enforced by raising the largest leads' floors (SPEC, Leads, The quota)."""
+"""The disk quota that all leads share (SPEC, Leads, The quota).
+
+A lead is a second-degree contact whose public records are kept for searches. The quota is enforced by
+evicting the oldest records of the leads who use the most space, which raises their floors.
+"""
 
 from __future__ import annotations
 
@@ -16,17 +20,20 @@ from pknd.storage.store.social.leads import lead_lists, leads_left_out_by_quota
 
 @value_class
 class LeadQuota:
-    """The disk quota of `room` bytes that all `leads` share.
-
-    `lists` has the authors that each partner named. The `leads` are among them.
-    """
+    """The disk quota that the records of all leads (second-degree contacts) share."""
 
     lists: Collection[frozenset[AuthorId]] = ()
+    """The sets of authors that the user's friends and colleagues have each named as their friends."""
     leads: Collection[AuthorId] = ()
+    """The authors in `lists` who are the user's leads."""
     room: int = 0
+    """The size of the quota, in bytes."""
 
     def enforce(self, db: sqlite3.Connection) -> bool:
-        """Cut leads' records until they fit. Return whether a lead now has to be left out entirely."""
+        """Evict the oldest records of leads until the rest fit into the quota.
+
+        Return whether any lead now has to be left out entirely.
+        """
         # These totals include texts, but are far quicker to read than the sums.
         totals = db.execute("SELECT author, bytes FROM author_total")
         if sum(size for author, size in totals if author in self.leads) <= self.room:
@@ -46,7 +53,10 @@ class LeadQuota:
     def record_cuts(
         self, db: sqlite3.Connection, authors: Collection[AuthorId], left_out: Collection[AuthorId] = ()
     ) -> None:
-        """Remember how much room there was when these leads were cut."""
+        """Remember how much of the quota is free, just after records of these leads were evicted.
+
+        `left_out` has the leads who are left out entirely.
+        """
         if authors:
             sizes = self._bytes_by_lead(db)
             spare = self.room - sum(size for author, size in sizes.items() if author not in left_out)
@@ -54,7 +64,10 @@ class LeadQuota:
             db.executemany("REPLACE INTO lead_cut (author, spare, is_left_out) VALUES (?, ?, ?)", rows)
 
     def liftable_authors(self, db: sqlite3.Connection) -> list[AuthorId]:
-        """Find the authors who were cut when there was clearly less room, or who are no longer leads."""
+        """Find the authors whose evicted records this quota no longer needs to keep out.
+
+        Either clearly more of the quota is free now than at the eviction, or the author is no longer a lead.
+        """
         cuts = db.execute("SELECT author, spare, is_left_out FROM lead_cut").fetchall()
         if not cuts:
             return []
@@ -75,9 +88,9 @@ class LeadQuota:
 
 
 def lift_cuts(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> None:
-    """Remove these authors' floors, so that all their records are wanted again.
+    """Remove these authors' floors, so that sync fetches their older records again.
 
-    Another quota may cut them again.
+    Another quota may evict those records again.
     """
     for author in authors:
         db.execute("DELETE FROM floor WHERE author = ?", (author,))

@@ -30,11 +30,18 @@ LINKS_TO_ITEM = (
     f" (SELECT author FROM {distinct_records_sql('linking.item')} AND shown AND kind IN "
     "(linking.kind, 'page')))"
 )
-"""SQL for the records that link to the item ?1: by its id, its short id or its handle."""
+"""SQL condition for the records that link to the item in parameter ?1.
+
+A link may name the item's id, its short id or its handle. A handle stands in for the id in records that were
+signed before the item had an id.
+"""
 
 
 def index_links(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
-    """Index the links and the handle of each (row, item)."""
+    """Index the link targets and the handle of each version. `items` has (rowid, body) pairs.
+
+    A handle stands in for an item's id in records that were signed before the item had an id.
+    """
     rows = [(target, row) for row, item in items for target in (*item.links, *_extra_targets(item))]
     insert_rows(db, "INSERT INTO link (target, record)", 2, rows, suffix="ON CONFLICT DO NOTHING")
     index_handles(db, items)
@@ -46,7 +53,11 @@ def index_handles(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> 
 
 
 def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
-    """List the items that a record links to: its `links`, and its other `targets` that are stored."""
+    """List the items that a record links to.
+
+    All items in the record's field `links` are listed. Further items in its field `targets` are listed only
+    if they are stored.
+    """
     if not isinstance(item := record.body, Item):
         return ()
     extra_targets = _extra_targets(item)
@@ -56,13 +67,16 @@ def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
 
 
 def linking_items(db: sqlite3.Connection, item: Cid) -> dict[Cid, bool]:
-    """Find the items that have ever linked to an item, each with whether a current version does."""
+    """Map each item that has ever linked to `item` to whether a current version still has the link."""
     query = f"SELECT record.item, max(head) FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} GROUP BY 1"  # noqa: S608
     return {Cid(other): bool(is_current) for other, is_current in db.execute(query, (item,))}
 
 
 def resolve_targets(db: sqlite3.Connection, record: Record, targets: Iterable[bytes]) -> dict[bytes, Cid]:
-    """Map the short ids and handles in a record's table of link targets to the items that they refer to."""
+    """Map entries of a record's table of link targets to the items that the entries refer to.
+
+    An entry is a short id, or a handle (a stand-in for an id that did not exist yet).
+    """
     ranges = {
         target: short_id_range(ShortId(target)) for target in targets if target not in (NOWHERE, ITSELF)
     }
@@ -92,7 +106,11 @@ def resolve_targets(db: sqlite3.Connection, record: Record, targets: Iterable[by
 
 
 def _resolve_fallback(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | None:
-    """Find the item of a handle, or of a short id whose first version is not stored."""
+    """Find the item of a link target that matches the id of no stored first version.
+
+    The target is either a handle (a stand-in for an id), or the short id of an item whose first version is
+    missing.
+    """
     low, high = short_id_range(ShortId(target))
     # Anybody can copy a handle, or sign a later version of an item whose id they made up.
     row = db.execute(

@@ -20,22 +20,30 @@ from pknd.storage.store.settings import OWNER_SQL
 MAX_PER_SHORT_ID = 4
 """Limit on the records returned for one short id of an author. Collisions only happen on purpose."""
 CLOCK_CORRECTION_MS = REFUSED_AHEAD_MS // 2
-"""A copy of a record counts as correcting a wrong clock if it is dated earlier by more than this.
+"""How much earlier a record's copy must be dated to count as the correction of a wrong clock.
 
-Ordinary clock skew must not get any record refused.
+The corrected record is then refused. The margin is wide, since ordinary clock skew must not get any record
+refused.
 """
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 NO_FEED_ENTRY = (
     "NOT record.has_feed AND record.item NOT IN (SELECT item FROM feed_entry)"
     " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
 )
-"""SQL that excludes feed entries. Those of earlier releases are known by their feed or their expiry."""
+"""SQL condition that excludes feed entries.
+
+Entries that earlier releases wrote are recognised by their field `feed`, or by being private bookmarks that
+expire.
+"""
 OWN_DATE = "coalesce(record.dated, record.time)"
 """SQL for the date that a record states for its item, or else the record's time."""
 _OWN_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
-"""A date without a time is stored as midnight in UTC, and is the same day everywhere."""
+"""SQL for the calendar day of `OWN_DATE`, in local time.
+
+A date without a time is stored as midnight in UTC, and counts as the same day in every time zone.
+"""
 NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
-"""SQL that excludes the heads of pictures and files that belong to a note."""
+"""SQL condition that excludes the current versions of pictures and files attached to a note."""
 _IS_CURRENT = (
     "record.head AND record.shown"
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
@@ -49,12 +57,20 @@ BY_NEAR = (
 IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
 """SQL for records in a named circle, whose members count at any trust distance."""
 BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
+"""SQL condition for records by known people.
+
+These are the user, people within the trust horizon, and anybody who writes in a named circle.
+"""
 BY_COLLEAGUE = (
     "record.author IN (SELECT person FROM circle_member WHERE present AND circle IN"  # noqa: S608
     f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL}))"
 )
 REMOTE_COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
-"""SQL for the copies of remote items that a go-between supplied. Trusting the author ends that state."""
+"""SQL for the rows of table `supplied`, which describe cached copies of strangers' items.
+
+A peer in between supplied each copy. An item stops counting as a copy once its author is within the user's
+trust horizon.
+"""
 KNOWN_SHARES = (
     "SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"  # noqa: S608
     f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')}"
@@ -65,10 +81,13 @@ RECORD_COPY = (
     f"{REMOTE_COPIES} AND supplied.item = record.item"
     " AND (supplied.author = record.author OR instr(supplied.records, record.id))"
 )
-"""SQL for the row in table `supplied` of the copy that a record belongs to."""
+"""SQL for the row of table `supplied` that describes the cached copy to which a record belongs."""
 _SELECT_COPY = f"SELECT 1 FROM {RECORD_COPY}"  # noqa: S608
 _NOT_CARRIED = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
-"""SQL that excludes copies that the user has not opened and no known person has shared."""
+"""SQL condition that excludes the cached copies that are stored only to pass on to other people.
+
+These are the copies that the user has not opened and that no known person has shared.
+"""
 _IS_IN_TRANSIT = (
     f"note.is_enclosure AND (note.author = {OWNER_SQL} OR NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
     " WHERE answer.brings = note.item AND +answer.author = note.author))"
@@ -79,7 +98,11 @@ _NOT_IN_TRANSIT = (
     " SELECT link.record FROM link WHERE target = record.item AND record.kind = 'file')"
     f" AND {_IS_IN_TRANSIT}))"
 )
-"""SQL that excludes the enclosures, with their pictures, that the user sent or carries, and invitations."""
+"""SQL condition that excludes the notes attached to comments, unless meant for the user to read.
+
+It excludes the notes that the user sent, the notes that the user only forwards, and invitations. The pictures
+of such notes are excluded too.
+"""
 _OPENED_ITEMS = "SELECT item FROM supplied WHERE opened"
 # This uses its own table alias, since the news queries rename `record` in all of these clauses.
 _BY_KNOWN_SHARER = BY_KNOWN.replace("record.", "sharing.")
@@ -90,7 +113,10 @@ NO_HIDDEN_LEAD = (
     f" OR (+record.item IN ({_OPENED_ITEMS}) AND EXISTS ({_SELECT_COPY}))"
     f" OR +record.item IN ({_SHARED_ITEMS}))"
 )
-"""SQL that excludes the records of leads, unless the user has opened them or a known person shared them."""
+"""SQL condition that excludes the public records of leads (second-degree contacts).
+
+The records of an item are not excluded if the user has opened the item, or a known person has shared it.
+"""
 VISIBLE = f"{_IS_CURRENT} AND {NO_HIDDEN_LEAD}"
 """SQL for visible records. `filter_clauses` adds the time limits."""
 _NO_DUPLICATE = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
@@ -99,9 +125,9 @@ _MAY_BE_AHEAD = (
     f"record.id <> record.item OR record.time <= record.received + {MAX_AHEAD_MS}"  # noqa: S608
     f" OR record.author = {OWNER_SQL} OR EXISTS (SELECT 1 FROM moved WHERE moved.record = record.rowid)"
 )
-"""SQL for heads that are shown even if they are dated in the future.
+"""SQL condition for current versions that are shown even if they are dated in the future.
 
-A wrong clock may delay a new item, but must not hide an item again.
+A wrong clock may delay the appearance of a new item, but must not hide an item that was already shown.
 """
 _BY_NEIGHBOUR = "(supplier IN near OR supplier IN (SELECT person FROM circle_member WHERE present))"
 _IS_INTRODUCED = f"({IN_CIRCLE} OR {_IS_SHARED} OR EXISTS ({_SELECT_COPY} AND {_BY_NEIGHBOUR}))"
@@ -110,18 +136,18 @@ _IS_INTRODUCED = f"({IN_CIRCLE} OR {_IS_SHARED} OR EXISTS ({_SELECT_COPY} AND {_
 
 @value_class
 class StoredRecord:
-    """A record with the state of its database row.
-
-    `received` is when it was stored (ms). `head` means that no version replaces it. `shown` means that it is
-    understood and counts for its item. `scope` is empty for a public record, or else the tag of its epoch.
-    """
+    """A record with the state of its database row."""
 
     rowid: int
     record: Record
     received: int
+    """The time when the record was stored, in ms since 1970."""
     head: bool
+    """Whether the record is a current version, which no other version replaces."""
     shown: bool
+    """Whether the record is understood, and counts for its item."""
     scope: bytes
+    """The tag of the circle key with which the record is sealed. It is empty for a public record."""
 
 
 _TAGGINGS = (
@@ -131,8 +157,10 @@ _TAGGINGS = (
     f" OR {IN_CIRCLE.replace('record.', 'said.')}"
     f" OR said.author = {OWNER_SQL})"
 )
-"""SQL for the tags that the user, trusted people and members of a circle gave to items. Others could tag
-everything with everything."""
+"""SQL for the tags that the user, trusted people and members of a circle have given to items.
+
+Tags by anybody else are ignored, since such people could give every tag to every item.
+"""
 COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
 RecordRow: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 
@@ -159,7 +187,10 @@ def get_by_rowid(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:
 
 
 def is_in_row(db: sqlite3.Connection, cid: Cid, rowid: int) -> bool:
-    """Tell whether a record is still stored in this row. SQLite gives a deleted row's number to the next."""
+    """Tell whether the record `cid` is still stored in the row `rowid`.
+
+    SQLite may give a deleted row's number to the next new row.
+    """
     return db.execute("SELECT 1 FROM record WHERE rowid = ? AND id = ?", (rowid, cid)).fetchone() is not None
 
 
@@ -214,7 +245,11 @@ class OutgoingRecord(NamedTuple):
 def outgoing_records_of(
     db: sqlite3.Connection, item: Cid, *, scopes: Collection[bytes], since: int = 0
 ) -> list[OutgoingRecord]:
-    """List an item's versions and remarks that are public or in `scopes`, oldest first from `since` (ms)."""
+    """List an item's versions and remarks for sending to a peer, oldest first.
+
+    A record is listed if it is public, or is sealed with a key whose tag is in `scopes`. Records dated before
+    `since` (ms) are left out.
+    """
     rows = db.execute(
         "SELECT id, author, block, scope, time FROM record WHERE item = ?1 AND wire AND time >= ?2"
         " UNION SELECT outside.id, outside.author, outside.block, outside.scope, outside.time"
@@ -230,7 +265,10 @@ def outgoing_records_of(
 
 
 def standing_records_of(db: sqlite3.Connection, author: AuthorId) -> list[OutgoingRecord]:
-    """List an author's public standing records, devices first."""
+    """List an author's public standing records (devices, profiles, vouches and retractions).
+
+    The `device` records come first.
+    """
     kinds = ", ".join(f"'{kind}'" for kind in sorted(STANDING_KINDS))
     return [
         OutgoingRecord(Cid(cid), author, block)
@@ -296,7 +334,7 @@ class ItemFilter:
 
 
 def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
-    """Return a filter's SQL conditions on shown heads, and their parameters."""
+    """Return the SQL condition for the current versions that pass a filter, and its parameters."""
     clauses = [
         _IS_CURRENT if item_filter.leads else VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
@@ -384,8 +422,10 @@ def list_items(
 ) -> list[StoredRecord]:
     """List the visible items that pass a filter, newest first.
 
-    `before` is the (time, row) of the previous batch's last item. Items dated more than a day ahead, which a
-    wrong clock has let in, come last.
+    For paging, `before` is the (time, rowid) of the previous batch's last item.
+
+    Items dated more than a day ahead come last. They can only have been stored while this machine's clock was
+    wrong.
     """
     (clause, values), latest = filter_clauses(item_filter), item_filter.now + REFUSED_AHEAD_MS
 
@@ -421,7 +461,10 @@ def stored_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
 
 
 def earlier_notices(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
-    """List the redirect notices of the earlier items that still have an item's old versions and comments."""
+    """List the redirect notices in the earlier items that `item` has replaced.
+
+    Those earlier items still have the old versions and comments.
+    """
     notices = (redirect_notice_of(db, old) for old in earlier_items(db, item))
     return [stored for notice in notices if notice and (stored := get_record(db, notice.id))]
 
@@ -476,20 +519,20 @@ class StoreCounts:
 
 
 def store_counts(db: sqlite3.Connection) -> StoreCounts:
-    """Count the stored records, items and authors, apart from hidden leads."""
+    """Count the stored records, items and authors, except leads whom only a search shows."""
     query = "SELECT coalesce(sum(records), 0), count(*) FROM author_total WHERE author NOT IN lead"
     records, authors = db.execute(query).fetchone()
     return StoreCounts(records, sum(item_counts_by_author(db).values()), authors)
 
 
 def lead_counts(db: sqlite3.Connection) -> StoreCounts:
-    """Count the stored records, items and authors of hidden leads."""
+    """Count the records, items and authors of the leads (second-degree contacts) that only a search shows."""
     query = "SELECT total(records), total(items), count(*) FROM lead JOIN author_total USING (author)"
     return StoreCounts(*map(int, db.execute(query).fetchone()))
 
 
 def item_counts_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """Count each author's shown items, apart from hidden leads."""
+    """Count each author's shown items. Blocked people, and leads whom only a search shows, are left out."""
     return dict(
         db.execute(
             "SELECT author, items FROM author_total"
@@ -500,9 +543,10 @@ def item_counts_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:
-    """Count the visible items with each tag, optionally only those of one `author`.
+    """Count the visible items that have each tag. With `author`, count only that author's items.
 
-    A tag counts if the item's author, the user, a trusted person or a member of its circle gave it.
+    A tag counts if it was given by the item's author, the user, a trusted person or a member of the item's
+    circle.
 
     Tags that only strangers use come last.
     """

@@ -1,8 +1,11 @@
-"""Postponement of the user's own retractions when the private item that replaced their item is lost.
+"""Postponement of a retraction by the user that would delete the last copy of a text.
 
-Making an item private writes a private item and retracts the old one. Friends keep the retraction, but never
-had the private item. After the home returns to an earlier state, the retraction would thus delete the last
-copy of the text (SPEC, Records, Moved items). So it is withheld, like a former member's record.
+Making an item private writes a new private item, and retracts the old item. Friends keep the retraction, but
+never had the private item.
+
+If the user's data folder returns to an earlier state, it has the old item again, and lacks the private item.
+The retraction then comes back from friends, and would delete the last copy of the text (SPEC, Records, Moved
+items). So the retraction is stored without effect, like a former member's record.
 """
 
 from __future__ import annotations
@@ -22,7 +25,10 @@ from pknd.storage.store.social.own_settings import has_met_other_device
 
 
 def is_lost_audience_change(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a retraction must wait until its item is private again."""
+    """Tell whether a retraction must be postponed until its item has been made private again.
+
+    That is so if the private item that replaced the retracted item may be lost.
+    """
     if not _ends_audience_change(record) or record.author != OWNER.get(db):
         return False
     rollback = last_rollback(db)
@@ -37,7 +43,10 @@ def lacks_successor(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def waiting_retractions(db: sqlite3.Connection, me: AuthorId) -> list[StoredRecord]:
-    """List the postponed retractions. Attachments' come last, since attachments follow their notes."""
+    """List the user's postponed retractions.
+
+    The retractions of attachments come last, since an attachment changes its audience together with its note.
+    """
     retractions = [
         stored
         for stored in withheld_records(db, me)

@@ -1,7 +1,7 @@
 """Proof of who wrote an item's first version, even after a `drop` record has deleted that version.
 
-A `drop` record names the owner that it claims. Its column `shown` is set once it has deleted or refused a
-first version by that owner.
+A `drop` record names the person whom it claims to be the item's owner. The claim is proven once the drop has
+deleted or refused a first version by that person. The drop's column `shown` is then set.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ DROPS = (
 
 
 def proven_owner(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
-    """Return the author of an item's first version, or None if this machine has never seen it."""
+    """Return the author of an item's first version, or None if this machine has never seen that version."""
     row = db.execute(
         f"SELECT author, NULL FROM record WHERE id = ?1 AND kind IN ({ITEM_KIND_LIST})"  # noqa: S608
         f" UNION ALL SELECT NULL, block FROM {DROPS} AND old = ?1 AND item = ?1 AND shown LIMIT 1",

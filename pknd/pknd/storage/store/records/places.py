@@ -23,12 +23,18 @@ from pknd.storage.store.records.states import encode_state, state_of
 from pknd.storage.store.rows import insert_rows, select_from_values
 
 FRONT_PAGE_PREFIX = "\x01"
-"""Prefix of the `position` of a text that may be a front page. Its `position_of` key comes after it."""
+"""First character of the column `position` for a text that may be its folder's front page.
+
+It makes such texts sort first. The usual sort key from `position_of` comes later in the same value.
+"""
 RANKED_PREFIX = "\x02"
 UNRANKED_PREFIX = "\x03"
 FRONT_PAGE_NAMES = ("readme", "index", "_index", "home")
 BLANK_FRONT_NAME = "README.md"
-"""Every release takes a file of this name for the front page."""
+"""File name of the empty page that keeps a new folder in existence.
+
+Every release of pkn treats a file of this name as the folder's front page.
+"""
 IS_BLANK_FRONT = (
     f"name IS '{BLANK_FRONT_NAME}' AND folder <> '{TOP}'"  # noqa: S608
     " AND EXISTS (SELECT 1 FROM payload WHERE payload.record = item_state.record AND size <= 1)"
@@ -63,7 +69,10 @@ class Place:
 
 
 def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
-    """Read an item's place. Bookmarks, questions and episodes have none until they are put into a folder."""
+    """Read an item's place in the folder tree, or return None if the item has no place.
+
+    Bookmarks, questions and podcast episodes have no place until they are put into a folder.
+    """
     row = db.execute(
         "SELECT owner, circle, folder, filed, attached FROM item_state WHERE item = ? AND folder NOT NULL",
         (item,),
@@ -76,7 +85,7 @@ def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
 
 
 def folder_moves(db: sqlite3.Connection, version: Cid) -> list[StoredRecord]:
-    """List a version, and the run of versions before it that differ from it only in their folder."""
+    """List a version and its predecessors, as far back as each step only changed the item's folder."""
     versions: list[StoredRecord] = []
     stored = get_record(db, version)
     while stored is not None and (
@@ -128,7 +137,10 @@ def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Ite
 
 
 def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
-    """Store an item's state under `lead`, the record that represents it. Without one, delete the state."""
+    """Store an item's state in the row of `lead`, the record that represents the item.
+
+    If `lead` is None, delete the state.
+    """
     db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
     if lead is not None:
         item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
@@ -145,7 +157,11 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | Non
 def _last_batch(
     db: sqlite3.Connection, state: ItemState, lead: StoredRecord
 ) -> tuple[bytes | None, int | None]:
-    """Find the batch that imported, trashed or restored an item, unless it was edited or moved later."""
+    """Return the columns `batch` and `batch_record` for the bulk action that last changed an item.
+
+    Such an action imports, trashes or restores many items. Both values are None if the item was edited or
+    moved later.
+    """
     version = lead.record
     trash = state.trash
     if state.ended:
@@ -177,7 +193,7 @@ def _batch_columns(action: bytes, rowid: int, record: Record) -> tuple[bytes | N
 def pictures_attached_by(db: sqlite3.Connection, rowid: int) -> list[Cid]:
     """List the attached pictures that the version in a row links to.
 
-    Once that version is deleted, they may become items in their own right.
+    Once that version is deleted, the pictures may stop being attachments, and be listed on their own.
     """
     rows = db.execute(
         "SELECT item FROM link CROSS JOIN item_state ON item = target"
@@ -193,7 +209,10 @@ def is_marked_attached(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def count_notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """Count the live items that each author began, except attachments. Others' edits change no count."""
+    """Count the current items that each author began, except attachments and items in the trash.
+
+    An edit by another person changes no count.
+    """
     return dict(
         db.execute(
             "SELECT owner, count(*) FROM item_state WHERE live AND NOT attached GROUP BY owner"
@@ -203,7 +222,10 @@ def count_notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 
 
 def count_in_circle(db: sqlite3.Connection, circle: str) -> tuple[int, int, int]:
-    """Count a circle's tree entries, the pages among them, and its files including attachments."""
+    """Return three counts for a circle: the entries of its folder tree, its pages, and its files.
+
+    The count of files includes attachments, which are not entries of the tree.
+    """
     # Two indexes answer, so no row of an ordinary page is read.
     entries, blank_pages = db.execute(
         f"SELECT count(*), count(*) FILTER (WHERE position < ? AND {IS_BLANK_FRONT})"  # noqa: S608
@@ -257,7 +279,10 @@ def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ..
 
 
 def _is_episode_file(state: ItemState, item: Item) -> bool:
-    """Tell whether a file was downloaded for an entry of a feed. Other recordings link to nothing."""
+    """Tell whether a file is a recording or transcript that was downloaded for a feed entry.
+
+    Such a file links to its entry. Other recordings link to nothing.
+    """
     if (state.kind, state.audience, len(item.links)) != ("file", "private", 1):
         return False
     is_playable = _has_media_type(item, "audio/") or _has_media_type(item, "video/")
@@ -274,9 +299,9 @@ def _pictures_to_check(record: Record, item: Item) -> Sequence[Cid]:
 
 
 def _attach_pictures(db: sqlite3.Connection, items: Sequence[Cid]) -> None:
-    """Mark pictures as attached if their owner links to them from an item with the same audience.
+    """Mark as attached each picture that its owner links to from an item with the same audience.
 
-    Not every attached picture says so in its own record.
+    This is needed because a picture's own record does not always say that the picture is an attachment.
     """
     select_from_values(
         db,

@@ -1,6 +1,7 @@
 """Lookup of the words that OCR or transcription found in a file (SPEC, Recognised words).
 
-The words are stored in parts. Each part is a marked comment whose column `shown` is never set.
+The words are stored in parts. Each part is a comment record with a special `mark`. A part's column `shown` is
+never set, so parts do not appear as comments.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ def _decode_part(block: bytes) -> RecognisedPart | None:
 
 
 def searchable_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
-    """Read the recognised words by which search finds a version. An unlinked attachment has none."""
+    """Read the recognised words by which search finds a version.
+
+    The result is empty for an attachment that no text links to.
+    """
     is_hidden = recognition_kind_of(version) is None or is_unlinked(db, version.item_id)
     return NO_RECOGNISED_TEXT if is_hidden else stored_words(db, version)
 
@@ -73,9 +77,9 @@ def stored_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
 
 
 def has_room_for_parts(db: sqlite3.Connection, item: Cid, new_parts: int) -> bool:
-    """Tell whether a file can get more parts and stay within the number that is read.
+    """Tell whether a file can get `new_parts` more parts of recognised words within `_MAX_PARTS`.
 
-    Otherwise its oldest parts, which may be corrections, would be ignored.
+    Beyond that limit the file's oldest parts, which may be corrections, would be ignored.
     """
     return bool(
         db.execute(f"SELECT count(*) FROM {_PARTS_OF_ITEM}", (item,)).fetchone()[0] + new_parts <= _MAX_PARTS  # noqa: S608
@@ -120,7 +124,10 @@ def reindex_words(db: sqlite3.Connection, part: Record) -> None:
 
 
 def reindex_file(db: sqlite3.Connection, file: Cid, *, has_lost_words: bool) -> None:
-    """Queue a file for the background indexer. Words that it has lost leave the index at once."""
+    """Queue a file for the background indexer.
+
+    With `has_lost_words`, the recognised words that the file has lost leave the index at once.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT doc FROM whole_document) FROM record"  # noqa: S608
         " WHERE item = ? AND +kind = 'file' AND head",

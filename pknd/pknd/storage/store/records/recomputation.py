@@ -1,7 +1,9 @@
-"""The second part of an upgrade, which computes derived rows again from records on the newest schema.
+"""The second part of a database upgrade: derived rows are computed again from the records.
 
-Migrations request a recomputation by its name. Each batch commits with its position, so the next start
-resumes after a kill. A recomputation must change nothing where its rows are right already.
+It runs after all migrations, on the newest schema. A migration requests a recomputation by its name.
+
+Each batch commits together with the position reached. So if the daemon is killed, its next start resumes
+there. A recomputation must not change rows that are already right.
 """
 
 # ruff: noqa: S608
@@ -92,7 +94,10 @@ def _read_record(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:
 
 
 def _for_each_record(apply: Callable[[sqlite3.Connection, StoredRecord], object]) -> _BatchFunction:
-    """Turn a function for one record into one for a batch, which logs and skips unreadable items."""
+    """Turn a function for one record into a function for a batch of records.
+
+    The returned function logs and skips unreadable items.
+    """
 
     def apply_to_all(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
         for stored in batch:
@@ -180,7 +185,7 @@ def _put_first_states(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> 
 
 
 def _index_remark(db: sqlite3.Connection, remark: StoredRecord) -> None:
-    """Index a remark, or delete it if an earlier program kept it after its retraction."""
+    """Index a remark. If an earlier release kept the remark after its retraction, delete it instead."""
     if (retraction := remark_retraction(db, remark.record)) is not None:
         db.execute("INSERT OR IGNORE INTO retracted_record VALUES (?, ?)", (remark.record.id, retraction))
         remove_records(db, [remark.rowid])
@@ -196,7 +201,7 @@ def _hide_marked_comment(db: sqlite3.Connection, comment: StoredRecord) -> None:
 
 
 def _convert_recognised_part(db: sqlite3.Connection, part: StoredRecord) -> None:
-    """Convert a part of recognised words that an earlier release stored as an ordinary comment."""
+    """Convert a piece of OCR or transcript text that an earlier release stored as an ordinary comment."""
     _hide_marked_comment(db, part)
     reindex_words(db, part.record)
     if find_forbidding_drop(db, part.record) is not None:
@@ -207,7 +212,10 @@ def _convert_recognised_part(db: sqlite3.Connection, part: StoredRecord) -> None
 
 
 def _index_conversations(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
-    """Index the parts of conversations. Earlier programs stored their statuses without effect."""
+    """Index the comments, retractions and attached notes that belong to forwarded questions.
+
+    Also give effect to the forwarders' status reports, which earlier releases stored without effect.
+    """
     _copy_fields(db, batch)
     for stored in batch:
         record = stored.record

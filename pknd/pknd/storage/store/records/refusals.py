@@ -26,7 +26,10 @@ from pknd.storage.store.records.retract import (
 DROPPED = "dropped"
 DEVICE_REMOVED = "its device was removed"
 CORRECTED_KINDS = ("grant", "departure", "place", "relayed", "copies")
-"""Kinds of record that a copy with an earlier time replaces (SPEC, Records, Corrected times)."""
+"""Kinds of record whose time can be corrected (SPEC, Records, Corrected times).
+
+The correction is a copy of the record with an earlier time. The copy replaces the original.
+"""
 
 
 class IngestStatus(StrEnum):
@@ -39,18 +42,16 @@ class IngestStatus(StrEnum):
 
 @value_class
 class IngestOutcome:
-    """The result of offering one record to the store.
-
-    `rowid` is the row of the record that others cite, which is the inner one of a sealed record.
-    `retraction_id` names the retraction that forbids the record. `removed_count` counts the records that a
-    retraction deleted.
-    """
+    """The result of offering one record to the store."""
 
     status: IngestStatus
     rowid: int = 0
+    """The row of the record that other records cite. For a sealed record this is the inner record's row."""
     reason: str = ""
     retraction_id: Cid | None = None
+    """The id of the retraction or `drop` record that forbids storing the offered record."""
     removed_count: int = 0
+    """The number of records that were deleted, if the offered record is a retraction."""
 
 
 class RefusalCache:
@@ -74,7 +75,11 @@ class RefusalCache:
         return self._authors[device]
 
     def removed_device_refusal(self, record: Record, sealed_in: Cid | None) -> IngestOutcome | None:
-        """Return a refusal if a record's device was removed, and no list keeps the record valid."""
+        """Return a refusal if the device that signed a record was removed.
+
+        Return None if the device's removal, or the author's departure from a circle, lists the record as
+        still valid.
+        """
         signer = (record.author, record.by)
         if signer not in self._is_removed:
             self._is_removed[signer] = removed_at(self._db, *signer) is not None

@@ -1,6 +1,9 @@
-"""Remarks that a sealed item's author relays to its readers (SPEC, Records, Relayed remarks).
+"""Remarks that the author of a sealed item relays to the item's readers (SPEC, Records, Relayed remarks).
 
-An effective `relayed` record has the remark's row in `inner`. Pending work is derived from the stored rows.
+The author wraps each remark in a `relayed` record. If that record is in effect, its column `inner` has the
+remark's rowid.
+
+There is no queue: the remarks that still need relaying are found by querying the stored rows.
 """
 
 from __future__ import annotations
@@ -22,14 +25,15 @@ from pknd.storage.store.records.retract import remark_retraction, retraction_aga
 from pknd.storage.store.social.people import device_block
 
 MAX_RELAYED_REMARKS = 100
-"""Limit on relayed remarks per person and item, including old versions.
+"""Limit on relayed remarks per person and item, including old versions of remarks.
 
-Each may use 16 KB of the item author's quota at every reader, so 1.6 MB in all.
+On every reader's machine, each remark may use 16 KB of the quota of the item's author. That makes 1.6 MB in
+all.
 """
 _ENVELOPE_BYTES = 512
 """Upper bound of a `relayed` record's overhead."""
 _MAX_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
-"""Largest remark to relay. It leaves room for one device record.
+"""Size of the largest remark to relay. The limit leaves room for one `device` record in the wrapper.
 
 The longest comment has some 10,000 bytes.
 """
@@ -39,15 +43,18 @@ IS_RELAYED_BY_NEAR = (
     f"EXISTS (SELECT 1 FROM record AS passed WHERE passed.inner = record.rowid AND passed.kind = '{KIND}'"  # noqa: S608
     " AND passed.author IN (SELECT author FROM near))"
 )
-"""SQL for remarks that people within the horizon relay. Their writers may be strangers to the user."""
+"""SQL condition for remarks that a person within the user's trust horizon relays.
+
+The remark's own writer may be a stranger to the user.
+"""
 
 
 @word_cache(maxsize=1024)
 def open_relay_cached(block: bytes) -> Relayed | None:
     """Verify and unpack a `relayed` record, and cache the result.
 
-    Checking its signatures takes a millisecond. Calling this before the write spares the writing thread that
-    time.
+    Checking the signatures takes a millisecond. Call this before the database write, so that the writer's
+    thread finds the result in the cache.
     """
     return open_relayed(decode_stored(block))
 
@@ -63,15 +70,19 @@ class PendingRelay:
 
 @value_class
 class OutdatedRelay:
-    """A `relayed` record that the user must retract, with the remark's own `retraction` to relay, if any."""
+    """A `relayed` record that the user must retract."""
 
     id: Cid
     audience: str
     retraction: PendingRelay | None
+    """The retraction by the remark's own author, if there is one. The user must relay it too."""
 
 
 def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> list[PendingRelay]:
-    """List the remarks that trusted people sent `me` on the user's sealed items, if not yet relayed."""
+    """List the remarks that the user (`me`) has yet to relay.
+
+    These are remarks on the user's sealed items that trusted people have sent to the user alone.
+    """
     # Start from the few remarks, not the many items. CROSS fixes the join order.
     rows = db.execute(
         "SELECT remark.block, item.item, item.audience"  # noqa: S608
@@ -109,7 +120,11 @@ def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> lis
 
 
 def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> list[OutdatedRelay]:
-    """List the user's relays of retracted, replaced or void remarks, or of blocked authors."""
+    """List the user's `relayed` records that must be retracted.
+
+    The remark in such a record was retracted or replaced, was signed by a removed device, or is by a blocked
+    person.
+    """
     rows = db.execute(
         "SELECT passed.block, remark.rowid IS NOT NULL FROM record AS passed"
         " LEFT JOIN record AS remark ON remark.rowid = passed.inner"
@@ -150,7 +165,10 @@ def is_relayed_by_user(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
 
 
 def relayed_name_of(db: sqlite3.Connection, author: AuthorId) -> str | None:
-    """Return the name that a person claims in their most recently relayed remark that has one."""
+    """Return the name that a person claims in their relayed remarks, or None.
+
+    The name comes from the most recently relayed remark that is accompanied by a name.
+    """
     rows = db.execute(
         "SELECT passed.block FROM record AS said CROSS JOIN record AS passed ON passed.inner = said.rowid"
         " WHERE said.author = ? AND passed.kind = ? ORDER BY passed.time DESC, passed.id DESC",
@@ -167,7 +185,11 @@ def relayers_of(db: sqlite3.Connection, rowid: int) -> set[AuthorId]:
 
 
 def supporting_records(db: sqlite3.Connection, remark: Record) -> Sequence[Record]:
-    """Return the device records to relay with a remark, and its author's profile if it fits."""
+    """Return the records to relay together with a remark.
+
+    These are the `device` records of the signing devices, and the profile of the remark's author if there is
+    room for it.
+    """
     profile = current_record(db, remark.author, "profile")
     if profile is not None:
         records = _with_device_records(db, remark, profile.record)
@@ -195,7 +217,10 @@ def _retraction_of_remark(db: sqlite3.Connection, record: Record) -> Record | No
 
 
 def _carries_void_remark(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a device's removal has voided a relayed remark. Its readers may never hear of that."""
+    """Tell whether the remark in a `relayed` record is invalid because its signing device was removed.
+
+    The remark's readers may never learn of the removal.
+    """
     relayed = open_relayed(record, is_verified=True)
     return relayed is not None and is_void(db, relayed.remark)
 

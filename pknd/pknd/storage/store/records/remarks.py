@@ -1,12 +1,14 @@
 """Validity and lookup of remarks on items (SPEC, Records, Remarks).
 
-A remark's column `shown` says whether it counts. That depends only on the stored records, not on their order
-of arrival. Only the modules `ingest` and `removal` change it.
+A remark is a comment, rating, tagging or share. Its column `shown` says whether the remark counts. The value
+depends only on the stored records, not on their order of arrival. Only the modules `ingest` and `removal`
+change the column.
 
-A remark does not count once another of the same kind and author `replaces` it. Of an author's other ratings,
-taggings and shares of an item, the newest by (time, id) counts.
+A remark stops counting once a remark of the same kind and author `replaces` it. If an author still has
+several ratings of one item, only the newest by (time, id) counts. The same holds for taggings and for shares.
 
-Sign-offs, recognised words and statuses are never shown, so lists, counts, search and news skip them.
+Sign-offs, recognised words and status reports are stored as comments, but are never `shown`. So lists,
+counts, search and news skip them.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ from pknd.storage.store.records.recognised import reindex_words
 from pknd.storage.store.settings import COPY_NAME, ENCLOSURE_ITEM, OWNER
 
 IS_REMARK = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
-"""SQL condition for remarks. It must match the condition of their partial index."""
+"""SQL condition for remarks. It must match the WHERE clause of the partial index on remarks."""
 _REMARK_OR_RELAY_KINDS = ", ".join(f"'{kind}'" for kind in sorted(ABOUT_OR_RELAYED_KINDS))
 # CROSS fixes the join order. The reverse would read all the author's remarks.
 _IS_REPLACED = (
@@ -60,7 +62,11 @@ def first_version_id(remark: Record) -> Cid:
 
 
 def is_never_shown(remark: Record) -> bool:
-    """Tell whether a remark is a part of recognised words, a sign-off or a status."""
+    """Tell whether a remark is a special comment that is never displayed as a comment.
+
+    Such a comment is a piece of OCR or transcript text, a sign-off, or the status report of a person who
+    forwards a question.
+    """
     return is_recognised_part(remark) or parse_sign_off(remark) is not None or status_of(remark) is not None
 
 
@@ -76,9 +82,9 @@ def add_remark(db: sqlite3.Connection, rowid: int, remark: Record) -> None:
 
 
 def remember_copy_or_enclosure(db: sqlite3.Connection, remark: Record) -> None:
-    """Remember that a comment of the user copies another comment or has an enclosure.
+    """Remember that a comment by the user is a forwarded copy of a comment, or has an attached note.
 
-    If the copy or enclosure is missing later, that then means that it was deleted.
+    If the copy or the attached note is missing later, pkn can then tell that it was deleted.
     """
     comment = remark.body
     original = original_of(remark)
@@ -93,7 +99,7 @@ def remember_copy_or_enclosure(db: sqlite3.Connection, remark: Record) -> None:
 
 
 def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
-    """Update the column `shown` of the remarks that adding or removing `remark` affects."""
+    """Update the column `shown` in the affected remarks, after `remark` was added or removed."""
     if is_recognised_part(remark):
         reindex_words(db, remark)
     if remark.kind == "comment":
@@ -144,7 +150,10 @@ def _update_rating_table(db: sqlite3.Connection, rowid: int, *, is_effective: bo
 
 
 def find_remark_versions(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tuple[int, Cid, str]]:
-    """List rowid, id and kind of an author's remark or relay, and of the versions that replace it."""
+    """List (rowid, id, kind) for the remark or `relayed` record `cid`, and for its later versions.
+
+    Only records by `author` are listed.
+    """
     rows = db.execute(
         "SELECT rowid, id, kind FROM record WHERE author = ? AND kind IN "  # noqa: S608
         f"({_REMARK_OR_RELAY_KINDS}) AND rowid IN"
@@ -191,18 +200,19 @@ def remarks_by_author(db: sqlite3.Connection, item: Cid, kind: str, author: Auth
 
 @value_class
 class Remarks:
-    """The remarks that count for an item, oldest first.
+    """The remarks that count for an item. Comments, shares and taggings are listed oldest first.
 
-    Taggings and ratings are only those by the user, people within the horizon and circle members.
-    `rating_totals` is the ratings' (count, sum). `ratings` has the latest (author, value) pairs, newest
-    first.
+    Taggings and ratings are included only if they are by the user, by a person within the trust horizon, or
+    by a circle member.
     """
 
     comments: tuple[StoredRecord, ...]
     shares: tuple[StoredRecord, ...]
     taggings: tuple[StoredRecord, ...]
     rating_totals: tuple[int, int]
+    """The number of the ratings, and the sum of their values."""
     ratings: tuple[tuple[AuthorId, int], ...]
+    """The latest ratings as (author, value) pairs, newest first."""
 
 
 def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bool = True) -> Remarks:

@@ -1,4 +1,7 @@
-"""Deletion of records, with their share of the sync sums, their index entries and their unshared blocks."""
+"""Deletion of records, with their index entries and the content blocks that no other record uses.
+
+Each deleted record is also subtracted from the sums of ids that sync compares with peers.
+"""
 
 from __future__ import annotations
 
@@ -21,16 +24,19 @@ from pknd.storage.store.records.versions import refresh_item
 
 @value_class
 class Removal:
-    """The result of a deletion: the number of deleted records.
+    """The result of a deletion, with the number of deleted records.
 
-    Their block files are deleted after the commit.
+    The files with the records' content blocks are deleted only after the commit.
     """
 
     records: int = 0
 
 
 def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
-    """Delete records with their sealed wrappers. An inner record goes with its last wrapper."""
+    """Delete records, together with their sealed wrappers.
+
+    Deleting a wrapper also deletes the record inside, unless another wrapper holds the same record.
+    """
     removed = 0
     blocks: set[bytes] = set()
     items: set[bytes] = set()
@@ -65,9 +71,13 @@ def drop_payload(db: sqlite3.Connection, rowid: int) -> int:
 
 
 def _rows_to_remove(db: sqlite3.Connection, rowid: int) -> list[int]:
-    """List a row with its sealed wrappers and unshared inner rows, outermost first.
+    """List the rowids that must be deleted together with `rowid`, the outermost wrapper first.
 
-    A `relayed` wrapper belongs to its own author, and outlasts its remark.
+    The list has the row's sealed wrappers, the row itself, and the records inside it that no other wrapper
+    holds.
+
+    A `relayed` wrapper is not listed. It belongs to the person who relays, and stays when the remark inside
+    is deleted.
     """
     row = db.execute("SELECT inner FROM record WHERE rowid = ?", (rowid,)).fetchone()
     if row is None:
@@ -88,7 +98,10 @@ def _rows_to_remove(db: sqlite3.Connection, rowid: int) -> list[int]:
 def _remove_row(
     db: sqlite3.Connection, rowid: int, blocks: set[bytes], items: set[bytes], remarks: list[Record]
 ) -> None:
-    """Delete one row, and add the `blocks`, `items` and `remarks` that the caller must then update."""
+    """Delete one row.
+
+    Add to `blocks`, `items` and `remarks` whatever the caller must clean up or refresh afterwards.
+    """
     stored = get_by_rowid(db, rowid)
     if stored is None:
         return

@@ -1,4 +1,4 @@
-"""Devices that their authors have removed, and the records of theirs that remain valid."""
+"""Devices that their owners have removed, and the records signed by such devices that remain valid."""
 
 from __future__ import annotations
 
@@ -38,7 +38,8 @@ def is_removal_complete(db: sqlite3.Connection, author: AuthorId, device: Device
 def is_listed_as_valid(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
     """Tell whether a record, or its sealed wrapper, is listed as still valid.
 
-    The list is in the removal of its device, or in its author's departure from a circle.
+    Two kinds of record have such lists: the removal of the signing device, and the author's departure from a
+    circle.
     """
     row = db.execute(
         "SELECT 1 FROM remaining_record CROSS JOIN device_retraction ON record = retraction"
@@ -65,7 +66,10 @@ def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: Device
 
 
 def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:
-    """Return the smallest encoded retraction of each device that one of `authors` has removed."""
+    """Return one encoded retraction record for each device that one of `authors` has removed.
+
+    If a device has several retraction records, the smallest is returned.
+    """
     rows = db.execute(
         "SELECT said.author, block, min(length(block)) FROM device_retraction AS said"
         " JOIN record ON record.rowid = said.record GROUP BY said.author, device"

@@ -14,7 +14,7 @@ from pknd.storage.store.records.removal import drop_payload
 from pknd.storage.store.records.sums import quota_usage_of
 
 BEYOND_HORIZON = 4
-"""The distance assigned to strangers."""
+"""The trust distance that is assigned to strangers. People within the horizon have 1 to 3."""
 
 
 @value_class
@@ -27,17 +27,23 @@ class DiskUsage:
 
 @value_class
 class Stranger:
-    """An author beyond the horizon, with the time of their last record or contact (ms) and bytes stored."""
+    """An author beyond the user's trust horizon, as a candidate for eviction."""
 
     author: AuthorId
     last_seen: int
+    """The time of the last record from the author or contact with the author, in ms since 1970."""
     bytes: int
+    """The size of the data that is stored for the author."""
     is_involved: bool
-    """They sealed a record for the user, or a known person wrote on or linked to one of their items."""
+    """Whether the stranger has had to do with the user or with known people.
+
+    That is so if the stranger has sealed a record for the user. It is also so if a known person has written
+    on, or linked to, one of the stranger's items.
+    """
 
 
 def disk_usage(db: sqlite3.Connection, me: AuthorId) -> DiskUsage:
-    """Measure disk usage, excluding files that are referenced in place."""
+    """Measure disk usage, excluding imported files that pkn reads where they lie instead of copying them."""
     own = bytes_of_author(db, me)
     return DiskUsage(own, max(0, _disk_bytes(db) - own))
 
@@ -74,9 +80,12 @@ def strangers_to_evict(
     *,
     excluded: Collection[AuthorId] = (),
 ) -> list[Stranger]:
-    """List the authors who have records or `mark_bytes`, in eviction order, except `known` and `excluded`.
+    """List the strangers who use disk space, in the order in which their data should be evicted.
 
-    A relayed remark counts for its relayer, not its author.
+    `mark_bytes` has further bytes to count for each author, such as those of tombstones. The authors in
+    `known` and `excluded` are left out.
+
+    A relayed remark counts for the person who relays it, not for its author.
     """
     query = (
         "SELECT author, max(received), sum(length(block)),"
@@ -121,10 +130,12 @@ def _is_involved(db: sqlite3.Connection, author: AuthorId, known: Collection[Aut
 def drop_payloads(
     db: sqlite3.Connection, me: AuthorId, distances: Mapping[AuthorId, int], *, surplus: int, limit: int
 ) -> int:
-    """Delete the contents of others' items, farthest author and oldest first. Return the bytes freed.
+    """Delete the contents of other people's items, and return the bytes freed.
 
-    Stop once `surplus` bytes are free or `limit` items are done. Files go before texts. The contents can be
-    fetched again.
+    The authors at the greatest trust distance lose their contents first. At each distance files go before
+    texts, and older items before newer ones.
+
+    Stop once `surplus` bytes are free or `limit` items are done. The contents can be fetched again.
     """
     rows = db.execute(
         "SELECT payload.record, record.author, record.kind <> 'file', record.received FROM payload"
@@ -164,9 +175,10 @@ def lift_floors(
     *,
     excluded: Collection[AuthorId] = (),
 ) -> bool:
-    """Remove the floors of authors who use less than half their quota, and tell whether there were any.
+    """Remove the floors of authors who use less than half their quota. Return whether any was removed.
 
-    A floor is the point below which an author's older records are not kept. New trust may raise a quota.
+    A floor is the point below which an author's older records are not kept. An author's quota may have grown
+    because the author has gained trust.
     """
     lifted = []
     for (author,) in db.execute("SELECT author FROM floor").fetchall():

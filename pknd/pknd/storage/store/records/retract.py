@@ -30,7 +30,10 @@ from pknd.storage.store.sources.source_files import forget_sources
 
 
 def retraction_against(db: sqlite3.Connection, item: Cid, author: AuthorId) -> Cid | None:
-    """Find the author's or owner's retraction that forbids `author`'s versions of `item`."""
+    """Return the id of a retraction that forbids the versions of `item` by `author`, or None.
+
+    Such a retraction is by `author`, or by the item's owner.
+    """
     row = db.execute(
         "SELECT retraction FROM retracted WHERE item = ? AND (author = ? OR owner) LIMIT 1", (item, author)
     ).fetchone()
@@ -38,7 +41,10 @@ def retraction_against(db: sqlite3.Connection, item: Cid, author: AuthorId) -> C
 
 
 def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
-    """Find the retraction by a remark's author of that remark, or of an earlier version of it."""
+    """Return the id of the retraction with which a remark's author has deleted the remark, or None.
+
+    The retraction of an earlier version of the remark counts too.
+    """
     if record.kind == HIDDEN and (about := about_of(record)) is not None:
         return retraction_of(db, about) or retraction_against(db, about, record.author)
     if record.kind not in ABOUT_OR_RELAYED_KINDS:
@@ -65,8 +71,10 @@ def retraction_of(db: sqlite3.Connection, cid: Cid) -> Cid | None:
 def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> Removal:
     """Apply a retraction, and remember it permanently.
 
-    The item's owner deletes all versions and remarks, and other authors only their own. For a remark, it
-    deletes all versions by the retraction's author.
+    A retraction by the item's owner deletes all the item's versions and remarks. A retraction by another
+    author deletes only that author's records.
+
+    If `item` is the id of a remark, all versions of the remark by the retraction's author are deleted.
     """
     state = state_of(db, item)
     is_claimed_owner = state.circle is not None and (state.circle, state.owner) == (
@@ -90,7 +98,10 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
 
 
 def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
-    """Allow the records that a now deleted retraction forbade, unless its author has written another."""
+    """Accept again the records that a retraction forbade, now that the retraction no longer counts.
+
+    The records stay forbidden if the same author has written another retraction of the item.
+    """
     other_id = db.execute(
         "SELECT min(id) FROM record WHERE item = ? AND +author = ? AND +kind = 'retraction' AND understood",
         (retraction.item, retraction.author),
@@ -110,9 +121,12 @@ def undo_retraction(db: sqlite3.Connection, retraction: Record) -> None:
 
 
 def remember_erased_records(db: sqlite3.Connection, retraction: Record, rowids: list[int]) -> None:
-    """Remember the user's records that the device that signed them retracts, with their sealed wrappers.
+    """Remember the ids of the user's records that `retraction` deletes, and of their sealed wrappers.
 
-    If a thief retracted them, the device's removal must list them so that they can be restored.
+    Only records that were signed by the same device as the retraction are remembered.
+
+    A thief may have used that device to retract them. The record that removes the device must then list the
+    ids, so that the records can be restored.
     """
     db.executemany(
         "INSERT OR IGNORE INTO erased_record (id, retraction, time, received) SELECT id, ?1, time, received"
@@ -122,7 +136,10 @@ def remember_erased_records(db: sqlite3.Connection, retraction: Record, rowids: 
 
 
 def extend_to_all_versions(db: sqlite3.Connection, item: Cid, author: AuthorId) -> None:
-    """Extend `author`'s retraction of an item to all its versions, now that they are known to own it."""
+    """Make `author`'s retraction of an item delete everybody's versions.
+
+    Call this once `author` is known to own the item.
+    """
     changed = db.execute(
         "UPDATE retracted SET owner = 1 WHERE item = ? AND author = ? AND NOT owner", (item, author)
     ).rowcount
@@ -134,9 +151,10 @@ def extend_to_all_versions(db: sqlite3.Connection, item: Cid, author: AuthorId) 
 
 
 def revoke_false_ownership(db: sqlite3.Connection, first_version: Record) -> None:
-    """Limit retractions to their authors' own versions if an item's first version has another author.
+    """Correct the retractions that were wrongly taken to be by an item's owner.
 
-    Until that version arrived, those authors only claimed to own the item.
+    `first_version` has arrived, and proves who the owner is. Until then, other authors could claim to own the
+    item. From now on, the retraction by any other author covers only that author's versions.
     """
     query = "UPDATE retracted SET owner = 0 WHERE item = ? AND owner AND author <> ? RETURNING retraction"
     retraction_ids = db.execute(query, (first_version.id, first_version.author)).fetchall()
@@ -144,7 +162,10 @@ def revoke_false_ownership(db: sqlite3.Connection, first_version: Record) -> Non
 
 
 def accept_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
-    """Extend a retraction to all versions, once a circle's version or drop names its author as the owner."""
+    """Make a stored retraction delete all versions, if `record` names its author as the item's owner.
+
+    `record` is a version or a `drop` record in a circle.
+    """
     body = record.body
     item = record.item_id
     claimed_owner = (

@@ -1,6 +1,6 @@
-"""The field `seen` of a retraction, which lists the versions that its device knew of (SPEC, Pages).
+"""The field `seen` of a retraction, which lists the versions known to the signing device (SPEC, Pages).
 
-It tells the author's other devices which of their versions the user meant to delete.
+From this field, the author's other devices learn which versions the author meant to delete.
 """
 
 from __future__ import annotations
@@ -21,9 +21,10 @@ SEEN_FIELD = "seen"
 
 
 def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Value]:
-    """Build a retraction's field `seen` from the newest version of an item by each of the user's devices.
+    """Build the field `seen` for the user's retraction of an item.
 
-    The retraction of a remark gets no such field.
+    The field lists first the newest version that each of the user's devices has written. The retraction of a
+    remark gets no such field.
     """
     rows = db.execute(
         f"SELECT block FROM record WHERE item = ? AND +author = ? AND +kind IN ({ITEM_KIND_LIST})"  # noqa: S608
@@ -45,7 +46,10 @@ def read_seen(retraction: Record) -> tuple[Cid, ...] | None:
 
 
 def unseen_versions(retraction: Record, own_versions: Sequence[Record]) -> set[Cid]:
-    """Return the versions that the author's other devices wrote after those that a retraction saw."""
+    """Return the ids of the author's versions that were unknown to the device that signed a retraction.
+
+    The author's other devices wrote these versions later than the versions in the retraction's field `seen`.
+    """
     if (listed_ids := read_seen(retraction)) is None:
         return set()
     seen = Ancestry({version.id: version.replaces for version in own_versions}).upto(listed_ids)

@@ -1,4 +1,8 @@
-"""Lookup of sign-offs (SPEC, Sign-offs). Their rows are never `shown`, and count if `understood` is set."""
+"""Lookup of sign-offs: signed "I have read this" statements and approvals (SPEC, Sign-offs).
+
+A sign-off is stored as a comment whose column `shown` is never set. It counts if its column `understood` is
+set.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,10 @@ def marked_comments(
     author: AuthorId | None = None,
     request_id: Cid | None = None,
 ) -> list[StoredRecord]:
-    """List the comments on an item that have a mark. With `request_id`, list only answers to that request."""
+    """List the comments on an item whose field `mark` has the given value.
+
+    With `request_id`, list only the comments that answer that request for a sign-off.
+    """
     index, by_author = ("record_mark", "1") if author is None else ("record_marked", "author = ?2")
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ?1 AND {by_author} AND mark = ?3"  # noqa: S608
@@ -34,7 +41,7 @@ def marked_comments(
 
 
 def items_with_read_requests(db: sqlite3.Connection) -> list[Cid]:
-    """List the items that may have a request to read them."""
+    """List the items on which somebody may have asked members to confirm that they have read the item."""
     query = "SELECT DISTINCT item FROM record INDEXED BY record_mark WHERE mark = ?"
     return [Cid(item) for (item,) in db.execute(query, (PLEASE_READ,))]
 
@@ -47,7 +54,11 @@ def device_record(db: sqlite3.Connection, author: AuthorId, device: bytes) -> Re
 
 
 def sign_offs_on(db: sqlite3.Connection, item: Cid) -> list[SignOff]:
-    """List an item's signatures, its approvals that count, and the first records of its requests."""
+    """List an item's sign-offs.
+
+    These are the "I have read this" signatures, the approvals written with admin rights, and the record that
+    begins each request to read the item.
+    """
     sign_offs = (
         parse_sign_off(comment.record)
         for mark in (READ, APPROVED, PLEASE_READ)

@@ -34,7 +34,10 @@ def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
-    """Return the head that represents an item, even in the trash, or else its newest version."""
+    """Return the current version that represents an item, even if the item is in the trash.
+
+    If the item has no current version, return its newest version.
+    """
     row = db.execute(f"SELECT {COLUMNS} FROM {STATE_OF_ITEM}", (item,)).fetchone()  # noqa: S608
     return stored if row is not None and (stored := stored_from_row(row)).record.is_item else None
 

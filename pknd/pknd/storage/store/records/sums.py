@@ -1,6 +1,7 @@
 """Sums of the record ids in each author's time periods, which sync compares with peers (SPEC, Sync).
 
-They are updated incrementally, and read as of an instant.
+The sums are updated with each added or deleted record. They are read for a given instant, without the records
+that have expired by then or are dated later.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ class PeriodRow:
     scope: bytes
     author: AuthorId
     period: int
+    """The number of the month, counted from 1 for January 1970. Period 0 has the standing records."""
 
 
 def add_to_sum(db: sqlite3.Connection, row: PeriodRow, ids: list[Cid], size: int) -> None:
@@ -38,7 +40,10 @@ def subtract_from_sum(db: sqlite3.Connection, row: PeriodRow, cid: Cid, size: in
 
 @value_class
 class QuotaUsage:
-    """The number and bytes of an author's synced records, except standing ones."""
+    """The number and bytes of an author's synced records.
+
+    Standing records (profiles, devices, vouches and retractions) are not counted.
+    """
 
     records: int
     bytes: int
@@ -55,7 +60,10 @@ def quota_usage_of(db: sqlite3.Connection, author: AuthorId) -> QuotaUsage:
 
 
 def has_expired_or_future(db: sqlite3.Connection, author: AuthorId, at: int) -> bool:
-    """Tell whether an author has expired or future records at an instant, so that sums need correcting."""
+    """Tell whether an author has records that have expired by the time `at`, or are dated after it.
+
+    If so, the author's stored sums need correcting for that time.
+    """
     return any(
         db.execute(query, (author, at)).fetchone() is not None
         for query in (
@@ -73,10 +81,13 @@ def sums_at(
     at: int,
     floor: tuple[int, Cid] | None,
 ) -> dict[PeriodRow, PeriodSum]:
-    """Return the sums of an author's non-empty periods at an instant, from a floor on.
+    """Return the sums of an author's non-empty periods at the time `at`.
 
-    Stored sums are corrected for expired and future records. The period that the floor cuts is summed from
-    its ids. Standing records have no floor.
+    Expired records and records dated in the future are subtracted from the stored sums.
+
+    Records below `floor`, a (time, id) pair, are left out. So the period in which the floor lies is summed
+    anew from its ids. The floor does not apply to standing records (profiles, devices, vouches and
+    retractions).
     """
     sums: dict[PeriodRow, PeriodSum] = {}
     # An author has written in few of a circle's epochs.
@@ -121,7 +132,10 @@ def _apply_floor(
 def ids_in_period(
     db: sqlite3.Connection, row: PeriodRow, *, at: int, floor: tuple[int, Cid] | None
 ) -> list[Cid]:
-    """List the ids of a period's records that count at an instant, newest first, down to `floor`."""
+    """List the ids of a period's records that count at the time `at`, newest first.
+
+    Records below `floor`, a (time, id) pair, are left out.
+    """
     lower_bound = (0, b"") if floor is None or row.period == STANDING_PERIOD else floor
     return [
         Cid(cid)

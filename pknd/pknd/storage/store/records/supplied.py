@@ -1,4 +1,7 @@
-"""Copies of public items from beyond the horizon, with their suppliers (SPEC, Queries, Opening)."""
+"""Cached copies of public items by authors beyond the trust horizon (SPEC, Queries, Opening).
+
+Each copy is stored with the peer that supplied it.
+"""
 
 from __future__ import annotations
 
@@ -23,25 +26,30 @@ from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.settings import OWNER_SQL
 
 COPY_LIFETIME_MS = 30 * 86_400_000
-"""Lifetime of a copy after its last confirmation. Its author may have deleted the item meanwhile."""
+"""How long a cached copy is kept after a peer last confirmed that the item still exists.
+
+After so long, the item's author may have deleted the item.
+"""
 
 
 class Copy(NamedTuple):
-    """A cached replica of a public item from beyond the horizon, with the peer that supplied it.
-
-    `opened` means that the user opened it, so it is not only carried for others. `confirmed` is the time (ms)
-    of its last confirmation. A `lapsed` copy has outlived that confirmation, and is not passed on.
-    """
+    """A cached replica of a public item from beyond the trust horizon, with the peer that supplied it."""
 
     item: Cid
     author: AuthorId
     supplier: AuthorId
     device: DeviceId
     confirmed: int
+    """The time when a peer last confirmed that the item still exists, in ms since 1970."""
     opened: bool
+    """Whether the user has opened the copy. An unopened copy is stored only to pass on to other people."""
     lapsed: bool = False
+    """Whether the last confirmation is older than `COPY_LIFETIME_MS`. A lapsed copy is not passed on."""
     records: bytes = b""
-    """The concatenated ids of the versions and comments that a neighbour supplied."""
+    """The concatenated ids of the versions and comments that a neighbour has supplied.
+
+    A neighbour is a colleague, or a person within the trust horizon.
+    """
 
     def covers(self, record: Record) -> bool:
         """Tell whether a record is by the copy's author, or was supplied with the copy."""
@@ -60,7 +68,7 @@ def copy_of(db: sqlite3.Connection, item: Cid) -> Copy | None:
 
 
 def all_copies(db: sqlite3.Connection) -> list[Copy]:
-    """List all copies, starting with the one whose confirmation is oldest."""
+    """List all cached copies, starting with the copy that was confirmed longest ago."""
     return [Copy(*row) for row in db.execute(f"{_SELECT} ORDER BY confirmed")]
 
 
@@ -80,7 +88,10 @@ def mark_opened(db: sqlite3.Connection, item: Cid) -> None:
 
 
 def _queue_for_embedding(db: sqlite3.Connection, item: Cid) -> None:
-    """Queue a lead's item for search by meaning, which has left it out until now."""
+    """Queue an item for semantic search, if its author is a lead (a second-degree contact).
+
+    Semantic search leaves out a lead's item until the user opens the item.
+    """
     db.execute(
         "INSERT OR IGNORE INTO unembedded_document SELECT doc, 0"
         " FROM embedding_model CROSS JOIN record CROSS JOIN document ON doc = record.rowid"
@@ -90,7 +101,10 @@ def _queue_for_embedding(db: sqlite3.Connection, item: Cid) -> None:
 
 
 def is_synced_from_lead(db: sqlite3.Connection, record: Record, leads: Collection[AuthorId]) -> bool:
-    """Tell whether sync fetches a record because its author is a lead, and so would fetch it again."""
+    """Tell whether sync fetches a record because its author is a lead (a second-degree contact).
+
+    If such a record were deleted, sync would fetch it again.
+    """
     return record.author in leads and not is_below_floor(db, record)
 
 
@@ -108,7 +122,10 @@ def supplied_records(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
 def remove_copy(
     db: sqlite3.Connection, item: Cid, known: Collection[AuthorId], leads: Collection[AuthorId]
 ) -> None:
-    """Delete a copy. The summaries of leads stay, without their contents."""
+    """Delete the cached copy of an item.
+
+    Records that sync fetches from `leads` (second-degree contacts) stay, but lose their contents.
+    """
     records = stored_versions(db, item) + supplied_records(db, item)
     by_strangers = [stored for stored in records if stored.record.author not in known and not stored.scope]
     synced_rowids = {stored.rowid for stored in by_strangers if is_synced_from_lead(db, stored.record, leads)}
@@ -128,10 +145,13 @@ def expire_copies(
     max_bytes: int,
     leads: Collection[AuthorId] = (),
 ) -> None:
-    """Delete the copies whose confirmation has expired, and contents carried for others beyond `max_bytes`.
+    """Delete the cached copies that no peer has confirmed for `COPY_LIFETIME_MS`.
 
-    A copy stays, as lapsed, if the user wrote about it or linked it. So do the items that it links. A shared
-    copy does not expire.
+    An expired copy is only marked as lapsed if the user has written about it or linked to it. The same holds
+    for the items that such a copy links to. A copy that a known person has shared does not expire.
+
+    Unopened copies are stored only for other people. Their contents are deleted as far as they exceed
+    `max_bytes` in all.
     """
     copies = all_copies(db)
     expired = [

@@ -1,4 +1,7 @@
-"""Lookup of a collection folder by folder, at a cost that does not grow with the other folders' items."""
+"""Reading of a folder tree, one folder at a time.
+
+The cost of reading a folder does not grow with the number of items in other folders.
+"""
 
 # ruff: noqa: S608
 from __future__ import annotations
@@ -54,10 +57,11 @@ class FolderEntry(NamedTuple):
 
 
 class Folder(NamedTuple):
-    """A folder of a tree. `title` is the one that was set, else that of its front page, else empty."""
+    """A folder in a tree of items."""
 
     path: str
     title: str = ""
+    """The title that was set for the folder, or else the title of its front page, or else ""."""
     rank: str | None = None
 
     @property
@@ -99,10 +103,10 @@ def sort_children(children: Iterable[Child]) -> list[Child]:
 
 
 class TreeReader:
-    """Reader of the folder tree of the items that match a filter, and that `owner` began if one is given.
+    """Reader of a folder tree, with only the items that match a filter.
 
-    `tree` names the tree whose settings give the folders' titles and ranks. Those of another person's folders
-    are not known. The items of `excluded_circles` are left out.
+    If `owner` is given, only the items that this person began are read. The items of `excluded_circles` are
+    left out.
     """
 
     def __init__(
@@ -116,6 +120,10 @@ class TreeReader:
         circle = item_filter.audience if name_in(item_filter.audience or "") is not None else None
         is_own = item_filter.private and owner is not None and owner == OWNER.get(db)
         self.tree = circle or (OWN_TREE if is_own else None)
+        """The tree whose settings give the folders' titles and ranks: a circle, `OWN_TREE` or None.
+
+        It is None for another person's folders, whose settings are not known.
+        """
         scope = {
             column: column_value
             for column, column_value in (("circle", circle), ("owner", owner))
@@ -169,7 +177,7 @@ class TreeReader:
         return self._db.execute(query, (*self._parameters, key, _range_end(key))).fetchone() is not None
 
     def items_below(self, folder: str) -> list[Cid]:
-        """List the items in and below a folder, with those in the trash."""
+        """List the items in and below a folder, including the items in the trash."""
         key = folder_key(folder)
         rows = self._db.execute(
             f"SELECT record.item FROM {self._from_clause} AND folder >= ? AND folder < ? UNION ALL "
@@ -204,7 +212,11 @@ class TreeReader:
         return {path_of_folder_key(subfolder_key): count for subfolder_key, count in rows}
 
     def _read_entries(self, folder: str, operator: str, limit: int) -> list[FolderEntry]:
-        """Read a folder's possible front pages if `operator` is "<", or its other items if it is ">="."""
+        """Read one of the two parts of a folder's items.
+
+        The `operator` "<" selects the items that may be the front page. The `operator` ">=" selects all other
+        items.
+        """
         rows = self._db.execute(
             "SELECT record.item, title, kind, name, time, owner, audience, position, dated FROM "
             f"{self._from_clause}"
@@ -227,7 +239,10 @@ class TreeReader:
             yield Folder(path) if setting is None else Folder(path, setting.title, setting.rank)
 
     def _with_title(self, folder: Folder) -> Folder:
-        """Give an untitled folder its front page's title, unless that is "Home" or "README"."""
+        """Give an untitled folder the title of its front page.
+
+        A generic title such as "Home" or "README" is not used.
+        """
         front_page = None if folder.title else self.front_page(folder.path)
         if front_page and front_page.title.casefold() not in (
             *FRONT_PAGE_NAMES,
@@ -238,19 +253,26 @@ class TreeReader:
 
 
 def exclude_circles_clause(circles: Collection[str]) -> str:
-    """Return an SQL condition on `item_state` that excludes `circles`. Pass them as its parameters."""
+    """Return an SQL condition on `item_state` that excludes `circles`.
+
+    The caller must pass the circles as the query's parameters.
+    """
     return f" AND coalesce(item_state.circle, '') NOT IN ({', '.join('?' * len(circles))})" if circles else ""
 
 
 def whole_tree_reader(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> TreeReader:
-    """Make a reader of all that is in a circle's tree, or in the user's own."""
+    """Make an unfiltered reader of a circle's tree, or of the user's own tree if `tree` is `OWN_TREE`."""
     if tree == OWN_TREE:
         return TreeReader(db, ItemFilter(now=now), me)
     return TreeReader(db, ItemFilter(audience=tree, now=now), None)
 
 
 def _pick_front_page(entries: Iterable[FolderEntry]) -> FolderEntry | None:
-    """Choose the item that is ranked as the front page, else the first that is named like one."""
+    """Choose a folder's front page among `entries`.
+
+    An item whose rank marks it as the front page wins. Failing that, the first item with a name such as
+    "README" is chosen.
+    """
     return min(
         (entry for entry in entries if entry.is_front),
         key=lambda entry: entry.rank != FRONT_PAGE_RANK,

@@ -1,8 +1,10 @@
 """Numbered list of each item's versions, so that most queries need not read them all (SPEC, On disk).
 
-Most versions differ from an earlier one only in their text. The others and the heads are called distinct.
-Only distinct versions have rows in the indexes of names, handles and audience changes. An item with one
-record may have no list.
+Most versions differ from an earlier version only in their text. A version is called distinct if it differs in
+more than its text, or if it is a head (a current version).
+
+Only distinct versions have rows in the indexes of names, link handles and audience changes. An item with only
+one record may have no list.
 """
 
 from __future__ import annotations
@@ -51,14 +53,17 @@ def count_versions(db: sqlite3.Connection, item: Cid) -> int:
 
 
 def version_number(db: sqlite3.Connection, version: Record) -> int:
-    """Return a stored version's number. The original is 1, even if it is missing."""
+    """Return a stored version's number. The item's first version has number 1, even if it is not stored."""
     return _stored_number(db, version.item_id, version.id)
 
 
 def numbered_versions(
     db: sqlite3.Connection, item: Cid, *, before: int | None = None, limit: int | None = None
 ) -> list[tuple[int, StoredRecord]]:
-    """List an item's versions with their numbers below `before`, the highest first."""
+    """List an item's versions as (number, version) pairs, the highest number first.
+
+    With `before`, list only the numbers below that value.
+    """
     end_number, max_count = (
         _NO_LIMIT if bound is None else min(bound, _NO_LIMIT) for bound in (before, limit)
     )
@@ -80,7 +85,11 @@ def numbered_versions(
 
 
 def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
-    """List the current versions, and the oldest with each author, name, folder and mention. Newest first."""
+    """List an item's distinct versions, newest first.
+
+    These are the current versions, and the oldest version with each combination of author, name, folder and
+    mentions.
+    """
     query = f"SELECT {COLUMNS} FROM {distinct_records_sql('?1')} ORDER BY time DESC, id DESC"  # noqa: S608
     return [stored_from_row(row) for row in db.execute(query, (item,))]
 
@@ -113,7 +122,8 @@ class VersionIds:
 def recent_history(db: sqlite3.Connection, item: Cid) -> RecentHistory:
     """Return a view of an item's history that reads versions on demand.
 
-    It ignores the links between versions that `drop` records state.
+    A `drop` record can state that a version follows the deleted versions' predecessors. The view ignores such
+    statements.
     """
 
     def read(cid: Cid) -> tuple[Record, bool]:
@@ -154,7 +164,10 @@ def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
 def version_numbers(
     versions: Sequence[StoredRecord], item: Cid, late_ids: Collection[Cid] = ()
 ) -> dict[Cid, int]:
-    """Number an item's versions, oldest first, and each after the versions that it replaces."""
+    """Number an item's versions, oldest first.
+
+    A version always gets a higher number than the versions that it replaces.
+    """
     # Late versions come last, so that readers who do not see them find no gap.
     ages = {
         version.record.id: (
@@ -178,7 +191,10 @@ def write_version_list(
     current_ids: Collection[Cid],
     late_ids: Collection[Cid],
 ) -> None:
-    """Write an item's numbered list from all its versions, and update the indexes of distinct ones."""
+    """Write an item's numbered list of versions anew.
+
+    Also update the indexes that have rows only for distinct versions.
+    """
     numbers = version_numbers(versions, item, late_ids)
     by_fingerprint = defaultdict[bytes, list[StoredRecord]](list)
     for version in versions:
@@ -236,7 +252,10 @@ def append_version(db: sqlite3.Connection, version: StoredRecord) -> None:
 
 
 def retire_version(db: sqlite3.Connection, former_head: StoredRecord, current_ids: Collection[Cid]) -> None:
-    """Stop treating a former head as distinct, if an earlier version has the same fingerprint."""
+    """Stop treating a version as distinct, now that the version is no longer current.
+
+    The version stays distinct unless an earlier version has the same `_fingerprint`.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND facts = ? AND is_distinct",  # noqa: S608
         (former_head.record.item_id, _fingerprint(former_head.record, former_head.shown)),
@@ -270,7 +289,10 @@ def _fingerprint(version: Record, is_effective: bool) -> bytes:
 
 
 def _pick_distinct_rowids(versions: Sequence[StoredRecord], current_ids: Collection[Cid]) -> set[int]:
-    """Pick the current, the oldest and the first received of some versions with equal fingerprints."""
+    """Return the rowids of the versions that count as distinct, among versions with equal fingerprints.
+
+    These are the current versions, the oldest version, and the version that was received first.
+    """
     rows = [version.rowid for version in versions]
     return {
         min(rows),

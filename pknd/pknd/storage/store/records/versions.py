@@ -1,7 +1,7 @@
 """Maintenance of each item's stored state, and of all that derives from it (SPEC, On disk, Invariants).
 
-A version's column `shown` is set if the version counts. Its column `head` is set if it is a head of an item
-outside the trash. Only those heads are indexed for search.
+A version's column `shown` is set if the version counts. Its column `head` is set if the version is current
+and its item is outside the trash. Only versions with `head` set are indexed for search.
 """
 
 from __future__ import annotations
@@ -61,7 +61,10 @@ _SUPPLIED_WRITER = (
     "SELECT 1 FROM supplied CROSS JOIN record USING (item) WHERE item = ? AND +record.author = ?"  # noqa: S608
     f" AND kind IN ({ITEM_KIND_LIST}) AND instr(records, id)"
 )
-"""SQL for a writer whose version of a copy counts at the neighbour who supplied it."""
+"""SQL that tells whether a person wrote one of the versions that came with an item's cached copy.
+
+Such a version counts here, because it counts for the peer who supplied the copy.
+"""
 _VERSIONS_PER_STEP = 16
 """Computing a state from this many versions costs as much as advancing it by one version."""
 _MIN_BATCH_VERSIONS = 4
@@ -73,10 +76,11 @@ def refresh_item(
     near_authors: Collection[AuthorId] = (),
     stems_by_row: Mapping[int, Sketch] = MappingProxyType({}),
 ) -> None:
-    """Compute an item's state from all its records, and store it.
+    """Compute an item's state from all its records, and store the state.
 
-    `near_authors` adds to the authors in table `near`, who are within the horizon. `stems_by_row` has all
-    stems of the texts that are available.
+    `near_authors` are treated as within the trust horizon, in addition to the authors in table `near`.
+
+    `stems_by_row` maps the rowid of each version whose text is available to all word stems of that text.
     """
     db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
     records = state_records_of(db, item)
@@ -113,7 +117,10 @@ def refresh_item(
 
 
 def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> None:
-    """Mark items as stale if so many versions are coming that one computation is cheaper than a step each."""
+    """Mark items as stale if a batch brings many versions of them. `counts` has the number by item.
+
+    Computing such an item's state once is cheaper than updating the state for each version.
+    """
     for item, count in counts.items():
         if count >= _MIN_BATCH_VERSIONS and count * _VERSIONS_PER_STEP >= count_versions(db, item):
             mark_stale(db, item)
@@ -122,7 +129,10 @@ def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> N
 def add_version(
     db: sqlite3.Connection, version: Cid, near_authors: Collection[AuthorId], text_stems: Sketch | None
 ) -> None:
-    """Update an item's state for a newly stored version. If that needs the history, mark the item stale."""
+    """Update an item's state for a newly stored version.
+
+    If the update would have to read the item's whole history, mark the item as stale instead.
+    """
     if (new_version := get_record(db, version)) is None:
         return
     item = new_version.record.item_id
@@ -151,9 +161,9 @@ def _advance_by_version(
     near_authors: Collection[AuthorId],
     text_stems: Sketch | None,
 ) -> bool:
-    """Store the state after a version that has no stored successor.
+    """Update an item's state incrementally for a new version that no stored version replaces.
 
-    Return False if that needs the history.
+    Return False if the state must be computed from the item's whole history instead.
     """
     item = new_version.record.item_id
     old_state = state_of(db, item)
@@ -218,9 +228,9 @@ def refresh_stale_items(db: sqlite3.Connection, near_authors: Collection[AuthorI
 
 
 def _advance_by_texts(db: sqlite3.Connection, item: Cid, near_authors: Collection[AuthorId]) -> bool:
-    """Update an item's state after its texts were stored or deleted.
+    """Update an item's state incrementally after texts of its versions were stored or deleted.
 
-    Return False if that needs the history.
+    Return False if the state must be computed from the item's whole history instead.
     """
     old_state = state_of(db, item)
     if old_state.main_head is None or (head := get_record(db, old_state.main_head)) is None:
@@ -261,7 +271,8 @@ def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -
 def shown_level(db: sqlite3.Connection, state: ItemState) -> int:
     """Find the erasure level of the text that readers see.
 
-    A version that stands in for a head may have a lower level than that head.
+    While a current version's text has not arrived, readers see an earlier version instead. That version may
+    have a lower level.
     """
     return level_of(db, state, state.text_merge.merged) if state.text_merge.awaited else state.level
 
@@ -287,9 +298,9 @@ def gather_knowledge(
 
 
 def set_near_authors(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
-    """Set the authors whose versions of others' pages count, and return the number of refreshed pages.
+    """Store the authors within the trust horizon, whose edits of other people's pages count.
 
-    Call this whenever trust or a vouch changes.
+    Return the number of pages whose state was refreshed. Call this whenever trust or a vouch changes.
     """
     new_authors = {bytes(author) for author in authors}
     old_authors = {author for (author,) in db.execute("SELECT author FROM near")}

@@ -1,4 +1,7 @@
-"""Deletion of a removed device's records that are not listed as valid, and reversal of their effects."""
+"""Deletion of void records, and reversal of their effects.
+
+A record is void if a removed device signed it, and the removal does not list it as still valid.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ from pknd.storage.store.settings import DOUBTED_AUTHOR, OWN_KEY
 
 
 def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, device: DeviceId) -> Removal:
-    """Store one part of a device's removal. Once a removal is first complete, delete the void records."""
+    """Store one of the records that together make up a device's removal.
+
+    When the removal first becomes complete, delete the device's records that it does not list as valid.
+    """
     part = removal_part(record)
     was_complete = is_removal_complete(db, record.author, device)
     db.execute(
@@ -36,7 +42,7 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
 
 
 def resume_removals(db: sqlite3.Connection, own_device: DeviceId) -> None:
-    """Record this home's device key, and apply device removals that an earlier release only stored."""
+    """Remember this device's key, and apply the device removals that an earlier release left unapplied."""
     OWN_KEY.of(own_device).put(db, b"")
     rows = db.execute(
         "SELECT rowid, block FROM record WHERE kind = 'retraction' AND wire AND understood AND +item IS NULL"
@@ -48,7 +54,7 @@ def resume_removals(db: sqlite3.Connection, own_device: DeviceId) -> None:
 
 
 def delete_void_records(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> Removal:
-    """Delete the records of a removed device that no retraction lists."""
+    """Delete the records that a removed device has signed, except those that are listed as still valid."""
     listed_ids = ids_listed_as_valid(db, author, device)
     # A former member's new machine cannot list their work in a circle: it never gets it.
     listed_ids.update(

@@ -17,9 +17,12 @@ from pknd.storage.store.social.teams import (
 
 
 def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
-    """Find everybody whom the user ever trusted, wrote to, took a bundle from or shared a circle with.
+    """Find everybody whom the user has ever trusted, written to, or shared a circle with.
 
-    Each follows from an act of the user or of a circle's admin, so strangers cannot make themselves one.
+    People whose bundle file the user has imported count too.
+
+    Each of these relations follows from an act of the user or of a circle's admin. So a stranger cannot make
+    themselves an acquaintance.
     """
     people = {author for (author,) in db.execute("SELECT author FROM person WHERE trust <> ?", (BLOCKED,))}
     owners = people | {me}

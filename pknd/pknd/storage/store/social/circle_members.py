@@ -11,12 +11,13 @@ from pkn_protocol.teams.team import AnyCircle
 
 
 class MembershipChange(NamedTuple):
-    """A person's joining or leaving of a circle. `time` is in ms since 1970, or 0 if it is not news."""
+    """The event that a person has joined or left a circle."""
 
     circle: str
     person: AuthorId
     is_member: bool
     time: int
+    """When this machine learnt of the change, in ms since 1970. It is 0 if the change is not news."""
 
 
 def find_member_changes(
@@ -40,7 +41,7 @@ def find_member_changes(
 
 
 def recorded_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
-    """Map each circle that the user has been in to whether they were a member when last recorded."""
+    """Map each circle that the user has been in to whether the user was a member at the last check."""
     return {
         circle: bool(present)
         for circle, present in db.execute("SELECT circle, present FROM circle_member WHERE person = ?", (me,))
@@ -48,7 +49,7 @@ def recorded_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
 
 
 def recorded_members(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
-    """Return everybody who was in a circle at some time while the user was."""
+    """Return everybody who has been in a circle at the same time as the user."""
     return {
         person for (person,) in db.execute("SELECT person FROM circle_member WHERE circle = ?", (circle,))
     }

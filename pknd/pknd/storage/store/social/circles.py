@@ -1,4 +1,4 @@
-"""Known epoch keys of the circles that the user owns or joined."""
+"""The known keys of the circles that the user owns or has joined. An epoch is the period of one key."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ class Epoch:
 
 
 class _RosterSnapshot(NamedTuple):
-    """The decoded rosters of a database, valid while its table `roster_stamp` has this `stamp`."""
+    """The decoded rosters (member lists) of a database.
+
+    The snapshot is valid while table `roster_stamp` holds the same `stamp`.
+    """
 
     stamp: bytes
     by_grant: Mapping[Cid, Roster | None]
@@ -37,11 +40,14 @@ class _RosterSnapshot(NamedTuple):
 
 
 _RECENT_SNAPSHOTS = deque[_RosterSnapshot](maxlen=8)
-"""The last few snapshots. Several are kept, since a reading thread may be behind the writer."""
-_cached_epoch_key = lru_cache(maxsize=4096)(EpochKey)
-"""Cached `EpochKey`, so that each key hashes its tag once.
+"""Cache of the last few snapshots of the member lists.
 
-A circle has a key for each removal, and most callers want all tags.
+Several are kept, since a reading thread may see an older state of the database than the writer.
+"""
+_cached_epoch_key = lru_cache(maxsize=4096)(EpochKey)
+"""Constructor of `EpochKey` with a cache, so that each key's tag is hashed only once.
+
+A circle gets a new key each time a member is removed, and most callers need the tags of all keys.
 """
 
 
@@ -77,7 +83,10 @@ def circles_of(db: sqlite3.Connection, author: AuthorId) -> list[str]:
 
 
 def unrecovered_circles(db: sqlite3.Connection, me: AuthorId) -> list[str]:
-    """List the user's circles with a key but no record, as after a recovery until a member connects."""
+    """List the user's circles for which a key is stored, but no record.
+
+    That is the state after a recovery, until a member of the circle connects.
+    """
     rows = db.execute(
         "SELECT circle FROM epoch WHERE author = ? AND circle <> 'private' GROUP BY circle"
         " HAVING NOT max(EXISTS (SELECT 1 FROM record WHERE wire AND scope = tag))",
@@ -89,18 +98,23 @@ def unrecovered_circles(db: sqlite3.Connection, me: AuthorId) -> list[str]:
 def rosters(db: sqlite3.Connection) -> Sequence[Roster]:
     """List the rosters (member lists) of all circles, oldest first.
 
-    Only grants by their epoch's owner count, since other readers could seal a roster too.
+    A roster is sealed inside a grant, the record that gives members a circle's key. Only grants by the key's
+    owner count, since anybody else who has the key could seal a roster too.
     """
     return _read_rosters(db).rosters
 
 
 def rostered_circles(db: sqlite3.Connection) -> Mapping[str, NamedCircle]:
-    """Read the circles as their rosters define them, by `audience`."""
+    """Read the circles as their rosters (member lists) define them, as a dict by the circle's audience."""
     return _read_rosters(db).circles
 
 
 def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
-    """Return the current snapshot of the rosters. Open only the grants that no recent snapshot has."""
+    """Return the current snapshot of the rosters (member lists).
+
+    Each roster is sealed inside a grant record. A grant is decrypted only if no recent snapshot has its
+    roster.
+    """
     [stamp], recent = db.execute("SELECT stamp FROM roster_stamp").fetchone(), tuple(_RECENT_SNAPSHOTS)
     if result := next((snapshot for snapshot in recent if snapshot.stamp == stamp), None):
         return result
@@ -130,12 +144,15 @@ def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
 
 
 def circle_choices(db: sqlite3.Connection) -> dict[str, bool]:
-    """Map other people's circles to True if the user chose to join, or False if they left."""
+    """Map other people's circles to True if the user chose to join, or to False if the user left."""
     return CIRCLE_CHOICE.members(db)
 
 
 def opt_into_circle(db: sqlite3.Connection, circle: str) -> None:
-    """Record that the user started or joined a team. Their queries go to it, unless they once said no."""
+    """Record that the user has started or joined a team.
+
+    The user's searches are then sent to the team, unless the user has turned that off before.
+    """
     set_circle_choice(db, circle, is_in=True)
     if not SENDS_QUERIES_TO_TEAM.of(circle).exists(db):
         SENDS_QUERIES_TO_TEAM.of(circle).put(db, True)
@@ -152,7 +169,10 @@ def _open_grant_roster(db: sqlite3.Connection, grant: Cid, secret: bytes) -> Ros
 
 
 def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[Record]:
-    """List an epoch's unreplaced grants, oldest first."""
+    """List the grant records that give members the key with this `tag`, oldest first.
+
+    Grants that a later record replaces are left out.
+    """
     rows = db.execute(
         "SELECT block FROM record INDEXED BY record_grant"
         " WHERE wire AND scope = ? AND author = ? AND kind = 'grant'"
@@ -166,7 +186,10 @@ def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[
 def add_epoch(
     db: sqlite3.Connection, key: EpochKey, author: AuthorId, circle: str, *, now: int, current: bool
 ) -> bool:
-    """Store an epoch's key, and tell whether it was new. A `current` one replaces the previous."""
+    """Store a key of a circle, and tell whether the key was new.
+
+    With `current`, this key takes the previous key's place for new publications.
+    """
     cursor = db.execute(
         "INSERT OR IGNORE INTO epoch (tag, secret, author, circle, made, current) VALUES (?, ?, ?, ?, ?, 0)",
         (key.tag, key.secret, author, circle, now),

@@ -1,4 +1,8 @@
-"""Disputed removals of team members: those that this machine refused, and the user's that others refused."""
+"""Disputed removals of team members.
+
+They are of two kinds: other people's removals that this machine refused, and the user's removals that other
+machines refused.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,11 @@ from pknd.storage.store.social.teams import team_from_root
 
 
 class RemovalRefusal(NamedTuple):
-    """Stale removals of `people` by `remover`, which this machine first refused at `time` (ms)."""
+    """This machine's refusal to accept that `remover` has removed `people` from a team.
+
+    The removals were stale: by this machine's log, the remover had already lost their place in the team.
+    `time` is the time of the first refusal, in ms.
+    """
 
     circle: str
     remover: AuthorId
@@ -22,7 +30,10 @@ class RemovalRefusal(NamedTuple):
 
 
 def save_removal_refusal(db: sqlite3.Connection, refusal: RemovalRefusal) -> None:
-    """Store a refusal for the news. A peer that repeats its removals makes no further news."""
+    """Store a refusal, so that the user's news can report it.
+
+    If a peer sends the same removals again, no further news appear.
+    """
     setting = STALE_REMOVALS.of(refusal.remover)
     by_circle = setting.get(db) or {}
     known_people, _ = by_circle.get(refusal.circle, ([], 0))
@@ -55,7 +66,7 @@ def set_refusing(db: sqlite3.Connection, circle: str, person: AuthorId, *, refus
 
 
 def forgotten_changes(db: sqlite3.Connection) -> dict[Cid, str]:
-    """Map the changes that the user chose to forget to their circles."""
+    """Map the id of each team change that the user chose to forget to the change's circle."""
     return {
         Cid(bytes.fromhex(change_hex)): circle for change_hex, circle in FORGOTTEN_CHANGE.members(db).items()
     }
@@ -64,7 +75,7 @@ def forgotten_changes(db: sqlite3.Connection) -> dict[Cid, str]:
 def forget_changes(db: sqlite3.Connection, circle: str, changes: Collection[Cid]) -> None:
     """Delete changes from a team's log, with all later changes that build on them.
 
-    Their keys stay, so the records under those keys stay readable.
+    The keys that these changes introduced stay, so the records sealed with those keys stay readable.
     """
     for change in changes:
         FORGOTTEN_CHANGE.of(change).put(db, circle)
@@ -82,7 +93,7 @@ def forget_changes(db: sqlite3.Connection, circle: str, changes: Collection[Cid]
 
 
 def forgotten_epoch_tags(db: sqlite3.Connection, circle: str) -> list[bytes]:
-    """List the tags of a circle's epochs whose changes were forgotten."""
+    """List the tags of a circle's keys that were introduced by changes which are now forgotten."""
     rows = db.execute(
         "SELECT tag FROM circle_key JOIN epoch USING (tag)"
         " WHERE circle = ? AND change NOT IN (SELECT id FROM circle_change)",

@@ -17,27 +17,29 @@ _MAX_LISTED_JOINS = 10
 
 @value_class
 class SavedInvitation:
-    """A stored invitation with its history. `own` means created on this machine. Times are in ms.
-
-    `person` is the guest who was admitted, or the inviter who admitted the user, at `joined_at`. `end_reason`
-    says why a received invitation is not tried any more.
-
-    An invitation link has its `circle` once that is known. `basis` is a hash of the events that disable older
-    links, such as removals. The user's own link works while that hash is unchanged.
-    """
+    """A stored invitation with its history. Times are in ms since 1970."""
 
     number: int
     text: str
     own: bool
+    """Whether the invitation was created on this machine, and not received."""
     created_at: int
     petname: str | None = None
     person: AuthorId | None = None
+    """The guest whom the user admitted, or for a received invitation the inviter who admitted the user."""
     name: str | None = None
     joined_at: int | None = None
+    """The time when the guest or the user was admitted."""
     end_reason: str | None = None
+    """The reason why a received invitation is not tried any more."""
     is_secret_sent: bool = False
     circle: str | None = None
+    """The team that an invitation link admits people to, once the team is known."""
     basis: bytes | None = None
+    """A hash of the team's events that disable older invitation links, such as removals.
+
+    A link that the user has made works only while this hash is unchanged.
+    """
 
     @property
     def content(self) -> Invitation:
@@ -73,7 +75,10 @@ def save_invitation(
 
 
 def mark_joined(db: sqlite3.Connection, number: int, person: AuthorId, name: str, now: int) -> bool:
-    """Record who joined by an invitation. Return False if it is deleted, or another person used it."""
+    """Record who has joined by an invitation.
+
+    Return False if the invitation was deleted, or if another person has used it.
+    """
     cursor = db.execute(
         "UPDATE invitation SET person = ?1, name = ?2, joined = coalesce(joined, ?3), ended = NULL"
         " WHERE number = ?4 AND coalesce(person, ?1) = ?1",
@@ -92,7 +97,11 @@ def invitations_used_after(db: sqlite3.Connection, after: int) -> list[SavedInvi
 def set_invitation_circle(
     db: sqlite3.Connection, number: int, circle: str, basis: bytes | None = None
 ) -> None:
-    """Record the circle of an invitation link. A link from an introduction makes it a team of two."""
+    """Record the circle that an invitation link admits people to.
+
+    If the link came with an introduction, which follows a forwarded question, mark the circle as a team of
+    two.
+    """
     db.execute("UPDATE invitation SET circle = ?, basis = ? WHERE number = ?", (circle, basis, number))
     if (saved := find_invitation(db, number)) and (offer := ACCEPTED_OFFER.of(saved.content.pin)).exists(db):
         offer.remove(db)
@@ -100,13 +109,19 @@ def set_invitation_circle(
 
 
 def mark_team_of_two(db: sqlite3.Connection, circle: str) -> None:
-    """Record that a team began with an introduction. The user's queries do not go to it."""
+    """Record that a team joins two people who were introduced through a forwarded question.
+
+    The user's searches are not sent to such a team.
+    """
     TEAM_OF_TWO.of(circle).put(db, True)
     SENDS_QUERIES_TO_TEAM.of(circle).put(db, False)
 
 
 def mark_secret_sent(db: sqlite3.Connection, number: int) -> None:
-    """Record that the inviter is about to get the secret, and from now on may have admitted the user."""
+    """Record that an invitation's secret is about to be sent to the inviter.
+
+    From now on, the inviter may already have admitted the user.
+    """
     db.execute("UPDATE invitation SET proved = 1 WHERE number = ?", (number,))
 
 

@@ -1,6 +1,9 @@
 """Storage of leads, the second-degree contacts that peers name (SPEC, Leads).
 
-It has the list from each partner's device, and the hidden leads, whose items only a query shows.
+The peers who name leads are called partners, and are friends or colleagues of the user. One list of leads is
+stored for each device of a partner.
+
+The hidden leads are stored too. Their items appear only in search results.
 """
 
 from __future__ import annotations
@@ -13,7 +16,10 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.leads import LeadList
 
 _MAX_DEVICES = 16
-"""Limit on the lists kept for one partner: as many devices as a person can have at a time."""
+"""Limit on the lists of leads that are kept for one friend or colleague.
+
+Each device sends one list, and a person can have this many devices at a time.
+"""
 _HAS_PUBLIC_ITEM = (
     "SELECT 1 FROM record INDEXED BY record_period"
     " WHERE wire AND scope = x'' AND author = ? AND period > 0 AND head AND shown LIMIT 1"
@@ -53,7 +59,10 @@ def remove_lead_list(db: sqlite3.Connection, lead_list: LeadList) -> None:
 
 
 def hidden_leads(db: sqlite3.Connection) -> set[AuthorId]:
-    """Return the authors whom only a query shows: leads, and former leads whose records may remain."""
+    """Return the authors whose items appear only in search results.
+
+    They are leads (second-degree contacts), and former leads whose records may still be stored.
+    """
     return {author for (author,) in db.execute("SELECT author FROM lead")}
 
 
@@ -64,7 +73,11 @@ def is_hidden_lead(db: sqlite3.Connection, author: AuthorId) -> bool:
 def plan_lead_hiding(
     db: sqlite3.Connection, leads: Collection[AuthorId], known: Collection[AuthorId]
 ) -> tuple[set[AuthorId], set[AuthorId]]:
-    """Return the leads to hide, and the hidden leads to show because they are now `known` or were met."""
+    """Return two sets: the `leads` to start hiding, and the hidden leads to stop hiding.
+
+    A lead is not hidden any more if the lead is now in `known`, or has been in direct contact with this
+    machine.
+    """
     hidden = hidden_leads(db)
     if not (hidden or leads):
         return set(), set()
@@ -75,7 +88,10 @@ def plan_lead_hiding(
 def update_hidden_leads(
     db: sqlite3.Connection, leads: Collection[AuthorId], known: Collection[AuthorId]
 ) -> None:
-    """Hide new leads, and stop hiding those who are now `known` or were met."""
+    """Hide the new `leads`, so that their items appear only in search results.
+
+    Stop hiding the leads who are now in `known`, or have been in direct contact with this machine.
+    """
     to_hide, to_show = plan_lead_hiding(db, leads, known)
     db.executemany("INSERT INTO lead (author) VALUES (?)", [(author,) for author in to_hide])
     unhide_leads(db, to_show)

@@ -1,4 +1,7 @@
-"""Storage of the addresses of this machine's mailboxes, and of what it knows about their files."""
+"""Storage of the mailboxes that this machine uses: their addresses, and what is known about their files.
+
+A mailbox is a set of encrypted files on a shared drive, through which a team syncs.
+"""
 
 from __future__ import annotations
 
@@ -13,35 +16,37 @@ from pknd.storage.store.settings import MAILBOX_STATUS, UNREAD_WORK
 
 @value_class
 class SavedMailbox:
-    """A mailbox's address and health, as a row of table `mailbox`. Its fields are named like the columns.
-
-    Until `circle` is known, the team is that of the `invitation`, or has the `name` that the user typed.
-    `removal_vanished` means that the letter with a pending removal of a member has disappeared from the
-    mailbox.
-    """
+    """A mailbox's address and health, as a row of table `mailbox`. Its fields are named like the columns."""
 
     number: int
     address: str
     since: int
     circle: str | None = None
+    """The mailbox's team. Until the team is known, `invitation` or `name` identifies it."""
     name: str = ""
+    """The team's name as the user typed it, which identifies the team until `circle` is known."""
     invitation: str | None = None
+    """The invitation to the team, which identifies the team until `circle` is known."""
     removal_vanished: bool = False
+    """Whether a membership file with the pending removal of a member has disappeared from the mailbox."""
     move: Cid | None = None
-    """The team's last change of mailbox address after which this address was current."""
+    """The id of the team's last change that moved the mailbox, as of when this address was last current."""
     left_at: int = 0
     is_replaced: bool = False
-    """The team has left this address, and the user has entered the new one."""
+    """Whether the team has left this address, and the user has entered the new address."""
     failing_since: int = 0
     failure: str = ""
-    """The kind of the `problem`, if the mailbox's storage caused it."""
+    """The kind of failure that `problem` describes, if the mailbox's storage caused the problem."""
     problem: str = ""
     advice: str = ""
     refusals: int = 0
-    """Failed logins in a row."""
+    """The number of failed logins in a row."""
     refused_at: int = 0
     confirmed: Cid | None = None
-    """The last update after which this address was known to be the team's."""
+    """The id of the last update of the team's mailbox after which this address was known to be right.
+
+    An update is a change in the team's log that may have changed the address without being a move.
+    """
 
 
 def saved_mailboxes(db: sqlite3.Connection) -> list[SavedMailbox]:

@@ -1,4 +1,4 @@
-"""Adoption of opinions and keys from the user's other devices."""
+"""Adoption of circle keys, and of opinions (trust or blocking of people), from the user's other devices."""
 
 from __future__ import annotations
 
@@ -32,9 +32,9 @@ def adopt_opinion(db: sqlite3.Connection, me: AuthorId, person: AuthorId, trust:
 
 
 def adopt_epoch(db: sqlite3.Connection, owner: AuthorId, epoch: KnownEpoch) -> bool:
-    """Keep a key for reading, and return whether it was new.
+    """Store a circle's key for decrypting only, and return whether the key was new.
 
-    This device never writes under it, since it does not know who else has it.
+    This device never encrypts with the key, since the device does not know who else has the key.
     """
     key = EpochKey(epoch.secret)
     if epoch_of(db, key.tag) is not None:
@@ -50,9 +50,10 @@ def adopt_epoch(db: sqlite3.Connection, owner: AuthorId, epoch: KnownEpoch) -> b
 
 
 def adopt_state(db: sqlite3.Connection, me: AuthorId, state: SelfState, *, is_own: bool) -> bool:
-    """Adopt the keys and losses of trust in a recovery record, and tell whether anything was new.
+    """Adopt the keys and the withdrawals of trust in a recovery record. Tell whether anything was new.
 
-    Only this device's own state grants trust. Another may be a thief's, and that trust would persist.
+    New trust is adopted only if `is_own`, which means that the state counts as this device's own. Another
+    device's state may have been written by a thief, and trust that the thief granted would persist.
     """
     local_opinions = {author: rest for author, *rest in db.execute("SELECT author, trust, since FROM person")}
     changed = False

@@ -12,12 +12,13 @@ from pknd.storage.store.records.removed_devices import is_void, removed_devices
 
 
 class StoredSetting(NamedTuple):
-    """A stored setting. `last_local_value` is its value at the last check, to detect changes."""
+    """A setting that the user's devices share, as this device has stored it."""
 
     setting: OwnSetting
     last_local_value: bytes
+    """The setting's value on this device at the last check. It serves to detect local changes."""
     received: int | None
-    """The time of its arrival, or None if it was signed in this home."""
+    """The time when the setting's record arrived, or None if the record was signed on this machine."""
 
 
 def has_met_other_device(db: sqlite3.Connection) -> bool:
@@ -47,9 +48,11 @@ def save_setting(db: sqlite3.Connection, stored: StoredSetting) -> None:
 
 
 def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> list[StoredSetting]:
-    """Undo the trust and petnames that a removed, perhaps stolen, device set. Return all void settings.
+    """Undo the trust and petnames that were set by a removed device, which may have been stolen.
 
-    A loss of trust stays, since it may have been the user's last act on that device.
+    A withdrawal of trust stays, since it may have been the user's last act on that device.
+
+    Return all the settings that the removal of their device has made invalid.
     """
     removed = {device for author, device in removed_devices(db) if author == me}
     settings = stored_settings(db).values() if removed else ()

@@ -10,10 +10,13 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 
 MAX_ADDRESSES = 8
-"""Limit on the stored addresses at which a peer was met, latest first. Others are told the first."""
+"""Limit on the stored addresses at which a peer was met.
+
+The most recent address comes first. It is the address that other peers are told.
+"""
 MAX_PEERS = 10_000
 SavedAddressBook = dict[str, tuple[str, int | None]]
-"""Map of each of a peer's addresses to its origin and the time of its last success."""
+"""Map from each address of a peer to how the address was learnt, and when it last worked."""
 
 
 @value_class
@@ -144,7 +147,8 @@ def record_violation(
 ) -> int:
     """Record a protocol violation, and return when the peer's ban ends (ms since 1970).
 
-    `ban_duration_ms` maps the number of faults to a duration. The count resets after `forgiven_after_ms`.
+    `ban_duration_ms` maps the peer's number of violations to the length of the ban. That number starts again
+    once the last ban has been over for `forgiven_after_ms`.
     """
     peer = get_peer(db, device)
     has_recent_ban = peer is not None and now - peer.refused_until < forgiven_after_ms

@@ -1,4 +1,4 @@
-"""The user's opinions of people, and their vouches and profiles."""
+"""The user's opinions of people (trusted or blocked), and people's vouches and profiles."""
 
 from __future__ import annotations
 
@@ -34,7 +34,8 @@ def opinions(db: sqlite3.Connection) -> dict[AuthorId, Opinion]:
 def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: str | None, now: int) -> None:
     """Store an opinion and a petname.
 
-    With several devices the latest opinion wins, so a new petname must not renew its time.
+    Among several devices the latest opinion wins. So a change of the petname alone must not renew the
+    opinion's time.
     """
     db.execute(
         "INSERT INTO person (author, trust, petname, since) VALUES (?1, ?2, ?3, ?4) ON CONFLICT (author)"
@@ -47,7 +48,8 @@ def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: s
 def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None:
     """Stop trusting or blocking a person, keeping the petname for an undo.
 
-    A row without a petname is deleted, unless friends or other devices may bring an older opinion.
+    If the person has no petname, their row is deleted. The row stays if friends or other devices may still
+    send an older opinion, which must not win.
     """
     db.execute("UPDATE person SET trust = 'none', since = max(?, since + 1) WHERE author = ?", (now, author))
     if has_met_other_device(db):
@@ -59,7 +61,11 @@ def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None
 
 
 def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
-    """Forget a person. With other devices the row stays, since they must learn that trust ended."""
+    """Delete the user's opinion of a person.
+
+    If the user has other devices, only the petname is deleted, since those devices must still learn that the
+    trust has ended.
+    """
     if has_met_other_device(db):
         db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
     else:
@@ -83,9 +89,10 @@ def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:
 
 @value_class
 class Claims:
-    """An author's claimed name and the people they vouch for, as a cache entry.
+    """A cache entry with an author's claimed name, and the people whom the author vouches for.
 
-    It is valid while the author's `stamp` is unchanged, from `since` to before `until` (ms).
+    The entry is valid while the author's `stamp` in the database is unchanged, and only for times (ms) with
+    `since <= time < until`.
     """
 
     stamp: bytes
@@ -128,7 +135,7 @@ def current_vouch(db: sqlite3.Connection, author: AuthorId, person: AuthorId) ->
 
 
 def claimed_names(db: sqlite3.Connection, author: AuthorId | None = None) -> dict[AuthorId, str]:
-    """Return the name in each author's latest unreplaced profile, or only in that of `author`."""
+    """Map authors to the name in their current profile. With `author`, read only that author's profile."""
     profiles = [
         stored.record for stored in records_of_kind(db, "profile", author) if stored.record.understood
     ]
@@ -190,7 +197,7 @@ def device_record_id(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
 
 
 def listed_authors(db: sqlite3.Connection) -> set[AuthorId]:
-    """Return the `known_authors`, except leads whom the user has seen only in search results."""
+    """Return the `known_authors`, except second-degree contacts (leads) who appear only in search results."""
     hidden = db.execute(
         "SELECT author FROM lead EXCEPT SELECT author FROM person"
         " EXCEPT SELECT author FROM supplied WHERE opened EXCEPT SELECT author FROM record"

@@ -1,4 +1,7 @@
-"""The user's opinions and keys as recovery records back them up, and their restoration from those records."""
+"""Backup of the user's opinions and keys in recovery records, and restoration from those records.
+
+Friends keep these encrypted records. A state is one complete set of the user's opinions and keys.
+"""
 
 from __future__ import annotations
 
@@ -31,27 +34,33 @@ from pknd.storage.store.social.people import holder_of_petname, set_opinion
 _TRUSTED_CIRCLE = "trusted"
 _ID_PREFIX_BYTES = 8
 _MAX_RECORDS_READ = 64
-"""Only the newest recovery records are read, since they repeat older keys and opinions."""
-_MAX_SERIES_RECORDS = 32
-"""Limit on the recovery records in one series.
+"""Limit on the recovery records that are read, newest first.
 
-With the growing wait between records, this limits a loop of trust changes to one an hour.
+Newer records repeat the keys and opinions of older records.
+"""
+_MAX_SERIES_RECORDS = 32
+"""Limit on the recovery records in one series (a group that a single retraction deletes).
+
+The wait between records grows. Together with this limit, that slows an endless loop of trust changes to one
+an hour.
 """
 _SERIES_KEPT = 2
-"""The previous series stays, since the current one's first record may not have spread yet."""
+"""Number of series of recovery records that are not retracted: the current one and the previous one.
+
+The previous series is needed, since the current series' first record may not have reached friends yet.
+"""
 
 
 @value_class
 class RecoveryProgress:
-    """The progress of recovering the user's records from friends. Times are in ms since 1970.
-
-    This device's recovery records count up to `began`. `applied_state_time` is the restored state's time, or
-    0 until a state is complete. `restored_at` is the time of the last restoration, or 0.
-    """
+    """The progress of recovering the user's records from friends. Times are in ms since 1970."""
 
     began: int
+    """The start of the recovery. This device's own recovery records are used only up to this time."""
     applied_state_time: int
+    """The time of the restored state (opinions and keys), or 0 until all parts of a state have arrived."""
     restored_at: int
+    """The time when a state was last restored, or 0."""
 
 
 def recovery_progress(db: sqlite3.Connection) -> RecoveryProgress | None:
@@ -60,17 +69,19 @@ def recovery_progress(db: sqlite3.Connection) -> RecoveryProgress | None:
 
 
 def begin_recovery(db: sqlite3.Connection, now: int) -> None:
-    """Start a recovery, which accepts the user's states from before `now`."""
+    """Start a recovery, which accepts the user's backed-up opinions and keys from before `now`."""
     db.execute("INSERT OR REPLACE INTO recovery (one, began) VALUES (1, ?)", (now,))
     OWN_STATE_RESTORED_AT.remove(db)
     RECOVERY_RECORDS_READ.remove(db)
 
 
 def mark_state_restored(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
-    """Record that another of the user's devices supplied the state, which ends the wait for friends.
+    """Record that another device of the user has supplied the user's opinions and keys.
 
-    A recovery from the recovery words (`by_words`) stays on record, since the author's secret key has yet to
-    leave the disk.
+    The recovery then no longer waits for friends.
+
+    `by_words` means that the recovery began with the 24 recovery words. Such a recovery keeps its row, since
+    the author's secret key has yet to be deleted from the disk.
     """
     if by_words:
         _mark_applied(db, now)
@@ -79,9 +90,9 @@ def mark_state_restored(db: sqlite3.Connection, *, now: int, by_words: bool) -> 
 
 
 def mark_rollback_detected(db: sqlite3.Connection, time: int) -> None:
-    """Record that this device signed a recovery record at `time` (ms) that it no longer knows.
+    """Record that this device's data folder was rolled back to an earlier state.
 
-    That proves that the home was rolled back.
+    The proof is a recovery record that this device signed at `time` (ms), but no longer knows.
     """
     db.execute(
         "INSERT INTO recovery (one, began) VALUES (1, ?1) ON CONFLICT DO UPDATE SET began = max(began, ?1)",
@@ -92,8 +103,8 @@ def mark_rollback_detected(db: sqlite3.Connection, time: int) -> None:
 def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
     """Return the user's opinions and keys in a stable order, newest first.
 
-    It has all keys of the trusted circle and of circles of one. A named circle has only its last key, since
-    its members return the rest.
+    The result has all keys of the circle of trusted people, and all keys for writing to a single person. Of a
+    named circle it has only the last key, since the circle's members can give back the earlier keys.
     """
     people = db.execute("SELECT author, trust, petname, since FROM person ORDER BY since DESC, author")
     epochs = db.execute(
@@ -125,9 +136,13 @@ def current_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Cid]:
 
 
 def plan_recovery_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[Cid]]:
-    """Return the next recovery record's series (None for a new one), and the series to retract.
+    """Return the series for the next recovery record, and a list of the old series to retract.
 
-    Series from before a recovery stay, since a friend may still bring a newer state.
+    A series is a group of recovery records that a single retraction deletes. None means that a new series
+    must begin.
+
+    Series from before a recovery are not retracted, since a friend may still bring a newer state from such a
+    series.
     """
     progress = recovery_progress(db)
     series = db.execute(
@@ -142,10 +157,12 @@ def plan_recovery_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | No
 def restore_state(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int, repairing: bool = False
 ) -> bool:
-    """Restore state from new recovery records, and tell whether keys or opinions changed.
+    """Restore the user's keys and opinions from new recovery records, and tell whether any changed.
 
-    `keys` open the records, and start with this device's key. `now` is in ms since 1970. When `repairing`,
-    the local opinions come from a backup, so the user has given up any that the records lack.
+    `keys` decrypt the records. The first of them is this device's key. `now` is in ms since 1970.
+
+    `repairing` means that the local opinions come from a backup. An opinion that the recovery records lack is
+    then one that the user has given up.
     """
     if has_met_other_device(db):
         return _adopt_device_states(db, me, keys, now=now)
@@ -195,9 +212,9 @@ def restore_state(
 def forget_void_states(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], void_ids: Collection[Cid]
 ) -> None:
-    """Drop opinions restored only from `void_ids` recovery records, which a thief may have written.
+    """Delete the opinions that were restored only from the recovery records in `void_ids`.
 
-    `restore_state` then reads the other records again.
+    A thief may have written those records. `restore_state` then reads the other recovery records again.
     """
     records = own_recovery_records(db, me)
     if recovery_progress(db) is None or not any(record.id in void_ids for record in records):
@@ -219,7 +236,10 @@ def forget_void_states(
 def _adopt_device_states(
     db: sqlite3.Connection, me: AuthorId, keys: Sequence[Ed25519Key], *, now: int
 ) -> bool:
-    """Adopt the newest complete state of each other device, and the state that this device has lost."""
+    """Adopt the opinions and keys from the newest complete recovery state of each other device.
+
+    If this device has lost its own state, adopt that state too.
+    """
     progress = recovery_progress(db)
     changed = False
     lost_until = -1 if progress is None else progress.began
@@ -278,9 +298,11 @@ def _current_states(decrypted: Sequence[tuple[Record, SelfState]]) -> list[Dated
 def _restore_opinions(
     db: sqlite3.Connection, me: AuthorId, states: Sequence[DatedState], *, began: int, is_copy: bool
 ) -> bool:
-    """Restore the states' opinions except where the user formed newer ones, and tell whether any changed.
+    """Restore the opinions in `states`, and tell whether any opinion changed.
 
-    `is_copy` means that this device's key signed the newest state, perhaps in a copied home.
+    Opinions that the user has formed later are kept.
+
+    `is_copy` means that this device's key signed the newest state, perhaps in a copy of the data folder.
     """
     query = "SELECT author, trust, petname FROM person ORDER BY author"
     before = db.execute(query).fetchall()

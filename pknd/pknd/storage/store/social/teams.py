@@ -36,7 +36,10 @@ def team_of(db: sqlite3.Connection, circle: str) -> Team | None:
 
 
 def choose_log_root(db: sqlite3.Connection, circle: str, root: bytes) -> None:
-    """Record which of a circle's change logs the user follows. `root` is that log's first change."""
+    """Record which change log of a circle the user follows. `root` is the id of the log's first change.
+
+    A circle has several logs if an admin has begun it anew; see `continuations`.
+    """
     CONTINUATION_ROOT.of(circle).put(db, root)
 
 
@@ -96,7 +99,7 @@ def teams(db: sqlite3.Connection) -> dict[str, Team]:
 
 
 def known_circle(db: sqlite3.Connection, circle: str) -> AnyCircle | None:
-    """Read a named circle from its changes, or else from its rosters."""
+    """Read a named circle from its change log, or from its rosters (member lists) if it has no log."""
     return team_of(db, circle) or rostered_circles(db).get(circle)
 
 
@@ -164,7 +167,7 @@ def add_secret(db: sqlite3.Connection, log: ChangeLog, change: Cid, secret: byte
 
 
 def secret_of(db: sqlite3.Connection, team: Team, tag: bytes) -> bytes:
-    """Read the secret of an epoch in `team.epochs`."""
+    """Read the secret of the team's key that has this `tag`. The tag must be in `team.epochs`."""
     change = team.epochs[tag]
     if isinstance(team.log[change].act, Key):
         return bytes(db.execute("SELECT secret FROM circle_key WHERE change = ?", (change,)).fetchone()[0])
@@ -173,9 +176,10 @@ def secret_of(db: sqlite3.Connection, team: Team, tag: bytes) -> bytes:
 
 @lru_cache(maxsize=512)
 def _recent_snapshots(first_stamp: int) -> deque[_TeamSnapshot]:
-    """Return the cache of one circle's last states in one database.
+    """Return the cache with the last states of one circle in one database.
 
-    It keeps several, since a reading thread may be behind the writer.
+    The cache keeps several states, since a reading thread may see an older state of the database than the
+    writer.
     """
     return deque(maxlen=3)
 

@@ -44,7 +44,11 @@ _ITEMS_TO_KEEP = (
     f"{_REMARKED_ITEMS} UNION SELECT target FROM {_DOWNLOADS} WHERE file.item IN ({_REMARKED_ITEMS})"  # noqa: S608
     " OR EXISTS (SELECT 1 FROM record WHERE item = file.item AND head AND expires IS NULL)"
 )
-"""SQL for the items with a remark of the user, and the entries with a remarked or edited download."""
+"""SQL for the items that must not expire.
+
+These are the items that the user has remarked on, and the feed entries whose downloaded file the user has
+remarked on or edited.
+"""
 _IS_ARCHIVED = (
     "SELECT 1 FROM feed_entry AS own CROSS JOIN feed ON number = own.feed"  # noqa: S608
     " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added AND"
@@ -52,21 +56,18 @@ _IS_ARCHIVED = (
     "  WHERE other.feed = own.feed AND coalesce(new.dated, other.written) > old.dated"
     f"  LIMIT 1 OFFSET {MAX_ENTRIES - 1})"
 )
-"""SQL for an episode that is older than the subscription, and not among its show's newest.
+"""SQL that tells whether an episode belongs to its podcast's back catalogue.
 
-A deleted episode has lost its date, and counts as a newer one."""
+Such an episode is older than the user's subscription, and is not among the feed's newest episodes. When the
+newer episodes are counted, a deleted episode counts as newer, since it has lost its date.
+"""
 _IS_ITEM_MISSING = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
 _IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
 
 @value_class
 class StoredFeed:
-    """A followed feed, as a row of table `feed`. Times are in ms.
-
-    `every` is the refresh interval, or None for the default. `looked` is the last refresh. `due` is the next
-    one, or None once the feed has ended. A `problem` without `failures` reports a new address that pkn has
-    not followed.
-    """
+    """A followed feed, as a row of table `feed`. Times are in ms."""
 
     number: int
     url: str
@@ -74,34 +75,43 @@ class StoredFeed:
     site: str = ""
     tags: tuple[str, ...] = ()
     every: int | None = None
+    """The interval between refreshes, or None for the default."""
     etag: str | None = None
     modified: str | None = None
     added: int = 0
     looked: int | None = None
+    """The time of the last refresh."""
     due: int | None = 0
+    """The time of the next refresh, or None once the feed has ended."""
     not_before: int = 0
+    """The earliest time at which the feed may be fetched again, or 0."""
     failures: int = 0
     problem: str | None = None
+    """A message about what is wrong with the feed.
+
+    If `failures` is 0, the message reports a new address of the feed that pkn has not followed.
+    """
     first_url: str = ""
 
 
 @value_class
 class StoredEntry:
-    """A feed entry, with the item and the version (`record`) that were made from it.
-
-    `guid`, `address` and `digest` are digests of its id, URL and whole content. `is_listed` means that the
-    feed still has it.
-    """
+    """A feed entry, with the item that was made from it."""
 
     feed: int
     guid: bytes
+    """The digest of the entry's id in the feed."""
     address: bytes | None
+    """The digest of the entry's URL."""
     digest: bytes
+    """The digest of the entry's whole content."""
     item: Cid
     record: Cid
+    """The id of the item's version that was made from the entry."""
     written_at: int
     expires: int | None
     is_listed: bool = True
+    """Whether the feed still has the entry."""
 
 
 @value_class
@@ -177,9 +187,10 @@ def entries_by_url_digest(db: sqlite3.Connection, addresses: Collection[bytes]) 
 
 
 def entries_to_keep(db: sqlite3.Connection) -> list[Cid]:
-    """List the expiring entries that the user wants to keep, also those of feeds no longer followed.
+    """List the feed entries that would expire, but that the user wants to keep.
 
-    The user has remarked on each of them, or has remarked on or edited its download.
+    The user has remarked on each such entry, or has remarked on or edited its downloaded file. Entries of
+    feeds that are no longer followed are included.
     """
     rows = db.execute(
         f"SELECT DISTINCT item FROM record INDEXED BY record_head WHERE item IN ({_ITEMS_TO_KEEP}) AND head"  # noqa: S608
@@ -189,10 +200,13 @@ def entries_to_keep(db: sqlite3.Connection) -> list[Cid]:
 
 
 def downloads_to_prolong(db: sqlite3.Connection, device: bytes, *, now: int) -> list[tuple[Cid, int | None]]:
-    """List the downloads that would expire before their entry, each with the entry's expiry time.
+    """List the downloaded files that would expire before their feed entry, with the entry's expiry time.
 
-    Some entries change every few hours. So the gap must exceed an eighth of the download's remaining time.
-    The device that wrote a download has a day's head start, so that two devices rarely both write a version.
+    Some entries get a new expiry time every few hours. So a file is listed only if the entry outlasts it by
+    more than an eighth of the file's remaining time.
+
+    The device that wrote the file's record lists the file a day earlier than other devices. So two devices
+    rarely both write a new version.
     """
     return db.execute(
         f"SELECT file.item, entry.expires FROM {_DOWNLOADS} CROSS JOIN item_state"  # noqa: S608
@@ -212,7 +226,10 @@ def record_prolonged_entry(db: sqlite3.Connection, version: Record) -> None:
 
 
 def removable_entries(db: sqlite3.Connection, feed: int) -> list[Cid]:
-    """List a feed's entries that have no edit or remark by the user, and no other feed."""
+    """List the items of a feed's entries that can be deleted together with the feed.
+
+    The user has not edited or remarked on these entries, and no other feed has them.
+    """
     rows = db.execute(
         "SELECT item FROM feed_entry AS one WHERE feed = ?1 AND expires IS NOT NULL"  # noqa: S608
         " AND EXISTS (SELECT 1 FROM record WHERE id = one.record AND head)"
@@ -258,7 +275,10 @@ def rename_entries(db: sqlite3.Connection, feed: int, keys: Iterable[tuple[bytes
 
 
 def update_listed_entries(db: sqlite3.Connection, feed: int, guids: Collection[bytes], *, now: int) -> None:
-    """Record which entries a feed still has, and forget the others once their items have expired."""
+    """Record which entries a feed still has.
+
+    An entry that the feed no longer has is forgotten once its item has expired.
+    """
     db.execute("UPDATE feed_entry SET listed = 0 WHERE feed = ?", (feed,))
     db.executemany(
         "UPDATE feed_entry SET listed = 1 WHERE feed = ? AND guid = ?", [(feed, guid) for guid in guids]
@@ -276,7 +296,7 @@ def entry_counts(db: sqlite3.Connection) -> dict[int, tuple[int, int]]:
 
 
 def entry_rows(db: sqlite3.Connection, feed: int | None, *, now: int) -> list[tuple[int, Cid, bool]]:
-    """List the entries of one feed or all, newest first: the row, the item, and whether it is unread."""
+    """List feed entries as (rowid, item, is unread), newest first. If `feed` is None, list all feeds."""
     clause, values = filter_clauses(ItemFilter(now=now, one_per_item=True))
     return db.execute(
         f"SELECT record.rowid, record.item, {_IS_UNREAD} FROM"  # noqa: S608
@@ -308,7 +328,10 @@ def feed_title(db: sqlite3.Connection, record: Record) -> str | None:
 
 
 def is_feed_news(db: sqlite3.Connection, item: Cid, *, is_later_version: bool) -> bool:
-    """Tell whether an item is a new feed entry. A later version counts only if it replaces an unseen one."""
+    """Tell whether an item is a feed entry that should appear in the news.
+
+    A later version of an entry appears only if the user has not yet seen the news of an earlier version.
+    """
     if db.execute("SELECT 1 FROM feed_entry WHERE item = ? LIMIT 1", (item,)).fetchone() is None:
         return False
     if db.execute(_IS_ARCHIVED, (item,)).fetchone():

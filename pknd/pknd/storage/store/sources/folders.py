@@ -14,19 +14,19 @@ from pknd.storage.store.settings import FOLDER_PAGES
 
 @value_class
 class FollowedFolder:
-    """A folder on disk whose changes are published automatically.
-
-    `audience` is the user's choice, and `default_audience` applies to files without one. Files are published
-    after `quiet_seconds` without a change. `is_mount` marks a mount point. With `as_pages` new notes become
-    pages.
-    """
+    """A folder on disk whose changes are published automatically."""
 
     path: Path
     audience: str | None
+    """The audience that the user has chosen for the folder, or None."""
     default_audience: str
+    """The audience of the files for which no audience is chosen or stated."""
     quiet_seconds: float
+    """How long a file must stay unchanged before it is published."""
     is_mount: bool = False
+    """Whether the folder is a mount point."""
     as_pages: bool = False
+    """Whether new notes are published as pages, which other people can edit."""
 
 
 def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:

@@ -1,6 +1,6 @@
-"""Former items of source files that are now published as other items.
+"""Former items: items whose source file has since been published as a different item.
 
-Other people keep a former item until the file's folder is retracted.
+Other people keep a former item until the user retracts the file's folder.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from pknd.storage.store.settings import LEFT_ITEM
 
 
 def remember_former_items(db: sqlite3.Connection, files: Sequence[tuple[Path, Cid]]) -> None:
-    """Remember the current items of files that become other items.
+    """Remember the present item of each file that is about to be published as a different item.
 
-    Call this before table `source` changes.
+    `files` has (path, new item) pairs. Call this before table `source` changes.
     """
     items = [(os.fsencode(path), item) for path, item in files]
     rows = select_in(
@@ -32,7 +32,10 @@ def remember_former_items(db: sqlite3.Connection, files: Sequence[tuple[Path, Ci
 
 
 def former_items_below(db: sqlite3.Connection, root: Path) -> list[tuple[Cid, Path]]:
-    """List (item, file) for former items of files at or below a path, if they have no file now."""
+    """List (item, path) for the former items of the files at or below `root`.
+
+    An item is left out if it has a source file again.
+    """
     former_items = [
         (Cid(bytes.fromhex(key)), path)
         for key, encoded_path in LEFT_ITEM.members(db).items()

@@ -18,11 +18,14 @@ MAX_REMEMBERED_IMPORTS = 10
 
 @value_class
 class LastImport:
-    """An import's start time in ms, its arguments, and its new items that are still stored, unordered."""
+    """The most recent import that added items."""
 
     began: int
+    """The import's start time, in ms since 1970."""
     paths: tuple[Path, ...]
+    """The files and folders that were given to the import."""
     items: tuple[Cid, ...]
+    """The import's new items that are still stored, in no particular order."""
 
 
 def last_import(db: sqlite3.Connection) -> LastImport | None:
@@ -65,9 +68,12 @@ def were_imported_together(db: sqlite3.Connection, first: Cid, second: Cid) -> b
 
 
 def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) -> None:
-    """Forget the paths of a retracted item, and of imports that have no other item.
+    """Remove the paths of a retracted item's `files` from the remembered imports.
 
-    Its id stays. Otherwise a second retraction of the last import would hit the one before.
+    An import that has no other item left loses all its paths.
+
+    The item's id stays in its import. Without the id, retracting the last import a second time would retract
+    the import before.
     """
     runs = db.execute(
         "SELECT number, paths, EXISTS (SELECT 1 FROM import_item WHERE run = number AND item <> ?"

@@ -1,6 +1,6 @@
-"""Memory of the files and folders that pkn kept back from publishing until the user confirms them.
+"""Table of the kept-back files and folders, which pkn does not publish until the user confirms them.
 
-It stores hashes, and no path or text.
+The table has only hashes, and no paths or texts.
 """
 
 from __future__ import annotations
@@ -16,9 +16,15 @@ from typing import NamedTuple
 from pknd.storage.store.rows import select_in
 
 MAX_ROWS = 300_000
-"""Limit on the rows of a home. The oldest go first, and a scan adds them again if their files remain."""
+"""Limit on the rows of table `kept_back`.
+
+The oldest rows are deleted first. A later scan adds a row again if its file still exists.
+"""
 MAX_CONTENTS_PER_PATH = 10
-"""Limit on the contents remembered for one path, so that a growing log file evicts no other file."""
+"""Limit on the different contents that are remembered for one path.
+
+Without it, a growing log file would push the rows of other files out of the table.
+"""
 HASH_BYTES = 12
 
 
@@ -33,7 +39,10 @@ class Reason(StrEnum):
 
 
 class Extent(StrEnum):
-    """The kind of thing that was kept back: a file, a folder file by file, or a folder as a whole."""
+    """The kind of thing that was kept back from publishing.
+
+    It is a single file, a folder whose files have rows of their own, or a folder without rows for its files.
+    """
 
     FILE = "file"
     FOLDER = "folder"  # Its files are remembered too.
@@ -41,14 +50,17 @@ class Extent(StrEnum):
 
 
 class KeptBackFile(NamedTuple):
-    """One content of a file that was kept back, or a folder.
+    """A row for a file or folder that was kept back from publishing.
 
-    `place` is the hash of its path. A "yes" is the user's confirmation that it may get more readers.
+    A file has one row for each content that it has had. In the comments below, a "yes" is the user's
+    confirmation that the file may get more readers.
     """
 
     place: bytes
+    """The hash of the path."""
     content: bytes  # Empty if it was not read, or tells nothing.
     identity: bytes | None
+    """The hash of the file's inode and birth time, which survive a renaming."""
     state: bytes | None  # While it is the same, the file is not read again.
     reason: str
     audience: str  # The people who may read it without a yes.
@@ -72,7 +84,7 @@ def has_kept_back_files(db: sqlite3.Connection) -> bool:
 def find_kept_back(
     db: sqlite3.Connection, path_hash: bytes, identity: bytes | None, *contents: bytes
 ) -> list[KeptBackFile]:
-    """List the rows with this path, this identity or one of these contents."""
+    """List the rows that match a file by its path, by its `identity` (inode), or by one of its `contents`."""
     matches = _select_rows(db, "place = ? AND holds_place", path_hash) + _select_rows(
         db, "identity = ?", identity
     )
@@ -131,10 +143,13 @@ def release_kept_back(
     identity: bytes | None = None,
     contents: Iterable[bytes] = (),
 ) -> None:
-    """Stop keeping back the file or folder at a path, now that it may go to `audience`.
+    """Stop keeping back the file or folder at a path, now that it may be published to `audience`.
 
-    The user has confirmed `contents`. The file's other contents stay known, since a checkout may bring them
-    back. If its `identity` is given, an earlier file of this path stays known too.
+    `contents` are the hashes of the contents that the user has confirmed. The file's other contents are still
+    remembered as kept back, since a checkout may bring them back.
+
+    If `identity` (the hash of the file's inode) is given, a different file that had this path earlier is
+    still remembered too.
     """
     still_applies = "reason = 'narrower' AND audience = :audience"
     values = {"place": path_hash, "audience": audience, "identity": identity}
@@ -149,10 +164,12 @@ def release_kept_back(
 
 
 def release_published(db: sqlite3.Connection, files: Iterable[tuple[Path, bytes, str]]) -> None:
-    """Release files that are being published, given as (path, digest, audience).
+    """Stop keeping back the files that are being published, given as (path, digest, audience).
 
-    Call this before `put_sources`. A version that only repeats its file's last digest did not read the file,
-    and so confirms nothing.
+    Call this before `put_sources`.
+
+    A file stays kept back if its digest is the same as at its last publication. The new version was then made
+    without reading the file, and so confirms nothing.
     """
     for path, digest, audience in files if has_kept_back_files(db) else ():
         path_hash = hash_path(path)

@@ -31,7 +31,10 @@ def served_feed_by_secret(db: sqlite3.Connection, secret: str) -> StoredServedFe
 
 
 def serve_feed(db: sqlite3.Connection, secret: str, filter_json: str, *, now: int) -> StoredServedFeed:
-    """Serve a feed under an address with a secret. A filter that is served already keeps its address."""
+    """Store a feed to be served under an address that contains `secret`.
+
+    If a feed with the same filter is served already, return that feed, which keeps its address.
+    """
     row = db.execute(f"SELECT {_COLUMNS} FROM served_feed WHERE choice = ?", (filter_json,)).fetchone()  # noqa: S608
     if row is None:
         row = db.execute(

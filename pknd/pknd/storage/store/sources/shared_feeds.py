@@ -1,8 +1,10 @@
 """Feeds and entries that come from the user's other devices (SPEC, Devices, Feeds).
 
-Two devices that are not connected each make an item of the same entry. Each then shows the item that it had
-first, and the duplicate (in table `feed_twin`) expires unseen. Deleting it could destroy a comment that has
-not arrived yet.
+While two devices are not connected, each makes its own item from the same feed entry. After they sync, each
+device shows the item that it had first. The other item is a duplicate, is listed in table `feed_twin`, and
+expires unseen.
+
+The duplicate is not deleted, since that could destroy a comment on it that has not arrived yet.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from pknd.storage.store.sources.feeds import (
 
 
 def follow_feed(db: sqlite3.Connection, feed: StoredFeed) -> StoredFeed:
-    """Store a new feed, and link it to those of its entries that are stored already."""
+    """Store a new feed, and assign to it the entries that have already arrived from other devices."""
     feed = replace(feed, first_url=feed.first_url or feed.url)
     feed = replace(feed, number=add_feed(db, feed))
     query = "SELECT rowid, block FROM record WHERE feed_url IN (?, ?) ORDER BY time"
@@ -41,7 +43,7 @@ def follow_feed(db: sqlite3.Connection, feed: StoredFeed) -> StoredFeed:
 
 
 def adopt_feed_entry(db: sqlite3.Connection, record: Record) -> None:
-    """File a received version under its feed, if it is an entry."""
+    """Assign a received version to its feed, if the version is a feed entry."""
     if (record.kind, record.audience) != ("bookmark", "private") or record.author != OWNER.get(db):
         return
     item = record.item_id
@@ -87,13 +89,20 @@ def adopt_feed_entry(db: sqlite3.Connection, record: Record) -> None:
 
 
 def touched_duplicates(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
-    """List the (duplicate, shown item) pairs whose duplicate the user edited, remarked on or deleted."""
+    """List the hidden duplicates of feed entries that the user has edited, remarked on or deleted.
+
+    Each is returned as a pair with the item that is shown in its place.
+    """
     query = f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED_BY_USER.format('twin')}"  # noqa: S608
     return db.execute(query).fetchall()
 
 
 def prefer_touched_duplicates(db: sqlite3.Connection) -> None:
-    """Show the duplicate that the user has worked on in place of its twin, or both if both were worked on."""
+    """Show each hidden duplicate of a feed entry that the user has edited, remarked on or deleted.
+
+    The item that was shown so far becomes the hidden duplicate. If the user has worked on both items, both
+    are shown.
+    """
     for pair in touched_duplicates(db):
         db.execute("DELETE FROM feed_twin WHERE twin = ?", pair[:1])
         if not db.execute(f"SELECT {IS_TOUCHED_BY_USER.format('?')}", pair[1:]).fetchone()[0]:

@@ -27,16 +27,15 @@ _COLUMNS = "path, digest, item, record, content, names"
 
 @value_class
 class SourceFile:
-    """A file on disk, as it was when it was read.
-
-    `digest` covers content and metadata. `content` is a digest of the content alone. It is empty if there is
-    no content, and None until it is computed. `names` are aliases and titles for links.
-    """
+    """A file on disk, as it was when it was read."""
 
     path: Path
     digest: bytes
+    """A digest of the file's content and metadata."""
     content: bytes | None = None
+    """A digest of the content alone. It is empty if there is no content, and None until it is computed."""
     names: tuple[str, ...] = ()
+    """The aliases and titles by which links may refer to the file."""
 
 
 @value_class
@@ -138,7 +137,7 @@ def paths_of(db: sqlite3.Connection, items: Collection[Cid]) -> dict[Cid, list[P
 
 
 def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
-    """Store sources, and clear the marks of their earlier retraction."""
+    """Store source files. If a file was marked as retracted, clear that mark."""
     if was_any_retracted(db):
         for source in sources:
             for mark in _mark_settings(source.file):
@@ -181,7 +180,10 @@ def relocate_sources(db: sqlite3.Connection, moved: Sequence[tuple[Source, Path]
 
 
 def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
-    """Replace a retracted item's sources with marks that keep its files out of imports."""
+    """Delete the rows of a retracted item's source files, and mark the files as retracted.
+
+    The marks are hashes, which keep the files out of later imports.
+    """
     sources = _select_sources(db, "item = ?", item)
     for source in sources:
         marks = _mark_settings(source.file)
@@ -199,7 +201,10 @@ def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
 
 
 def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
-    """Mark files that may have been retracted, so that an edit or a new name does not end the doubt."""
+    """Mark files whose items may have been retracted.
+
+    Both path and content are marked, so a file is still recognised after an edit or a renaming.
+    """
     for file in files:
         for mark in _mark_settings(file, DOUBTED_SOURCE):
             mark.put(db, b"")
@@ -211,7 +216,11 @@ def is_maybe_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
 
 
 def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
-    """List the retracted items that had this path. Their digests are known only if the file is unchanged."""
+    """List the retracted items that were published from the path of `file`.
+
+    The results have the file's digests only if the file is unchanged since the retraction. If it has changed,
+    their digests are empty.
+    """
     path_mark, digest_mark = _mark_settings(file)[:2]
     if path_mark.get(db) is None:
         return []
@@ -269,7 +278,10 @@ def _encode_names(names: Sequence[str]) -> str | None:
 
 
 def _mark_settings(file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE) -> list[Setting[bytes]]:
-    """Return the settings that mark a file, keyed by hashes of its path, digest and content."""
+    """Return the settings that mark a file as retracted, or as whatever `family` stands for.
+
+    Their keys are hashes of the file's path, of its digest and of its content, in this order.
+    """
 
     def mark(kind: bytes, data: bytes) -> Setting[bytes]:
         return family.of(blake2b(data, digest_size=_MARK_BYTES, person=kind).digest())

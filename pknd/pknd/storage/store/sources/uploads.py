@@ -1,4 +1,4 @@
-"""Queries for uploaded files, whose paths exist only while they are imported."""
+"""Queries for uploaded files. Such a file has a path on disk only while it is being imported."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from pknd.storage.store.sources.source_files import source_paths_below
 
 
 def withdrawn_items_outside(db: sqlite3.Connection, audience: str) -> set[tuple[str, str]]:
-    """Return the (file name, title) of the items outside `audience` that earlier readers have lost."""
+    """Return (file name, title) for the items that lost readers in an audience change.
+
+    Items whose present audience is `audience` are left out.
+    """
     rows = db.execute(
         "SELECT DISTINCT old, item_state.name, item_state.title FROM moved"
         " CROSS JOIN record ON record.rowid = moved.record CROSS JOIN item_state USING (item)"
@@ -22,9 +25,9 @@ def withdrawn_items_outside(db: sqlite3.Connection, audience: str) -> set[tuple[
 
 
 def file_names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
-    """Return the file names of an audience's items, or of all audiences if None.
+    """Return the file names of the items that have this audience. None selects every audience.
 
-    Nothing else is left of an upload's paths.
+    Public items are never included. The file name is all that remains of an uploaded file's path.
     """
     rows = db.execute(
         "SELECT item_state.name FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
@@ -35,6 +38,9 @@ def file_names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
 
 
 def forget_uploaded(db: sqlite3.Connection, folder: Path) -> None:
-    """Forget the files below a folder. Their items stay, also as those of the last import."""
+    """Forget the paths of the uploaded files below a folder.
+
+    The files' items stay, and still count as the items of the last import.
+    """
     db.executemany("DELETE FROM source WHERE path = ?", [(path,) for path in source_paths_below(db, folder)])
     db.execute("UPDATE import_run SET paths = '[]' WHERE instr(paths, ?)", (folder.name,))

@@ -39,7 +39,7 @@ def saved_page(db: sqlite3.Connection, record: Record) -> SavedPage | None:
 
 
 def page_of_version(db: sqlite3.Connection, record: Record) -> SavedPage | None:
-    """Read the web page from the hidden records of exactly this version of a bookmark."""
+    """Read the web page that exactly this version of a bookmark has saved in private `hidden` records."""
     return decode_saved_page(
         hidden_record.record.extra for hidden_record in hidden_records(db, record.item_id, record.id)
     )
@@ -67,10 +67,13 @@ def count_missing_pages(db: sqlite3.Connection, me: bytes, device: bytes) -> int
 
 
 def web_page_stems(db: sqlite3.Connection, record: Record) -> Sketch | None:
-    """Return the stems by which search finds a bookmark's web page.
+    """Return the word stems by which search finds a bookmark's web page.
 
-    They come from the saved text. Without it, the sketch in the record is used if the author is within the
-    horizon or in a circle, and is not doubted.
+    The stems come from the page's saved text. If no text is saved, they come from the sketch (a compact word
+    list) in the record.
+
+    The sketch is used only if the author is within the trust horizon, or the bookmark is in a circle. It is
+    not used if one of the author's sketches has proved false.
     """
     if not has_page(record):
         return None
@@ -82,13 +85,16 @@ def web_page_stems(db: sqlite3.Connection, record: Record) -> Sketch | None:
 
 
 def reindex_web_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
-    """Queue the bookmarks of authors who entered or left the horizon for the background indexer."""
+    """Queue the bookmarks of `authors` for the background indexer.
+
+    Call this for the authors who have entered or left the trust horizon.
+    """
     for author in authors:
         _reindex(db, "kind = 'bookmark' AND author = ?", author)
 
 
 def on_page_part_stored(db: sqlite3.Connection, hidden: Record) -> None:
-    """Index a bookmark again when a part of its saved web page arrives after it."""
+    """Index a bookmark again when a part of its saved web page arrives later than the bookmark."""
     if PAGE_FIELD in hidden.extra and hidden.author == OWNER.get(db):
         _reindex(db, "item = ?", hidden.item_id)
 

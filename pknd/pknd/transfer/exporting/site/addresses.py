@@ -12,9 +12,15 @@ from pkn_protocol.records.ids import Cid
 from pknd.transfer.exporting.layout import ExportedItem
 
 SEARCH_INDEX_FILE = "search-index.js"
-"""Name of a file that every site has. It tells a site's folder from that of another export."""
+"""Name of the search index, a file that every exported site has.
+
+Its presence shows that a folder holds a site, and not another kind of export.
+"""
 _MAX_SLUG_CHARS = 56
-"""At four bytes a character, a slug with a number and an extension still fits in a file name."""
+"""Limit on the characters of a slug.
+
+Even at four bytes a character, a slug with a number and an extension fits in a file name.
+"""
 _DISPLAYED_MEDIA_TYPES = ("image/", "audio/", "video/", "application/pdf")
 
 
@@ -41,7 +47,10 @@ class SlugAllocator:
 
 
 def assign_page_paths(items: Iterable[ExportedItem], previous_paths: Mapping[Cid, str]) -> None:
-    """Set the path of each item's web page. It stays when the title changes, since others link to it."""
+    """Set the path of each item's web page.
+
+    A page keeps its previous path when its title changes, since other sites may link to the page.
+    """
     slugs = SlugAllocator()
     for exported in sorted(
         items, key=lambda exported: (exported.item not in previous_paths, exported.time, exported.item)
@@ -53,7 +62,10 @@ def assign_page_paths(items: Iterable[ExportedItem], previous_paths: Mapping[Cid
 
 
 def content_file_path(exported: ExportedItem, *, is_own: bool) -> str:
-    """Return the site's path for an item's content, with an extension that no server or browser runs."""
+    """Return the path of an item's content within the site.
+
+    The file gets an extension that makes no server or browser execute it.
+    """
     is_displayable = exported.media_type.startswith(_DISPLAYED_MEDIA_TYPES) and (
         is_own or "xml" not in exported.media_type.lower()
     )

@@ -25,7 +25,10 @@ class Chapter:
 def build_table_of_contents(
     db: sqlite3.Connection, owners: Mapping[AuthorId, str], pages: Mapping[Cid, Chapter], *, now: int
 ) -> list[Chapter]:
-    """Arrange a site's pages in chapters. Return [] if they have neither titled folders nor an order."""
+    """Arrange a site's pages in chapters.
+
+    Return [] if no page is in a folder with a title, and the pages have not been put into an order.
+    """
     is_arranged = False
 
     def chapters_below(tree: TreeReader, folder: str) -> Iterator[Chapter]:

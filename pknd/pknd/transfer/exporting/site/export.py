@@ -62,13 +62,17 @@ _SVG = "image/svg+xml"
 _MAX_INLINE_SVG_BYTES = 8 * 1024 * 1024
 """The limit for all SVG drawings that are inlined in one web page."""
 _RENDER_TIMEOUT_S = 30.0
-"""Longer than in the web interface, since a site gets no second chance to render a text."""
+"""Time limit for rendering one text.
+
+The limit is longer than in the web interface, since a static site gets no second chance to render a text.
+"""
 
 
 class SiteExport:
     """One export of a static site.
 
-    It replaces all that the previous export wrote, so an item that is not selected leaves the site.
+    Each export replaces all files of the previous one. So an item that is no longer selected disappears from
+    the site.
     """
 
     def __init__(
@@ -91,7 +95,7 @@ class SiteExport:
         """Write the site. Yield progress, and then the summary.
 
         Raises:
-            DomainError: the folder cannot be used, or a filter names nothing.
+            DomainError: the output folder cannot be used, or a filter of the request names something unknown.
         """
         if self._request.circle is not None or self._request.sections:
             raise DomainError(
@@ -180,11 +184,15 @@ class SiteExport:
         )
 
     def _is_listed(self, cid: Cid) -> bool:
-        """Tell whether an item appears in the site's lists. A picture that a text shows does not."""
+        """Tell whether an item appears in the site's lists. Pictures that a text embeds are not listed."""
         return not (cid in self._backlinks and self._items[cid][0].media_type.startswith("image/"))
 
     async def _write_or_read_content(self, cid: Cid, folder: ExportFolder) -> str:
-        """Return an item's text, or write its content as a file of the site and return ""."""
+        """Return the text of an item, to be shown on its web page.
+
+        Content that is not text, or is too large to show, is written as a separate file of the site instead.
+        The result is then an empty string.
+        """
         (exported, item), entry = self._items[cid], self._entries[cid]
         if item.payload is None:
             return ""
@@ -308,7 +316,10 @@ class SiteExport:
         return sanitize_html(links.rewrite_html(html), link_url, content_url)
 
     def _inline_svg(self, item: Item) -> str | None:
-        """Inline another person's drawing. As a file of the site it could run scripts."""
+        """Return another person's SVG drawing as a `data:` URL, or None if it cannot be read.
+
+        Served as a file of the site, the drawing could run scripts.
+        """
         try:
             data = b"" if item.payload is None else b"".join(read_chunks(self._env.store, item.payload))
         except (LookupError, BadManifest, BadChunk, OriginalChanged):

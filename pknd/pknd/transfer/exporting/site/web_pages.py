@@ -31,18 +31,20 @@ class Attachment:
 
 @dataclass(slots=True)
 class SiteEntry:
-    """An item as the site shows it. `date` is in ms since 1970. `words` has each word of its text once."""
+    """An item as the site shows it."""
 
     path: str
     title: str
     author: str
     date: int
+    """The item's date, in ms since 1970."""
     excerpt: str
     tags: Sequence[str]
     lang: str | None
     url: str | None
     file: Attachment | None
     words: str = ""
+    """The distinct words of the item's text, for the site's search index."""
 
 
 class SiteRenderer:

@@ -1,4 +1,7 @@
-"""Import of Confluence's XML and CSV exports, which also have restricted pages, drafts and trash."""
+"""Import of Confluence's XML and CSV exports.
+
+Both are dumps of its database, so they also contain restricted pages, drafts and the trash.
+"""
 
 from __future__ import annotations
 
@@ -89,7 +92,10 @@ _PRIVACY_REASONS = {
 _INTERNAL_FILES = re.compile(
     r"(?:exportDescriptor\.properties|AO_\w+\.csv)(?:\.gz)?|(?:plugin-data|config|attachments|whiteboards)/.*"
 )
-"""Regex for Confluence's internal files. Any other file that belongs to no page is reported."""
+"""Regex for Confluence's internal files, which are skipped silently.
+
+Any other file that belongs to no page is reported to the user.
+"""
 _TABLE_FILE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
 _TAG = re.compile(r"</?\w[^<>]*>")
 _LINK_TARGET = re.compile(r'(?:href|ri:filename)="([^"]*)"')
@@ -156,7 +162,10 @@ def _find_xml_dump(archive: ZipFile, name: str) -> ZipInfo:
 
 
 class _Site:
-    """Confluence pages built from the objects of a dump, sorted by their position among siblings."""
+    """The pages of a Confluence wiki, built from the objects in its database dump.
+
+    Pages with the same parent are in Confluence's order.
+    """
 
     def __init__(self, entities: EntityIndex, out: ConversionOutput) -> None:
         self._entities = entities
@@ -272,9 +281,10 @@ class _Site:
             yield page
 
     def _find_restricted_ids(self) -> Iterator[str]:
-        """Yield the ids of the pages, attachments and comments that have a view restriction.
+        """Yield the ids of the pages, attachments and comments that not everybody may view.
 
-        An object whose permission set is missing from the export also counts as restricted.
+        If one of them refers to a set of permissions that is missing from the export, it counts as restricted
+        too.
         """
         by_class = self._entities.by_class
         rules = by_class["ContentPermissionSet"]
@@ -352,9 +362,10 @@ class _Site:
         }
 
     def add_attachments(self, entries: list[ZipInfo], top: str) -> None:
-        """Add each attachment to its Confluence page. `entries` are the files in the export's zip.
+        """Add each attachment to its Confluence page.
 
-        `top` is the dump's folder in it. Of several versions of an attachment, the current one is used.
+        `entries` are the files in the export's zip. `top` is the folder within the zip that holds the dump.
+        If an attachment has several versions, the current one is used.
         """
         files = defaultdict[str, dict[int, ZipInfo]](dict)
         for entry in entries:

@@ -12,7 +12,10 @@ UNSUPPORTED_MACROS = OmissionKind(
 )
 PICTURE_SUFFIXES = (".png", ".jpg", ".jpeg", ".jfif", ".gif", ".webp", ".svg", ".bmp", ".avif")
 CALLOUTS = {"info": "info", "information": "info", "tip": "tip", "note": "caution", "warning": "warning"}
-"""pkn's callout type for each Confluence macro. Confluence's "note" is yellow, so it maps to "caution"."""
+"""The type of callout (highlighted box) in pkn, by the name of the Confluence macro.
+
+Confluence shows a "note" in yellow, so that macro becomes a "caution".
+"""
 _EMOTICONS = {
     "smile": "🙂",
     "sad": "🙁",

@@ -65,8 +65,9 @@ _PROPERTIES_BY_CLASS = {
     "InternalUser": ("name", "displayName"),
 }
 _MAX_OBJECTS = 1_000_000
+"""Maximum number of objects that are kept in memory."""
 _MAX_CHARS = 128 * 1024 * 1024
-"""Maximum number of objects in memory, and total size of their properties. Page bodies are kept on disk."""
+"""Maximum total length of the objects' properties in memory. The texts of pages are kept on disk instead."""
 
 
 class EntityIndex:
@@ -86,7 +87,10 @@ class EntityIndex:
         self._object_count = self._char_count = 0
 
     def read_xml(self, file: IO[bytes]) -> Generator[int, None, None]:
-        """Add the objects in `entities.xml` to the index. Yield 0 after each, so the caller can pause."""
+        """Add the objects in `entities.xml` to the index.
+
+        Yield 0 after each object, so that the caller can pause.
+        """
         for element in stream_xml_elements(file, self._out.name, "object"):
             kind = element.get("class") if element.get("class") in _PROPERTIES_BY_CLASS else OTHER_CLASS
             if kind != OTHER_CLASS or element.find("property[@name='parent']/id") is not None:
@@ -94,9 +98,10 @@ class EntityIndex:
             yield 0
 
     def read_body(self, object_id: str, fields: Fields) -> tuple[str, bool]:
-        """Return the text of the page or comment with the id `object_id` and the properties `fields`.
+        """Return the text of a page or comment, and whether the text is in Confluence's old wiki markup.
 
-        Also return True if the text is in Confluence's old wiki markup instead of XHTML.
+        Newer texts are in XHTML. `object_id` is the id of the page or comment, and `fields` are its
+        properties.
         """
         body_ids = (
             body_id for body_id in fields.get("bodyContents", "").split() if body_id in self._body_spans

@@ -134,9 +134,9 @@ class _HtmlExportReader:
         return pages
 
     def base_urls(self) -> list[str]:
-        """Return the URL at which the Confluence wiki ran, as a list of one, or [] if it is unknown.
+        """Return a list with the old Confluence wiki's URL, or an empty list if the URL is unknown.
 
-        The URL is the most frequent `data-base-url` attribute in the exported pages.
+        The URL is taken from the most frequent `data-base-url` attribute in the exported pages.
         """
         return [address for address, _ in self._base_url_counts.most_common(1)]
 
@@ -233,7 +233,7 @@ def _extract_body(root: Element, page: ConfluencePage, omissions: Omissions) -> 
 
 
 def _simplify_macro(element: Element, omissions: Omissions) -> None:
-    """Simplify the HTML that a Confluence macro rendered to plain HTML, in place."""
+    """Turn the HTML output of a Confluence macro into plain HTML, in place."""
     classes = set((element.get("class") or "").split())
     macro = element.get("data-macro-name") or next(
         (_DYNAMIC_MACROS[css_class] for css_class in classes & _DYNAMIC_MACROS.keys()), ""

@@ -1,4 +1,7 @@
-"""Resolution of Confluence links to exported pages and attachments, for the URL forms of all its versions."""
+"""Resolution of Confluence links to exported pages and attachments.
+
+The URL forms of all versions of Confluence are supported.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ _DOWNLOAD_URL = re.compile(r"/download/(?:attachments|thumbnails)/(\d+)/([^/]+)$
 
 
 def normalise_name(name: str) -> str:
-    """Reduce a heading or anchor name to lower-case letters and digits, so Confluence's variants match."""
+    """Reduce the name of a heading or anchor to lower-case letters and digits.
+
+    Confluence spells one name in several ways, and all of them give the same result.
+    """
     return re.sub(r"[\W_]", "", re.sub(r"\\u[0-9a-f]{4}", "", name.casefold()))
 
 
@@ -100,7 +106,7 @@ class LinkTargets:
         return page if isinstance(page, ConfluencePage) and f"/spaces/{page.space}/" in href else None
 
     def guess_wiki_host(self, href: str) -> str:
-        """Return the host name of a link that, ignoring its host, points at an exported page. Else return "".
+        """Return a link's host name if the link's path and query identify an exported page. Else "".
 
         Such a host is probably an address of the old wiki.
         """

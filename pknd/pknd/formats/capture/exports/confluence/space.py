@@ -20,11 +20,15 @@ MAX_PAGES = 100_000
 MAX_TITLE_CHARS = 255
 """Maximum length of a page title, the same as in Confluence."""
 _MAX_FOLDER_CHARS = 60
-"""Maximum length of a folder name. It can be short, since pkn shows the full title of its index page."""
-_MAX_PATH_BYTES, _MAX_LEVELS = 600, 24
-"""Maximum length and depth of a folder path, which leave room for the `--folder` prefix in a record.
+"""Maximum length of a folder name.
 
-Pages nested more deeply go into the same folder as their parent page.
+Shortening a name loses nothing, since pkn labels a folder with the full title of the folder's index page.
+"""
+_MAX_PATH_BYTES, _MAX_LEVELS = 600, 24
+"""Maximum length and maximum depth of a folder path.
+
+Both are below pkn's own limits, to leave room for a prefix that the user adds with `--folder`. A page that is
+nested more deeply goes into the same folder as its parent page.
 """
 _RESERVED_NAMES = ("readme", "index", "_index", "home", "summary", "_sidebar", "_footer")
 """File names with a special meaning, such as a folder's index page. Ordinary pages must not get them."""
@@ -41,10 +45,7 @@ class Attachment:
 
 @dataclass(slots=True, eq=False)
 class ConfluencePage:
-    """Confluence page or blog post.
-
-    `private_reason` says why the imported page must stay private, such as being a draft. It is "" otherwise.
-    """
+    """Confluence page or blog post."""
 
     id: str
     space: str
@@ -53,6 +54,7 @@ class ConfluencePage:
     section: tuple[str, ...] = ()  # Folders above a page without a parent, such as "Blog".
     is_home: bool = False
     private_reason: str = ""
+    """Why the imported page must stay private, such as having been a draft. It is "" for other pages."""
     created: int | None = None
     labels: list[str] = field(default_factory=list)
     attachments: list[Attachment] = field(default_factory=list)
@@ -120,7 +122,10 @@ def _avoid_reserved_name(name: str) -> str:
 
 
 def _break_cycles(pages: list[ConfluencePage]) -> None:
-    """Break each parent cycle in a damaged export by making one of its pages a top-level page."""
+    """Break any cycle of parent links, which a damaged export may have.
+
+    One page of each cycle becomes a top-level page.
+    """
     visited_in = defaultdict[ConfluencePage, int](int)
     for walk, page in enumerate(pages, 1):
         ancestor: ConfluencePage | None = page

@@ -49,14 +49,23 @@ _FORMULA_MACROS = ("mathinline", "mathblock", "latex")
 _NON_CONTENT_TAGS = re.compile(
     r"ac-(?:(?:default-|adf-)?parameter|adf-(?:attribute|fallback)|placeholder|task-(?:id|uuid|status))"
 )
-"""Regex for the tags that hold settings, or a second copy of the content."""
+"""Regex for the tags whose text readers never see: settings, and second copies of the content."""
 _PANEL_CALLOUTS = {**CALLOUTS, "note": "note", "success": "tip", "error": "warning"}
 _MAX_LISTED_PAGES = 500
-"""Maximum number of child pages that macros list on one page. A record holds about that many links."""
+"""Maximum number of child pages that macros may list on one page.
+
+A page in pkn can store about that many links.
+"""
 _TEXT_PARAMETERS = ("", "title", "text", "label", "name", "key", "body", "jqlQuery", "url")
-"""Names of the macro parameters with visible text, which is kept when a macro is unsupported."""
+"""Names of the macro parameters that hold visible text.
+
+This text is kept even if the macro is unsupported.
+"""
 _DIAGRAM_PARAMETERS = ("diagramname", "name", "filename")
-"""Parameters that name a diagram's file in draw.io, Gliffy and Mermaid. Its picture's name adds a suffix."""
+"""Macro parameters in which draw.io, Gliffy and Mermaid give the file name of a diagram.
+
+The attached picture of the diagram has this name plus a suffix such as `.png`.
+"""
 
 
 def parse_storage_format(source: str) -> Element:
@@ -102,9 +111,10 @@ class StorageConverter:
         self._omissions.add_lost_words(self._page.title, lost_words(expected, displayed_text(body)))
 
     def _resolve_target(self, element: Element) -> tuple[str, str]:
-        """Return the URL and display name of the page, file or user that a Confluence link or picture names.
+        """Return (URL, display name) for the target of a Confluence link or picture.
 
-        Confluence puts this target in a child element, such as `ri-page` or `ri-attachment`.
+        The target is a page, a file or a user. Confluence puts it in a child element, such as `ri-page` or
+        `ri-attachment`.
         """
         resource = next((child for child in element.iterchildren("*") if child.tag.startswith("ri-")), None)
         if resource is None:
@@ -213,7 +223,10 @@ class StorageConverter:
             element.append(rewrite_element(rich_body, "span"))
 
     def _convert_diagram(self, element: Element, parameters: Mapping[str, Element]) -> bool:
-        """Replace a macro by the attached picture that its parameters name. Return False for none."""
+        """Replace a diagram macro by the attached picture of the diagram.
+
+        The picture's name is taken from the macro's `parameters`. Return False if no such picture exists.
+        """
         values = {
             normalise_name(key): self._resolve_target(parameter)[1] or element_text(parameter)
             for key, parameter in parameters.items()
@@ -239,9 +252,10 @@ class StorageConverter:
         return True
 
     def _convert_extension(self, element: Element) -> None:
-        """Convert an `ac-adf-extension`, such as a panel or diagram made in Confluence Cloud, to plain HTML.
+        """Convert an `ac-adf-extension`, such as a panel or diagram of Confluence Cloud, to plain HTML.
 
-        Such an element has its content twice, in the editor's format and as fallback HTML. One copy is kept.
+        Such an element has its content twice: in the format of Confluence's editor, and as fallback HTML.
+        Only one copy is kept.
         """
         node = element.find("ac-adf-node")
         fallback = element.find("ac-adf-fallback")
@@ -330,7 +344,10 @@ def fill_table_of_contents(body: Element) -> None:
 
 
 def _has_text_or_links(parameters: Mapping[str, Element]) -> bool:
-    """Tell whether a macro has words or links beside its picture, as a banner or a button does."""
+    """Tell whether a macro's parameters have text or links, and not only the name of a picture.
+
+    Banners and buttons are such macros.
+    """
     texts = (
         element_text(parameters[key])
         for key in _TEXT_PARAMETERS

@@ -1,6 +1,7 @@
 """Reading of Confluence Cloud's CSV export into the same objects that an XML export has.
 
-Atlassian does not document the tables. Pages stay private wherever the meaning of a restriction is in doubt.
+Atlassian does not document the tables. So if the meaning of an access restriction is in doubt, the pages stay
+private.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ _PROPERTY_BY_COLUMN = {
     "propertyname": "name",
     "stringval": "stringValue",
 }
-"""Name in the XML export for each column that is called differently there."""
+"""Property name in the XML export, by CSV column name. Only names that differ are listed."""
 _PLAIN_TABLES = (
     ("spaces", "Space", ("spaceid", "spacekey")),
     ("label", "Label", ("labelid",)),
@@ -56,17 +57,23 @@ _PLAIN_TABLES = (
     ("content_perm_set", "ContentPermissionSet", ("id", "cont_perm_type", "content_id")),
     ("content_perm", "ContentPermission", ()),
 )
-"""Tables with one object per row, as (name, class, required columns). The first column has the id."""
+"""Tables in which each row is one object, as (table name, object class, required columns).
+
+The first required column has the object's id.
+"""
 _RESTRICTION_TABLES = ("content_perm_set", "content_permissions")
 _ALL_USERS = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
 _MAX_ROWS = 10_000_000
-"""Maximum number of rows in a table. Each earlier version of a page has one."""
+"""Maximum number of rows in a table. It is high because each earlier version of a page has its own row."""
 _MAX_COMMAS = 2_000_000
 """Maximum number of commas in a row, which bounds the memory for its cells."""
 
 
 class TableReader:
-    """Reader of the CSV tables that lie beside `content.csv` in an archive. It adds them to `entities`."""
+    """Reader that adds the rows of a Confluence export's CSV tables to the index `entities`.
+
+    It reads the tables that lie in the same folder of the archive as `content.csv`.
+    """
 
     def __init__(self, archive: ZipFile, files: Sequence[ZipInfo], entities: EntityIndex, name: str) -> None:
         self._archive = archive
@@ -85,7 +92,7 @@ class TableReader:
         self._row_chars = self._row_commas = 0
 
     def read(self) -> Generator[int, None, None]:
-        """Add the objects of all tables to the entities.
+        """Add the objects in all tables to the entity index.
 
         Raises:
             CaptureError: a table is damaged or too large.
@@ -126,7 +133,10 @@ class TableReader:
             yield 0
 
     def _are_restrictions_understood(self) -> bool:
-        """Tell whether every restriction names its page, and no unknown table holds restrictions."""
+        """Tell whether the export shows for certain which pages have access restrictions.
+
+        Every restriction must name its page, and no unknown table may hold restrictions.
+        """
         rules, grants = (
             self._entities.by_class[kind] for kind in ("ContentPermissionSet", "ContentPermission")
         )
@@ -140,7 +150,10 @@ class TableReader:
         )
 
     def _read_grants(self) -> Iterator[int]:
-        """Read the newer table of restrictions. A page in it is restricted, unless a row admits everybody."""
+        """Read the table `content_permissions`, in which newer exports list access restrictions.
+
+        A page listed in this table is restricted, unless one of its rows lets everybody view the page.
+        """
         for row in self._read_rows("content_permissions", "content_id"):
             is_open = (
                 row.get("principal_type", "").upper() == "ACCESS_CLASS"

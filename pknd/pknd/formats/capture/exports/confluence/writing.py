@@ -101,7 +101,8 @@ class PageWriter:
     def _rewrite_link(self, element: Element, page: ConfluencePage) -> ConfluencePage | Attachment | None:
         """Rewrite a Confluence link or picture in `page` to point at the file written for its target.
 
-        Return the target, or None if it is not in the export, or is private while `page` is not.
+        Return the target. Return None if the target is not in the export, or if the target is private and
+        `page` is not.
         """
         attribute = "src" if element.tag == "img" else "href"
         if not (link := (element.get(attribute) or "").strip()):
@@ -137,10 +138,10 @@ class PageWriter:
         return target
 
     def _handle_unresolved_link(self, element: Element, attribute: str, link: str) -> None:
-        """Keep, complete or remove a link or picture whose target is not in the Confluence export.
+        """Handle a link or picture whose target is not in the Confluence export.
 
-        A full URL stays. A link such as `/display/X` gets the old wiki's address, if that is known.
-        Other links, and missing files, become plain text and are reported to the user.
+        A full URL stays as it is. A link such as `/display/X` is prefixed with the old wiki's address, if
+        that is known. Other links, and missing files, become plain text and are reported to the user.
         """
         omissions = self._out.omissions
         name = element.get("alt") or element_text(element)
