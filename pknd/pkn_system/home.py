@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pkn_system import system
 
-_STORE_PYTHON_HOME_GLOB = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/pkn"
+_MICROSOFT_STORE_HOME_GLOB = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/pkn"
 
 TRACE_FILE_NAME = "pknd.trace"
 """Name of the file in the home folder that exists while the daemon runs.
@@ -73,7 +73,7 @@ def _data_folder() -> str:
 
     folder = Path(user_data_dir("pkn", appauthor=False))
     # Another Python would not see the home that the Microsoft Store's has made.
-    store_homes = () if folder.exists() else sorted(folder.parent.glob(_STORE_PYTHON_HOME_GLOB))
+    store_homes = () if folder.exists() else sorted(folder.parent.glob(_MICROSOFT_STORE_HOME_GLOB))
     return str(store_homes[-1] if store_homes else folder)
 
 

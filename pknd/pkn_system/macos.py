@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 _PATH_BYTES = 1024
 """Size of the buffer that `fcntl` fills with a path for F_GETPATH. macOS calls this size MAXPATHLEN."""
-_DATALESS = 0x40000000
+_SF_DATALESS = 0x40000000
 """The file flag SF_DATALESS: the content is only in the cloud, and reading the file would download it."""
 _REMOTE_TYPE_PREFIXES = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
 """Prefixes of the file system types that other machines write to."""
@@ -82,7 +82,7 @@ class MacOS(Posix):
 
     def entry_mark(self, entry: os.DirEntry[str]) -> EntryMark | None:
         with suppress(OSError):
-            if entry.is_file(follow_symlinks=False) and entry.stat().st_flags & _DATALESS:
+            if entry.is_file(follow_symlinks=False) and entry.stat().st_flags & _SF_DATALESS:
                 return "cloud"
         return super().entry_mark(entry)
 

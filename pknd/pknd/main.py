@@ -229,13 +229,13 @@ def argument_parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--name", help="the name that others see; `pkn up` or the browser can ask for it later"
     )
-    first_step = parser.add_mutually_exclusive_group()
-    first_step.add_argument(
+    setup_options = parser.add_mutually_exclusive_group()
+    setup_options.add_argument(
         "--join",
         action="store_true",
         help="read an invitation of your other machine from standard input first",
     )
-    first_step.add_argument(
+    setup_options.add_argument(
         "--recover", action="store_true", help="read your 24 recovery words from standard input first"
     )
     parser.add_argument("--new-key", action="store_true", help="as --recover, and replace the device key")
@@ -248,7 +248,10 @@ def argument_parser() -> argparse.ArgumentParser:
     parser.add_argument("--web", action="store_true", help="serve the web interface")
     parser.add_argument("--log-level", choices=[level.value for level in LogLevel], help="default info")
     parser.add_argument(
-        "--log-format", choices=[form.value for form in LogFormat], default="logfmt", help="default logfmt"
+        "--log-format",
+        choices=[log_format.value for log_format in LogFormat],
+        default="logfmt",
+        help="default logfmt",
     )
     parser.add_argument(
         "--background", action="store_true", help="log into the home's pknd.log, and outlive the terminal"

@@ -23,8 +23,8 @@ class FileFormat(NamedTuple):
 
 
 PDF = "application/pdf"
-_ZIP = rb"PK\x03\x04"
-_ZIP_OR_LOCKED = _ZIP + rb"|\xd0\xcf\x11\xe0"
+_ZIP_MAGIC = rb"PK\x03\x04"
+_ZIP_OR_LOCKED = _ZIP_MAGIC + rb"|\xd0\xcf\x11\xe0"
 """The pattern of the first bytes of an Office file: a zip archive, or the container of an encrypted file."""
 _OFFICE_TYPE_PREFIX = "application/vnd.openxmlformats-officedocument."
 _OPEN_DOCUMENT_PREFIX = "application/vnd.oasis.opendocument."
@@ -56,10 +56,14 @@ DOCUMENTS = (
         _OFFICE_TYPE_PREFIX + "presentationml.presentation", (".pptx",), "slides:read_pptx", _ZIP_OR_LOCKED
     ),
     FileFormat(_OFFICE_TYPE_PREFIX + "spreadsheetml.sheet", (".xlsx",), "workbook:read_xlsx", _ZIP_OR_LOCKED),
-    FileFormat(_OPEN_DOCUMENT_PREFIX + "text", (".odt",), "open_document:read_open_document", _ZIP),
-    FileFormat(_OPEN_DOCUMENT_PREFIX + "presentation", (".odp",), "open_document:read_open_document", _ZIP),
-    FileFormat(_OPEN_DOCUMENT_PREFIX + "spreadsheet", (".ods",), "open_document:read_open_document", _ZIP),
-    FileFormat("application/epub+zip", (".epub",), "epub:read_epub", _ZIP),
+    FileFormat(_OPEN_DOCUMENT_PREFIX + "text", (".odt",), "open_document:read_open_document", _ZIP_MAGIC),
+    FileFormat(
+        _OPEN_DOCUMENT_PREFIX + "presentation", (".odp",), "open_document:read_open_document", _ZIP_MAGIC
+    ),
+    FileFormat(
+        _OPEN_DOCUMENT_PREFIX + "spreadsheet", (".ods",), "open_document:read_open_document", _ZIP_MAGIC
+    ),
+    FileFormat("application/epub+zip", (".epub",), "epub:read_epub", _ZIP_MAGIC),
     FileFormat("application/rtf", (".rtf",), "rtf:read_rtf", rb"\{\\rtf"),
     FileFormat("message/rfc822", (".eml",), "mail:read_mail", rb"From |[!-9;-~]+:"),
     FileFormat("application/x-ipynb+json", (".ipynb",), "notebook:read_notebook", rb"\{"),
@@ -117,7 +121,7 @@ def document_format(media_type: str, name: str | None) -> FileFormat | None:
     """
     by_type = DOCUMENT_BY_TYPE.get(media_type)
     by_name = DOCUMENT_BY_SUFFIX.get(suffix_of(name or ""))
-    if by_name is None or (by_type is not None and not by_type.begins.startswith(_ZIP)):
+    if by_name is None or (by_type is not None and not by_type.begins.startswith(_ZIP_MAGIC)):
         return by_type
     if media_type == "text/plain":
         return by_name if by_name.media_type in ONCE_PLAIN_TEXT else None

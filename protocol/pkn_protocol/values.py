@@ -48,10 +48,10 @@ def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hash
     if "__init__" not in own_names:
         # Python 3.14.1 cannot add slots to a class without one.
         cast("Any", cls).__init__ = lambda _: None
-    defined: Any = dataclasses.dataclass(
+    new_class: Any = dataclasses.dataclass(
         init=False, eq=False, repr=False, frozen=extends_dataclass, slots=slots
     )(cls)
-    comparison_key = _tuple_getter([attribute.name for attribute in fields(defined) if attribute.compare])
+    comparison_key = _tuple_getter([attribute.name for attribute in fields(new_class) if attribute.compare])
 
     def equal(self: object, other: object) -> object:
         return comparison_key(self) == comparison_key(other) if type(other) is type(self) else NotImplemented
@@ -59,21 +59,21 @@ def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hash
     def compute_hash(self: object) -> int:
         return hash(comparison_key(self))
 
-    methods: dict[str, object] = {"__init__": _LazyInit(defined, frozen=frozen), "__repr__": _format_repr}
+    methods: dict[str, object] = {"__init__": _LazyInit(new_class, frozen=frozen), "__repr__": _format_repr}
     if eq:
         methods |= {"__eq__": equal, "__hash__": compute_hash if hashable else None}
     if frozen:
-        methods |= _frozen_methods(defined)
+        methods |= _frozen_methods(new_class)
     for name, method in methods.items():
         if name not in own_names:
-            setattr(defined, name, method)
+            setattr(new_class, name, method)
     # Libraries read these options to learn what a dataclass can do.
-    options = defined.__dataclass_params__
+    options = new_class.__dataclass_params__
     options.init = True
     options.repr = True
     options.eq = eq
     options.frozen = frozen
-    return cast("type[T]", defined)
+    return cast("type[T]", new_class)
 
 
 def _frozen_methods(cls: Any) -> dict[str, object]:
@@ -108,13 +108,13 @@ class _LazyInit:
 
     def __get__(self, instance: object, owner: type | None = None) -> Any:
         cls = self._cls
-        body: dict[str, object] = {attribute.name: copy(attribute) for attribute in fields(cls)}
-        body["__annotations__"] = {attribute.name: attribute.type for attribute in fields(cls)}
+        class_namespace: dict[str, object] = {attribute.name: copy(attribute) for attribute in fields(cls)}
+        class_namespace["__annotations__"] = {attribute.name: attribute.type for attribute in fields(cls)}
         for name in ("__module__", "__qualname__", "__doc__", "__post_init__"):
             if hasattr(cls, name):
-                body[name] = getattr(cls, name)
+                class_namespace[name] = getattr(cls, name)
         define = dataclasses.dataclass(eq=False, repr=False, frozen=self._frozen, slots=True)
-        cls.__init__ = init = vars(define(type(cls.__name__, (), body)))["__init__"]
+        cls.__init__ = init = vars(define(type(cls.__name__, (), class_namespace)))["__init__"]
         return init.__get__(instance, owner)
 
 

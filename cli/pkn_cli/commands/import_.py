@@ -184,7 +184,7 @@ def import_paths(
         if plan.imported or plan.feeds or plan.moved or plan.continued:
             show_plan(app, plan, absolute_paths, pages=request.pages)
             _print_first_lines(app, [f"{short_path(file.path)}: {file.note}" for file in plan.notes])
-            _print_import_account(app, plan, pages=request.pages)
+            _print_import_report(app, plan, pages=request.pages)
             confirm_import(plan)
             yes = any(earlier_item.widened for earlier_item in plan.left)
     report_import(
@@ -321,7 +321,9 @@ def _audience_counts(summary: ImportSummary) -> str:
 def _offer_retraction(app: App, earlier_items: Sequence[LeftItem]) -> None:
     """Offer to retract items from earlier imports that have more readers than their files now allow."""
     items = tuple(
-        dict.fromkeys(earlier_item.id for earlier_item in earlier_items if _is_too_wide(earlier_item))
+        dict.fromkeys(
+            earlier_item.id for earlier_item in earlier_items if _has_too_many_readers(earlier_item)
+        )
     )
     if not items:
         return
@@ -363,7 +365,7 @@ def _describe_new_audience(earlier_item: LeftItem) -> str:
     )
 
 
-def _is_too_wide(earlier_item: LeftItem) -> bool:
+def _has_too_many_readers(earlier_item: LeftItem) -> bool:
     """Tell whether the item from a file's earlier import has readers that the file no longer allows."""
     if earlier_item.too_wide is None:
         # An older daemon does not say.
@@ -413,7 +415,7 @@ def report_import(
             _warn_of_location_data(app, summary)
             _print_first_lines(app, [*folder_lines(summary), *continued_lines(summary)], _MAX_CAUTION_LINES)
         print_file_notes(app, summary, should_ask=should_ask)
-        _print_import_account(app, summary, pages=pages)
+        _print_import_report(app, summary, pages=pages)
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
         if should_ask:
             _offer_retraction(app, summary.left)
@@ -464,7 +466,7 @@ def _print_moved_items(app: App, summary: ImportSummary) -> None:
         )
 
 
-def _print_import_account(app: App, summary: ImportSummary, *, pages: bool) -> None:
+def _print_import_report(app: App, summary: ImportSummary, *, pages: bool) -> None:
     from pkn_cli.output.import_report import import_report_lines
 
     for line in () if app.json else import_report_lines(summary.account, pages=pages):
@@ -532,7 +534,7 @@ def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb
     earlier_items = [
         earlier_item
         for earlier_item in summary.left
-        if not (earlier_item.moves or (should_ask and _is_too_wide(earlier_item)))
+        if not (earlier_item.moves or (should_ask and _has_too_many_readers(earlier_item)))
     ]
     # The daemon tells only once of files that are left out now.
     limit = len(earlier_items) if any(item.now == "nobody" for item in earlier_items) else _MAX_FILE_LINES

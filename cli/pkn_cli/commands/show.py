@@ -42,7 +42,7 @@ _LOST_ORIGINAL_CODE = "original-changed"
 """Error code for an item whose source file has changed since the item was published."""
 _FULL_ID_PATTERN = re.compile("[a-z2-7]{52}")
 # HTML source is not shown.
-_HTML = "text/html"
+_HTML_MEDIA_TYPE = "text/html"
 _BUILT_IN_AUDIENCES = ("public", "trusted", "private")
 
 
@@ -104,7 +104,7 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
             ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1), page=local_options.page)
         )
     detail = app.read_result(ItemDetail, reply)
-    is_html_source = detail.media_type == _HTML and detail.text is not None
+    is_html_source = detail.media_type == _HTML_MEDIA_TYPE and detail.text is not None
     if detail.document_text is not None and not detail.spoken:
         detail = replace(detail, text=detail.document_text)
     if detail.spoken and detail.media_type == "text/plain":

@@ -53,7 +53,7 @@ def status(app: App, review: bool, yes: bool) -> None:
             ("you", sanitized(state.name) or _missing_name_hint(state)),
             ("fingerprint", sanitized(state.fingerprint)),
             ("recovered", _describe_recovery(state.recovered)),
-            ("removed", _describe_removal() if state.removed else ""),
+            ("removed", _describe_device_removal() if state.removed else ""),
             ("clock", _describe_clock_offset(state)),
             ("home", sanitized(state.home)),
             (
@@ -113,7 +113,7 @@ def status(app: App, review: bool, yes: bool) -> None:
         )
 
 
-def _describe_removal() -> str:
+def _describe_device_removal() -> str:
     return f"this machine is no longer one of your devices; {typed('doctor')} says what to do"
 
 

@@ -24,7 +24,7 @@ _PORTAL = DBusAddress(
     "/org/freedesktop/portal/desktop", "org.freedesktop.portal.Desktop", "org.freedesktop.portal.OpenURI"
 )
 _CLICK_RULE = MatchRule(type="signal", interface=_BUS_NAME, member="ActionInvoked")
-_MAX_CLICKABLE = 100
+_MAX_CLICK_HANDLERS = 100
 """Maximum number of notifications whose click handlers are kept.
 
 That is enough, because desktops keep fewer notifications from one program.
@@ -36,7 +36,9 @@ class BusNotifier(Notifier):
         self._router: DBusRouter | None = None
         self._exit_stack = AsyncExitStack()
         self._capabilities: list[str] = []
-        self._click_handlers: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(_MAX_CLICKABLE)
+        self._click_handlers: FIFOCache[tuple[str, int], Callable[[], object]] = FIFOCache(
+            _MAX_CLICK_HANDLERS
+        )
         """Click handlers, by the bus name of the notification service and the notification's number.
 
         The number alone is not unique, because a restarted service counts from 1 again.
@@ -79,7 +81,7 @@ class BusNotifier(Notifier):
                 await open_dbus_connection(_bus_address())
             )
         self._router = router = await self._exit_stack.enter_async_context(DBusRouter(connection))
-        clicks = self._exit_stack.enter_context(router.filter(_CLICK_RULE, bufsize=_MAX_CLICKABLE))
+        clicks = self._exit_stack.enter_context(router.filter(_CLICK_RULE, bufsize=_MAX_CLICK_HANDLERS))
         self._exit_stack.callback(asyncio.create_task(self._dispatch_clicks(clicks)).cancel)
         await self._call(message_bus.AddMatch(_CLICK_RULE), "")
 

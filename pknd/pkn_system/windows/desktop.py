@@ -25,7 +25,7 @@ from pkn_system.windows.errors import os_errors
 if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
 
-_ESCAPE_SEQUENCES = 0x4
+_ESCAPE_SEQUENCES_MODE = 0x4
 """The console mode ENABLE_VIRTUAL_TERMINAL_PROCESSING, which makes a console obey escape sequences."""
 
 
@@ -68,7 +68,7 @@ class WindowsDesktop(Desktop):
         for number in (win32console.STD_OUTPUT_HANDLE, win32console.STD_ERROR_HANDLE):
             with suppress(pywintypes.error):  # it is no console
                 if console := win32console.GetStdHandle(number):
-                    console.SetConsoleMode(console.GetConsoleMode() | _ESCAPE_SEQUENCES)
+                    console.SetConsoleMode(console.GetConsoleMode() | _ESCAPE_SEQUENCES_MODE)
 
     @os_errors()
     def terminal_name(self, descriptor: int) -> str:

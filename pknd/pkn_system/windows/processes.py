@@ -49,9 +49,9 @@ class WindowsProcesses(Processes):
             # A virtual environment's python.exe only starts the real one, which an early kill would miss.
             command = [getattr(sys, "_base_executable", sys.executable), *command[1:]]
             environment = {**(environment or os.environ), "__PYVENV_LAUNCHER__": sys.executable}
-        root = f"{os.environ.get('SYSTEMDRIVE', 'C:')}\\"
+        drive_root = f"{os.environ.get('SYSTEMDRIVE', 'C:')}\\"
         start: Callable[..., Popen[Any]] = partial(
-            subprocess.Popen, command, cwd=root, env=environment, **streams
+            subprocess.Popen, command, cwd=drive_root, env=environment, **streams
         )
         # An unseen console, not none: each child would open a window for one.
         flags = subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP
@@ -74,9 +74,9 @@ class WindowsProcesses(Processes):
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[signal.Signals], None]) -> None:
         # Python's own handlers wait for the main thread, which sleeps in select. This one has a thread.
         def on_event(event: int) -> bool:
-            number = signal.SIGINT if event == win32con.CTRL_C_EVENT else signal.SIGTERM
+            signal_number = signal.SIGINT if event == win32con.CTRL_C_EVENT else signal.SIGTERM
             with suppress(RuntimeError):  # the loop is closed
-                loop.call_soon_threadsafe(handle, number)
+                loop.call_soon_threadsafe(handle, signal_number)
             return True
 
         win32api.SetConsoleCtrlHandler(on_event, True)
@@ -97,8 +97,11 @@ class WindowsProcesses(Processes):
         process = win32api.GetCurrentProcess()
         _limit_by_job(process, memory_bytes, processes=1)
         token = win32security.OpenProcessToken(process, win32security.TOKEN_ADJUST_DEFAULT)
-        low = win32security.ConvertStringSidToSid(_LOW_INTEGRITY), win32security.SE_GROUP_INTEGRITY
-        win32security.SetTokenInformation(token, win32security.TokenIntegrityLevel, low)
+        low_integrity_label = (
+            win32security.ConvertStringSidToSid(_LOW_INTEGRITY),
+            win32security.SE_GROUP_INTEGRITY,
+        )
+        win32security.SetTokenInformation(token, win32security.TokenIntegrityLevel, low_integrity_label)
 
     def set_exit_timer(self, seconds: int) -> None:
         # Its thread needs no lock of the interpreter, which a library's loop may hold.

@@ -35,13 +35,13 @@ class StartMenu:
     def install(self, command: Sequence[str]) -> None:
         draw_icon(ICON_FILE)
         write_shortcut(self._shortcut, command[1:])
-        line = f'"{PYTHONW}" {subprocess.list2cmdline(command[1:])}'.replace("%", "%%")
+        command_line = f'"{PYTHONW}" {subprocess.list2cmdline(command[1:])}'.replace("%", "%%")
         for path, name, value in (
             (_TYPE_KEY, "", INVITATION_KIND),
             (rf"{_TYPE_KEY}\DefaultIcon", "", f"{ICON_FILE},0"),
             # Or "Open with" would offer Python.
             (rf"{_TYPE_KEY}\shell\open", "FriendlyAppName", "pkn"),
-            (rf"{_TYPE_KEY}\shell\open\command", "", f'{line} "%1"'),
+            (rf"{_TYPE_KEY}\shell\open\command", "", f'{command_line} "%1"'),
             (_SUFFIX_KEY, "", _PROGRAM_ID),
         ):
             with winreg.CreateKey(winreg.HKEY_CURRENT_USER, path) as key:

@@ -37,7 +37,7 @@ class MailboxApi:
         """Start using a team's mailbox, at the location in the request, or else at the stored location."""
         place = request.place or MailboxPlace((await self.mailboxes.state(team)).address or "")
         if not place.address.strip():
-            raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _name_place_hint(team))
+            raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _enter_location_hint(team))
         state = await self.mailboxes.use(
             team, place.address, login=_read_login(place), hint=request.hint, yes=request.yes
         )
@@ -67,7 +67,7 @@ class MailboxApi:
 
     async def alerts(self) -> list[Alert]:
         """Return an alert for each mailbox whose location the user still has to enter on this machine."""
-        without_place = [
+        mailboxes_without_location = [
             await self._describe_state(state) for state in await self.mailboxes.states() if not state.address
         ]
         return [
@@ -76,16 +76,16 @@ class MailboxApi:
                 f"the mailbox of {mailbox.circle} has moved: {mailbox.hint}"
                 if mailbox.moved
                 else f"{mailbox.circle} has a mailbox that this computer does not use yet: {mailbox.hint}",
-                _name_place_hint(mailbox.circle),
+                _enter_location_hint(mailbox.circle),
             )
-            for mailbox in without_place
+            for mailbox in mailboxes_without_location
             if not mailbox.off
         ]
 
     async def _describe_state(self, state: MailboxState) -> Mailbox:
         view = self.people.view
         circle = state.circle or ""
-        lacks_place = bool(state.hint) and not state.address
+        lacks_location = bool(state.hint) and not state.address
         halt_reasons = (
             f"{view.name(person)[0]}'s computer does not count this one as a member"
             for person in state.halted_by
@@ -94,7 +94,7 @@ class MailboxApi:
             circle=state.name,
             hint=state.hint or None,
             address=state.address,
-            off=lacks_place and await self.store.read(MAILBOX_OFF.of(circle).get) == state.hint,
+            off=lacks_location and await self.store.read(MAILBOX_OFF.of(circle).get) == state.hint,
             last_round=state.last_round,
             last_receipt=state.last_receipt,
             waits_until=state.waits_until,
@@ -115,7 +115,7 @@ class MailboxApi:
         )
 
 
-def _name_place_hint(team: str) -> Notice:
+def _enter_location_hint(team: str) -> Notice:
     return Notice("", NextStep(Step.NAME_MAILBOX, {"circle": team}))
 
 

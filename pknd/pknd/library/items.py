@@ -134,7 +134,7 @@ _MEMO_CHARS = 8_000_000
 _LOCATION_WARNING = "it may still say where it was taken: pkn cannot clean this format"
 _STRANGERS_CURSOR_PREFIX = "p"
 """Prefix of a pagination cursor that points among strangers' items. Lists show those items last."""
-_SEALED_FILTER = "sealed"
+_NON_PUBLIC_FILTER = "sealed"
 """Audience filter that matches all items that are not public."""
 _FETCH_SECONDS = 30.0
 """Timeout for downloading an item's content when an edit leaves that content unchanged."""
@@ -200,20 +200,27 @@ class Items:
         return await retry_on_conflict(partial(self._publish, request))
 
     async def _publish(self, request: PublishRequest) -> Published:
-        default = self._config.config.default_audience
+        default_audience = self._config.config.default_audience
         publisher = self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         if has_mentions(request):
             request = await self._env.store.read(partial(self.mentions.replace_petnames, request=request))
-        page = await self.documents.convert_disk_file(request, default)
-        if page.record is not None:
-            return await self.build_publish_reply(page.record, page.notes, unchanged=page.is_unchanged)
+        conversion = await self.documents.convert_disk_file(request, default_audience)
+        if conversion.record is not None:
+            return await self.build_publish_reply(
+                conversion.record, conversion.notes, unchanged=conversion.is_unchanged
+            )
         web_page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
             web_page = await self._web_pages.fetch(request.url)
         prepared = await asyncio.to_thread(
-            prepare_publication, self._env.store, publisher, request, web_page, default_audience=default
+            prepare_publication,
+            self._env.store,
+            publisher,
+            request,
+            web_page,
+            default_audience=default_audience,
         )
         if isinstance(prepared, UnchangedItem):
             if prepared.moved_paths is not None:
@@ -240,7 +247,7 @@ class Items:
             missing_file_warnings = file_warnings(db, signed_draft.record, parsed) if is_text_file else ()
             return (
                 *content_warnings(parsed),
-                *page.notes,
+                *conversion.notes,
                 *planned.warnings,
                 *extra_warnings,
                 *missing_file_warnings,
@@ -430,7 +437,7 @@ class Items:
         Without `with_folders`, a list of the trash omits the items that were trashed with their folder.
         """
         view = self._people.view
-        holders = self._holders()
+        source_devices = self._holders()
 
         def read_page(db: sqlite3.Connection) -> ItemList:
             if list_filter.trash:
@@ -439,7 +446,7 @@ class Items:
                     db,
                     circle,
                     view,
-                    holders,
+                    source_devices,
                     limit=list_filter.limit,
                     before=_parse_cursor(list_filter.cursor),
                     with_folders=with_folders,
@@ -461,7 +468,7 @@ class Items:
             batch = versions[: list_filter.limit]
             has_more = len(versions) > list_filter.limit
             return ItemList(
-                tuple(summary_of(db, version, view, holders) for version in batch),
+                tuple(summary_of(db, version, view, source_devices) for version in batch),
                 f"{cursor_prefix}{batch[-1].record.time}.{batch[-1].rowid}" if has_more else None,
             )
 
@@ -539,13 +546,13 @@ class Items:
         page: int = 1,
     ) -> ItemDetail:
         view = self._people.view
-        holders = self._holders()
+        source_devices = self._holders()
         files = self._env.store.files
         now = self._env.now()
-        connections = LinkCache(self.memo, self._env.store.changes, view)
+        link_cache = LinkCache(self.memo, self._env.store.changes, view)
 
         def read_detail(db: sqlite3.Connection) -> ItemDetail:
-            detail = detail_of(db, files, version, view, holders, connections, page=page, now=now)
+            detail = detail_of(db, files, version, view, source_devices, link_cache, page=page, now=now)
             detail = with_hidden_comments(
                 db,
                 files,
@@ -582,14 +589,14 @@ class Items:
                 source_file=None if path is None else shown_path(path),
             )
 
-        detail, facts = await self._env.store.read(read_detail), await self._media.metadata(version)
+        detail, media_facts = await self._env.store.read(read_detail), await self._media.metadata(version)
         return replace(
             await self._media.with_document_text(detail, version),
-            width=facts.width,
-            height=facts.height,
-            duration_ms=facts.duration_ms or body_of(version.record).duration,
-            pages=facts.pages,
-            cover=facts.cover,
+            width=media_facts.width,
+            height=media_facts.height,
+            duration_ms=media_facts.duration_ms or body_of(version.record).duration,
+            pages=media_facts.pages,
+            cover=media_facts.cover,
             content_problem="" if detail.have_payload else self.contents.failure_reason(version),
         )
 
@@ -713,11 +720,11 @@ class Items:
         """
         item = record.body
         audience = record.audience or PUBLIC
-        connections = LinkCache(self.memo, self._env.store.changes, self._people.view)
+        link_cache = LinkCache(self.memo, self._env.store.changes, self._people.view)
 
         def collect_warnings(db: sqlite3.Connection) -> tuple[str, ...]:
             warnings = extra_warnings if isinstance(extra_warnings, tuple) else extra_warnings(db)
-            warnings += () if unchanged else self.links.warnings(db, record, connections)
+            warnings += () if unchanged else self.links.warnings(db, record, link_cache)
             warnings += (
                 () if record.item is None else warn_of_concurrent_versions(db, self._env.store.files, record)
             )
@@ -746,7 +753,7 @@ def _build_store_filter(
 ) -> ItemFilter:
     author = None if list_filter.author is None else find_author(db, view, list_filter.author, {})
     audience = list_filter.audience
-    if audience not in (None, _SEALED_FILTER):
+    if audience not in (None, _NON_PUBLIC_FILTER):
         audience = find_audience(view, audience)
     # Feed entries would crowd out the user's own items.
     return ItemFilter(

@@ -178,7 +178,7 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
             f"nothing matches {ref!r}",
             "it has not arrived yet, or it is not shared with you"
             if len(id_prefix) == _CID_CHARS
-            else _search_step(ref),
+            else _suggest_search(ref),
         )
     if len(ids) > 1:
         count_text = f"more than {_MAX_CANDIDATES}" if len(ids) > _MAX_CANDIDATES else len(ids)
@@ -324,7 +324,7 @@ def id_range(ref: str) -> tuple[bytes, bytes]:
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
             f"{ref!r} is not a reference or title",
-            Notice("references have only the letters a to z and the digits 2 to 7", _search_step(ref)),
+            Notice("references have only the letters a to z and the digits 2 to 7", _suggest_search(ref)),
         )
     if not text.startswith(_CID_PREFIX):
         text = _CID_PREFIX + text
@@ -332,14 +332,14 @@ def id_range(ref: str) -> tuple[bytes, bytes]:
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
             f"{ref!r} is not a reference, or it is too short",
-            Notice(f"type {_MIN_PREFIX_CHARS} or more characters of a reference", _search_step(ref)),
+            Notice(f"type {_MIN_PREFIX_CHARS} or more characters of a reference", _suggest_search(ref)),
         )
     if len(text) > _CID_CHARS:
         raise DomainError(ErrorCode.BAD_REFERENCE, f"{ref!r} is too long for a reference")
     return _decode_cid(text.ljust(_CID_CHARS, "a")), _decode_cid(text.ljust(_CID_CHARS, "7"))
 
 
-def _search_step(ref: str) -> NextStep:
+def _suggest_search(ref: str) -> NextStep:
     return NextStep(Step.SEARCH, {"words": ref})
 
 

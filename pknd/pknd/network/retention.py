@@ -106,9 +106,9 @@ class Retention:
                 expire_copies, known=view.known_people, leads=view.leads, now=now, max_bytes=copies_ceiling
             )
         )
-        mark_bytes = await self._env.store.read(tombstone_bytes)
-        await self._trim_blocked_and_marks(mark_bytes)
-        forgotten_count = await self._forget_strangers(mark_bytes, now)
+        tombstone_sizes = await self._env.store.read(tombstone_bytes)
+        await self._trim_blocked_and_tombstones(tombstone_sizes)
+        forgotten_count = await self._forget_strangers(tombstone_sizes, now)
         freed = await self._make_room(0)
         # Blocking frees pages too.
         await self._env.store.write(release_database_pages)
@@ -160,7 +160,7 @@ class Retention:
                 "free some space there; nothing was stored",
             )
 
-    async def _trim_blocked_and_marks(self, mark_bytes: Mapping[AuthorId, int]) -> None:
+    async def _trim_blocked_and_tombstones(self, mark_bytes: Mapping[AuthorId, int]) -> None:
         """Delete the data of blocked people that earlier releases kept, and trim excessive tombstones.
 
         A tombstone marks a retracted item. `mark_bytes` has the size of each author's tombstones.
@@ -239,7 +239,9 @@ class Retention:
         distances = self._eviction_distances()
         by_distance: dict[int, list[AuthorId]] = {}
         authors = await self._env.store.read(
-            lambda db: [AuthorId(a) for (a,) in db.execute("SELECT DISTINCT author FROM record")]
+            lambda db: [
+                AuthorId(author_bytes) for (author_bytes,) in db.execute("SELECT DISTINCT author FROM record")
+            ]
         )
         for author in authors:
             if author != view.me and author not in view.all_time_colleagues:

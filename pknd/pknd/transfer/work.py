@@ -53,8 +53,8 @@ class LongOperations:
 
         An OPML file is not stored as a file. Instead, the feeds that it lists are followed.
         """
-        unread: dict[Path, OSError] = {}
-        bundle_paths = await asyncio.to_thread(_select_files, request.paths, is_bundle, unread)
+        unreadable: dict[Path, OSError] = {}
+        bundle_paths = await asyncio.to_thread(_select_files, request.paths, is_bundle, unreadable)
         imported_bundles: list[ImportedBundle] = []
         for path in bundle_paths:
             if request.dry_run:
@@ -70,9 +70,9 @@ class LongOperations:
         if not request.paths:
             yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(imported_bundles))
             return
-        feed_lists = await asyncio.to_thread(_select_files, request.paths, is_feed_list, unread)
+        feed_lists = await asyncio.to_thread(_select_files, request.paths, is_feed_list, unreadable)
         request = replace(request, paths=tuple(path for path in request.paths if path not in feed_lists))
-        async with aclosing(self._importer.run(request, unreadable_paths=unread)) as steps:
+        async with aclosing(self._importer.run(request, unreadable_paths=unreadable)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
                     completed_summary = await report_overshared_items(

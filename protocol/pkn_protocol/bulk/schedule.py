@@ -301,9 +301,9 @@ class Schedule(Generic[Source]):
         if state is None:
             return
         fetch = state.fetches.pop(cid, None)
-        was_leaving = math.isinf(state.not_before)
+        was_being_dropped = math.isinf(state.not_before)
         state.failures = state.refusals_since_data = 0
-        if was_leaving or not state.refusals or state.not_before <= now:
+        if was_being_dropped or not state.refusals or state.not_before <= now:
             # Otherwise the block was requested before the refusal, and does not show that the source is free
             # again.
             state.refusals = 0

@@ -19,12 +19,12 @@ def moment_of(text: str, now: datetime) -> int:
     Raises:
         ValueError: the text is neither a date nor a time ago, or the time lies beyond the calendar.
     """
-    typed = text.strip()
+    stripped_text = text.strip()
     try:
-        if time_ago := _TIME_AGO.fullmatch(typed.lower()):
+        if time_ago := _TIME_AGO.fullmatch(stripped_text.lower()):
             moment = now - timedelta(hours=int(time_ago[1]) * _HOURS_PER_UNIT[time_ago[2]])
         else:
-            moment = datetime.fromisoformat(typed)
+            moment = datetime.fromisoformat(stripped_text)
             moment = moment if moment.tzinfo is not None else moment.replace(tzinfo=now.tzinfo)
         return max(int(moment.timestamp() * 1000), 0)
     except (ValueError, OverflowError, OSError):
@@ -40,11 +40,13 @@ def period_of(text: str, now: datetime) -> str:
     Raises:
         ValueError: the text has none of these forms.
     """
-    if re.fullmatch("[0-9]{4}(-0[1-9]|-1[0-2])?", typed := text.strip()):
-        return typed
-    moment = datetime.fromtimestamp(moment_of(typed, now) / 1000, now.tzinfo)
+    if re.fullmatch("[0-9]{4}(-0[1-9]|-1[0-2])?", stripped_text := text.strip()):
+        return stripped_text
+    moment = datetime.fromtimestamp(moment_of(stripped_text, now) / 1000, now.tzinfo)
     return (
-        (moment if _TIME_AGO.fullmatch(typed.lower()) else datetime.fromisoformat(typed)).date().isoformat()
+        (moment if _TIME_AGO.fullmatch(stripped_text.lower()) else datetime.fromisoformat(stripped_text))
+        .date()
+        .isoformat()
     )
 
 
@@ -54,7 +56,7 @@ def minutes_of(text: str) -> int:
     Raises:
         ValueError: the text is not a duration.
     """
-    span = _DURATION.fullmatch(text.strip().lower())
-    if span is None:
+    duration_match = _DURATION.fullmatch(text.strip().lower())
+    if duration_match is None:
         raise ValueError(f"{text!r} is not a time in minutes, hours, days or weeks (30min, 12h, 7d, 2w)")
-    return int(span[1]) * _MINUTES_PER_UNIT[span[2]]
+    return int(duration_match[1]) * _MINUTES_PER_UNIT[duration_match[2]]

@@ -18,7 +18,7 @@ ITEM_LINK = re.compile(
     r"(?![\w/])(#[\w%-]*)?"
 )
 """The pattern of an item's address in anybody's web interface. Its groups are id, version and fragment."""
-_VERSIONED = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re.DOTALL)
+_VERSIONED_REFERENCE = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re.DOTALL)
 
 
 def item_link(item: str) -> str:
@@ -38,7 +38,7 @@ def split_version(typed: str) -> tuple[str, str | None]:
     An `@` that belongs to a title stays in the item's part.
     """
     reference = without_address(typed).strip()
-    match = _VERSIONED.fullmatch(reference)
+    match = _VERSIONED_REFERENCE.fullmatch(reference)
     if match is None:
         return reference, None
     return (match[1], match[2]) if match[2] else (match[3], match[4])

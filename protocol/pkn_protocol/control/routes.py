@@ -77,10 +77,10 @@ class Route(Generic[Request, Result]):
 
         `parameters` are the URL's parameters, for a route that also has a body.
         """
-        filled = copy(self)
-        filled.references = tuple(map(str, references))
-        filled.given_parameters = parameters
-        return filled
+        filled_route = copy(self)
+        filled_route.references = tuple(map(str, references))
+        filled_route.given_parameters = parameters
+        return filled_route
 
     def __repr__(self) -> str:
         return f"{self.method} {self.path}" + (f"?{self.switch}=1" if self.switch else "")

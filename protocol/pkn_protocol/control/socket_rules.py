@@ -20,7 +20,7 @@ _HOME_HASH_BYTES = 8
 
 # getsockopt's (level, option, length) by sys.platform, and the struct of the answer with the user id's place:
 # struct ucred of unix(7) {pid, uid, gid}; struct xucred of sys/ucred.h {version, uid, ...}.
-_PEER_CREDENTIALS: dict[str, tuple[int, int, str, int]] = {
+_CREDENTIALS_OPTION_BY_PLATFORM: dict[str, tuple[int, int, str, int]] = {
     "linux": (1, 17, "=iII", 1),
     "darwin": (0, 1, "=IIhxx16I", 1),
 }
@@ -72,7 +72,7 @@ def check_peer(platform: str, getsockopt: Callable[[int, int, int], bytes], user
         UnsafeSocket: the other end is another user, or the platform does not tell.
         OSError: the call failed (the other end is gone).
     """
-    credentials_option = _PEER_CREDENTIALS.get(platform)
+    credentials_option = _CREDENTIALS_OPTION_BY_PLATFORM.get(platform)
     if credentials_option is None:
         raise UnsafeSocket(f"{platform} does not tell who is at the other end of a socket")
     level, option, struct_format, uid_index = credentials_option

@@ -30,12 +30,12 @@ def in_threads(
 
     A comment that has only a mark, such as "Still true", is left out unless it has replies.
     """
-    answered_ids = {comment.reply_to for comment in comments}
+    parent_ids = {comment.reply_to for comment in comments}
     solution_ids = {verdict.answer for verdict in verdicts}
     comments = [
         comment
         for comment in comments
-        if not comment.mark or mark_note(comment.text, comment.mark) or comment.id in answered_ids
+        if not comment.mark or mark_note(comment.text, comment.mark) or comment.id in parent_ids
     ]
     comment_ids = {comment.id for comment in comments}
     replies = defaultdict[str | None, list[Comment]](list)
@@ -59,7 +59,7 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
     vouched-for people are added, but at least one for each person who vouched.
     """
     by_id = {comment.id: comment for comment in ordered}
-    vouched = [comment for comment in ordered if comment.voucher is not None]
+    vouched_comments = [comment for comment in ordered if comment.voucher is not None]
     visible_ids = set[str]()
     for comment in ordered:
         if is_by_stranger(comment) or comment.voucher is not None:
@@ -70,7 +70,7 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
             ancestor = by_id.get(ancestor.reply_to or "")
     used_vouchers = set[str | None]()
     extra_ids = []
-    for comment in vouched:
+    for comment in vouched_comments:
         if comment.id in visible_ids or (comment.reply_to in by_id and comment.reply_to not in visible_ids):
             continue
         if comment.voucher in used_vouchers:

@@ -59,19 +59,21 @@ def announce_messages(
     device: DeviceId, found: Mapping[tuple[AuthorId, int], Sequence[ShortId]]
 ) -> Iterable[SendAnnounce]:
     """Yield the messages that announce the ids in `found`, which are grouped by author and hop count."""
-    lists: list[Names] = []
-    count = 0
-    for (author, hops), shorts in found.items():
-        for offset in range(0, len(shorts), MAX_ANNOUNCED_IDS):
-            batch = tuple(shorts[offset : offset + MAX_ANNOUNCED_IDS])
-            if lists and (count + len(batch) > MAX_ANNOUNCED_IDS or len(lists) >= MAX_ANNOUNCED_AUTHORS):
-                yield SendAnnounce(device, tuple(lists))
-                lists = []
-                count = 0
-            lists.append(Names(author, batch, hops))
-            count += len(batch)
-    if lists:
-        yield SendAnnounce(device, tuple(lists))
+    id_groups: list[Names] = []
+    id_count = 0
+    for (author, hops), short_ids in found.items():
+        for offset in range(0, len(short_ids), MAX_ANNOUNCED_IDS):
+            batch = tuple(short_ids[offset : offset + MAX_ANNOUNCED_IDS])
+            if id_groups and (
+                id_count + len(batch) > MAX_ANNOUNCED_IDS or len(id_groups) >= MAX_ANNOUNCED_AUTHORS
+            ):
+                yield SendAnnounce(device, tuple(id_groups))
+                id_groups = []
+                id_count = 0
+            id_groups.append(Names(author, batch, hops))
+            id_count += len(batch)
+    if id_groups:
+        yield SendAnnounce(device, tuple(id_groups))
 
 
 class Announcements:
@@ -93,7 +95,10 @@ class Announcements:
 
     def next_due(self) -> int | None:
         """Return the earliest time at which a queue must be sent, or None."""
-        return min((n.flush_at for n in self._neighbours if n.flush_at is not None), default=None)
+        return min(
+            (neighbour.flush_at for neighbour in self._neighbours if neighbour.flush_at is not None),
+            default=None,
+        )
 
     def tell(self, now: int, effects: list[Effect]) -> None:
         """Send the queued ids that are due."""
@@ -109,11 +114,15 @@ class Announcements:
         All eager neighbours (those in the author's broadcast tree) and all new neighbours are chosen. A few
         random other neighbours are added, which stay the same for a whole batch.
         """
-        always_notified = [n for n in neighbours if n.is_new(now) or n.is_eager(author)]
-        others = [n for n in neighbours if not (n.is_new(now) or n.is_eager(author))]
+        always_notified = [
+            neighbour for neighbour in neighbours if neighbour.is_new(now) or neighbour.is_eager(author)
+        ]
+        others = [
+            neighbour for neighbour in neighbours if not (neighbour.is_new(now) or neighbour.is_eager(author))
+        ]
         lazy_devices = parcels.lazy_recipients.setdefault(author, set())
-        sampled = [n for n in others if n.device in lazy_devices]
-        others = [n for n in others if n.device not in lazy_devices]
+        sampled = [neighbour for neighbour in others if neighbour.device in lazy_devices]
+        others = [neighbour for neighbour in others if neighbour.device not in lazy_devices]
         while others and len(sampled) < self._limits.lazy:
             sampled.append(others.pop(int(self._random() * len(others))))
             lazy_devices.add(sampled[-1].device)

@@ -148,8 +148,8 @@ class MissingRecords:
                 self.came(name)
             elif was_asked or (missing.asked is None and is_urgent(name)):
                 self._schedule(name, missing, now)
-        count = self._count_by_announcer.pop(device, 0)
-        if count:
+        charged_count = self._count_by_announcer.pop(device, 0)
+        if charged_count:
             self._reassign_charges(device)
 
     def next_due(self) -> int | None:
@@ -225,32 +225,32 @@ class Grafts:
 
     def ask(self, now: int, effects: list[Effect]) -> None:
         """Send the requests that are due, and penalise neighbours that left earlier requests unanswered."""
-        due = self._missing.due(now, max(self._limits.graft_again, int(3 * self._timeout)))
-        for device, author in due.no_way:
+        due_requests = self._missing.due(now, max(self._limits.graft_again, int(3 * self._timeout)))
+        for device, author in due_requests.no_way:
             if (neighbour := self._neighbours.get(device)) is not None:
                 self._trees.gave_nothing(neighbour, author)
-        for device, names in due.asks.items():
+        for device, record_keys in due_requests.asks.items():
             neighbour = self._neighbours.get(device)
             if neighbour is None:
                 continue
             by_author: dict[AuthorId, list[ShortId]] = {}
-            for name in names:
-                by_author.setdefault(name.author, []).append(name.short)
-            for author, shorts in by_author.items():
+            for record_key in record_keys:
+                by_author.setdefault(record_key.author, []).append(record_key.short)
+            for author, short_ids in by_author.items():
                 tree = self._trees.asked(neighbour, author)
                 if tree is Tree.NOBODY:
-                    for short in shorts:
-                        self._missing.asked_beside(Name(author, short), device)
+                    for short_id in short_ids:
+                        self._missing.asked_beside(Name(author, short_id), device)
                 effects += (
-                    SendGraft(device, author, tuple(shorts[offset : offset + MAX_FETCHED_RECORDS]), tree)
-                    for offset in range(0, len(shorts), MAX_FETCHED_RECORDS)
+                    SendGraft(device, author, tuple(short_ids[offset : offset + MAX_FETCHED_RECORDS]), tree)
+                    for offset in range(0, len(short_ids), MAX_FETCHED_RECORDS)
                 )
-        for device, names in due.in_vain.items():
+        for device, record_keys in due_requests.in_vain.items():
             neighbour = self._neighbours.get(device)
             if neighbour is None:
                 continue
-            effects.append(Charge(device, "announced what it did not give", len(names)))
-            neighbour.undelivered += len(names)
+            effects.append(Charge(device, "announced what it did not give", len(record_keys)))
+            neighbour.undelivered += len(record_keys)
             if neighbour.undelivered >= self._limits.undelivered:
                 neighbour.undelivered = 0
                 neighbour.ignored_until = now + self._limits.ignored_for

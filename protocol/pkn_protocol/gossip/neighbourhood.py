@@ -140,9 +140,9 @@ class Neighbourhood(Generic[Key]):
         if len(self._neighbours) + len(ready) + len(under_way) + others > limits.full:
             if free_slots > 0 and (members := self._choose_section_members(ready, under_way, free_slots)):
                 return members
-            below_target = limits.target - len(self._neighbours) - len(under_way)
-            free_slots = min(free_slots, below_target)
-            if below_target <= 0 and ready and not under_way:
+            neighbours_needed = limits.target - len(self._neighbours) - len(under_way)
+            free_slots = min(free_slots, neighbours_needed)
+            if neighbours_needed <= 0 and ready and not under_way:
                 newcomer = self._choose_newcomer(ready, now)
                 self._newcomers = set() if newcomer is None else {newcomer}
                 return [] if newcomer is None else [newcomer]
@@ -156,9 +156,11 @@ class Neighbourhood(Generic[Key]):
         """
         if self._exchange_times is None:
             limits = self.limits
-            stretch = min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
+            interval_factor = min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
             # Randomised, so that some nodes are early when all have started together.
-            interval = limits.exchange_every * (1 + 2 * (stretch - 1) * self._random() if stretch > 1 else 1)
+            interval = limits.exchange_every * (
+                1 + 2 * (interval_factor - 1) * self._random() if interval_factor > 1 else 1
+            )
             self._exchange_times = now + min(limits.exchange_when_lacking, interval), now + interval
         return self._exchange_times
 
@@ -181,7 +183,7 @@ class Neighbourhood(Generic[Key]):
         active = [candidate for candidate in (*self._neighbours.values(), *dialling) if candidate.sections]
         members = [candidate for candidate in ready if candidate.sections]
         chosen = list[Key]()
-        counts = _count_by_section(active)
+        neighbours_by_section = _count_by_section(active)
 
         def urgency(candidate: NeighbourCandidate[Key]) -> int:
             needs_notifying = (
@@ -191,13 +193,16 @@ class Neighbourhood(Generic[Key]):
             # A quarter of the slots stays free of section members, or each dial would evict another one.
             if len(active) + len(chosen) >= self.limits.most * 3 // 4:
                 return needs_notifying
-            return max(needs_notifying, *(SECTION_NEIGHBOURS - counts[name] for name in candidate.sections))
+            return max(
+                needs_notifying,
+                *(SECTION_NEIGHBOURS - neighbours_by_section[name] for name in candidate.sections),
+            )
 
         while len(chosen) < free_slots and (members := [member for member in members if urgency(member) > 0]):
             best = max(members, key=lambda member: (urgency(member), self._random()))
             members.remove(best)
             chosen.append(best.key)
-            counts.update(best.sections)
+            neighbours_by_section.update(best.sections)
         return chosen
 
     def _choose_newcomer(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
@@ -205,15 +210,19 @@ class Neighbourhood(Generic[Key]):
 
         Prefer a candidate that stores subscribed authors which no neighbour stores.
         """
-        missing = self._wanted_authors.difference(*(c.holds for c in self._neighbours.values()))
-        gains = [(len(c.holds & missing), self._random(), c.key) for c in ready]
-        gain, _, best = max(gains, key=lambda entry: entry[:2])
-        early, late = self.next_exchanges(now)
-        if now < (early if gain else late):
+        missing_authors = self._wanted_authors.difference(
+            *(candidate.holds for candidate in self._neighbours.values())
+        )
+        scored_candidates = [
+            (len(candidate.holds & missing_authors), self._random(), candidate.key) for candidate in ready
+        ]
+        gained_author_count, _, best = max(scored_candidates, key=lambda entry: entry[:2])
+        urgent_time, regular_time = self.next_exchanges(now)
+        if now < (urgent_time if gained_author_count else regular_time):
             return None
         self._exchange_times = None
         self.next_exchanges(now)
-        return best if gain else ready[int(self._random() * len(ready))].key
+        return best if gained_author_count else ready[int(self._random() * len(ready))].key
 
     def _fill_slots(
         self,
@@ -250,11 +259,14 @@ class Neighbourhood(Generic[Key]):
         if friends and trusted_count < self.limits.target // 4:
             return friends[int(self._random() * len(friends))]
         if used_slots < self.limits.target // 2:
-            rare = {author for author in self._wanted_authors if holder_counts.get(author, 0) < HOLDERS}
-            gain, _, best = max(
-                ((len(c.holds & rare), self._random(), c) for c in ready), key=lambda entry: entry[:2]
+            rare_authors = {
+                author for author in self._wanted_authors if holder_counts.get(author, 0) < HOLDERS
+            }
+            rare_author_count, _, best = max(
+                ((len(peer.holds & rare_authors), self._random(), peer) for peer in ready),
+                key=lambda entry: entry[:2],
             )
-            if gain:
+            if rare_author_count:
                 return best
         return ready[int(self._random() * len(ready))]
 
@@ -271,15 +283,19 @@ class Neighbourhood(Generic[Key]):
         neighbours store. Last are the trusted devices that fill a quarter of the slots, and the members of
         sections with few neighbours.
         """
-        candidates = [c for c in self._neighbours.values() if c.key != spared]
+        candidates = [neighbour for neighbour in self._neighbours.values() if neighbour.key != spared]
         if not candidates:
             return None
         holder_counts = self._count_holders(self._neighbours.values())
         trusted_count = sum(candidate.trusted for candidate in candidates)
         section_counts = _count_by_section(self._neighbours.values())
         ranked = [
-            (self._usefulness(c, holder_counts, trusted_count, section_counts), self._random(), c.key)
-            for c in candidates
+            (
+                self._usefulness(neighbour, holder_counts, trusted_count, section_counts),
+                self._random(),
+                neighbour.key,
+            )
+            for neighbour in candidates
         ]
         return min(ranked, key=lambda entry: entry[:2])[2]
 

@@ -149,12 +149,21 @@ class Neighbours:
 
     def takers(self, fresh: Fresh, known_by: int) -> list[Neighbour]:
         """Return the neighbours that still need this record and may read it."""
-        return [n for n in self if not known_by & n.bit and self._interests.takes(n.device, fresh)]
+        return [
+            neighbour
+            for neighbour in self
+            if not known_by & neighbour.bit and self._interests.takes(neighbour.device, fresh)
+        ]
 
     def has_way(self, author: AuthorId) -> bool:
         """Tell whether any neighbour is expected to push an author's records to this node."""
-        return any(n.is_eager(author) and self._interests.brings(n.device, author) for n in self)
+        return any(
+            neighbour.is_eager(author) and self._interests.brings(neighbour.device, author)
+            for neighbour in self
+        )
 
     def is_wide(self, author: AuthorId) -> bool:
         """Tell whether all neighbours in the shared broadcast tree subscribe to an author."""
-        return all(self._interests.brings(n.device, author) for n in self if n.branch.shared)
+        return all(
+            self._interests.brings(neighbour.device, author) for neighbour in self if neighbour.branch.shared
+        )

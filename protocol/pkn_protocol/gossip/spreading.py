@@ -205,17 +205,17 @@ class TreeSpreading:
         announced: m.Announced,
         now: int,
     ) -> Iterable[Spread]:
-        unknown: tuple[ShortId, ...] = ()
+        unknown_ids: tuple[ShortId, ...] = ()
         if self._broadcast.heeds(device, author, now):
-            unknown = self._broadcast.unknown(author, announced.shorts, now)
-        if unknown:
+            unknown_ids = self._broadcast.unknown(author, announced.shorts, now)
+        if unknown_ids:
             self._hops.setdefault(conn, {})[author] = announced.hops
-            yield LookUp(conn, author, unknown)
+            yield LookUp(conn, author, unknown_ids)
         # Unknown ids wait for the lookup. The rest are known or ignored.
-        waiting = set(unknown)
-        rest = [short for short in announced.shorts if short not in waiting]
+        ids_in_lookup = set(unknown_ids)
+        other_ids = [short for short in announced.shorts if short not in ids_in_lookup]
         yield from self._translate_effects(
-            self._broadcast.announce_received(device, author, rest, announced.hops, now), now
+            self._broadcast.announce_received(device, author, other_ids, announced.hops, now), now
         )
 
     def _translate_effects(

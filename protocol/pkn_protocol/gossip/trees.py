@@ -135,9 +135,9 @@ class Trees:
 
     def begin(self, author: AuthorId, chosen: list[Neighbour]) -> None:
         """Start a broadcast tree for an author who has none, with the links to the `chosen` neighbours."""
-        is_first = not any(n.branch.shared for n in self._neighbours)
+        is_first_tree = not any(n.branch.shared for n in self._neighbours)
         for neighbour in chosen:
-            neighbour.branch.set_eager(author, True, Tree.EVERYBODY if is_first else Tree.AUTHOR)
+            neighbour.branch.set_eager(author, True, Tree.EVERYBODY if is_first_tree else Tree.AUTHOR)
 
     def brought(self, neighbour: Neighbour, author: AuthorId) -> None:
         """Add a link to the author's broadcast tree, after the neighbour pushed a new record unasked."""
@@ -234,10 +234,13 @@ class Trees:
         The link normally joins the shared tree. It joins only the author's tree if the other neighbours in
         the shared tree do not deliver this author's records.
         """
-        others = [n for n in self._neighbours if n is not neighbour and n.branch.shared]
-        if not others or neighbour.branch.shared:
+        shared_tree_neighbours = [
+            other for other in self._neighbours if other is not neighbour and other.branch.shared
+        ]
+        if not shared_tree_neighbours or neighbour.branch.shared:
             return Tree.EVERYBODY
         is_delivered = any(
-            n.branch.is_eager(author) and self._interests.brings(n.device, author) for n in others
+            other.branch.is_eager(author) and self._interests.brings(other.device, author)
+            for other in shared_tree_neighbours
         )
         return Tree.EVERYBODY if is_delivered else Tree.AUTHOR

@@ -74,7 +74,7 @@ def read_admission(data: bytes, author: AuthorId, device: DeviceId) -> list[Reco
     if (
         not isinstance(first_body, Device)
         or first_body.device != device
-        or any(r.author != author for r in records)
+        or any(admitted_record.author != author for admitted_record in records)
     ):
         raise BadField("records: they must admit this device to the inviter")
     return records

@@ -187,8 +187,8 @@ def decode_invitation(data: bytes) -> Invitation:
     kind = data[0] & 15
     if version != VERSION or kind not in tuple(Kind):
         raise BadInvitation(Flaw.TOO_NEW)
-    secret_at = 2 + _HASH_BYTES
-    expiry_at = secret_at + SECRET_BYTES
+    secret_offset = 2 + _HASH_BYTES
+    expiry_offset = secret_offset + SECRET_BYTES
     entries = list(_decode_entries(body[_HEADER_BYTES:]))
     introducer_entries = [
         entry for kind, content in entries if kind == _INTRODUCER_ENTRY for entry in _decode_entries(content)
@@ -199,9 +199,9 @@ def decode_invitation(data: bytes) -> Invitation:
         raise BadInvitation(Flaw.TOO_NEW)
     return Invitation(
         Kind(kind),
-        data[2:secret_at],
-        data[secret_at:expiry_at],
-        int.from_bytes(data[expiry_at:_HEADER_BYTES], "big") * MINUTE_MS,
+        data[2:secret_offset],
+        data[secret_offset:expiry_offset],
+        int.from_bytes(data[expiry_offset:_HEADER_BYTES], "big") * MINUTE_MS,
         tuple(_decode_addresses(entries))[:MAX_ADDRESSES],
         tuple(_decode_addresses(introducer_entries))[:MAX_INTRODUCERS],
         pin,

@@ -38,10 +38,10 @@ def write_invitation(invitation: Invitation) -> str:
 
 def write_data(data: bytes) -> str:
     """Turn the bytes of an invitation into text: the prefix, and digits of base 32."""
-    digits = _digit_count(len(data))
-    number = int.from_bytes(data, "big") << (digits * _BITS_PER_DIGIT - len(data) * 8)
+    digit_count = _digit_count(len(data))
+    number = int.from_bytes(data, "big") << (digit_count * _BITS_PER_DIGIT - len(data) * 8)
     return PREFIX + "".join(
-        _DIGITS[number >> _BITS_PER_DIGIT * place & 31] for place in reversed(range(digits))
+        _DIGITS[number >> _BITS_PER_DIGIT * digit_index & 31] for digit_index in reversed(range(digit_count))
     )
 
 
@@ -69,8 +69,8 @@ def read_invitation(text: str) -> Invitation:
             flaws.append(error.flaw)
         offset = characters.find(PREFIX, offset + 1)
     # The word "pkn" may stand in the sentence around a damaged invitation.
-    order = (Flaw.TOO_NEW, Flaw.INCOMPLETE, Flaw.TYPO)
-    raise BadInvitation(next((flaw for flaw in order if flaw in flaws), Flaw.NO_INVITATION))
+    flaw_priority = (Flaw.TOO_NEW, Flaw.INCOMPLETE, Flaw.TYPO)
+    raise BadInvitation(next((flaw for flaw in flaw_priority if flaw in flaws), Flaw.NO_INVITATION))
 
 
 def _digit_count(length: int) -> int:
@@ -84,16 +84,16 @@ def _decode_digits(digits: str) -> Invitation:
     first_bytes = _parse_base32(digits[:_LENGTH_DIGITS]) >> (_LENGTH_DIGITS * _BITS_PER_DIGIT - 16)
     version = first_bytes >> 12
     length = first_bytes & 255
-    count = _digit_count(length)
-    if not MIN_BYTES <= length <= MAX_BYTES or (len(digits) < count and version != VERSION):
+    digit_count = _digit_count(length)
+    if not MIN_BYTES <= length <= MAX_BYTES or (len(digits) < digit_count and version != VERSION):
         raise BadInvitation(Flaw.TYPO)
-    if len(digits) < count:
+    if len(digits) < digit_count:
         raise BadInvitation(Flaw.INCOMPLETE)
-    padding = count * _BITS_PER_DIGIT - length * 8
-    number = _parse_base32(digits[:count])
-    if number & (1 << padding) - 1:
+    padding_bits = digit_count * _BITS_PER_DIGIT - length * 8
+    number = _parse_base32(digits[:digit_count])
+    if number & (1 << padding_bits) - 1:
         raise BadInvitation(Flaw.TYPO)
-    return decode_invitation((number >> padding).to_bytes(length, "big"))
+    return decode_invitation((number >> padding_bits).to_bytes(length, "big"))
 
 
 def _parse_base32(digits: str) -> int:

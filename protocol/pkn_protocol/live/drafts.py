@@ -28,7 +28,7 @@ _MAX_GAPS = 64
 _MAX_PHRASE_CHARS = 200
 _WORD = re.compile(r"\w+")
 _TOKEN = lazy_pattern(r"\s+|[\u2e80-\u9fff]|[^\W\u2e80-\u9fff]+|.")
-_SPACED_SCRIPT = lazy_pattern(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+")
+_SPACED_SCRIPT_LETTERS = lazy_pattern(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+")
 """Letters of the scripts that put spaces between words."""
 
 
@@ -125,7 +125,7 @@ def _erasable_words(text: str) -> set[str]:
 
 def _phrase_pattern(phrase: str) -> str:
     pattern = r"\s+".join(map(re.escape, phrase.split()))
-    return rf"\b{pattern}\b" if _SPACED_SCRIPT.fullmatch("".join(phrase.split())) else pattern
+    return rf"\b{pattern}\b" if _SPACED_SCRIPT_LETTERS.fullmatch("".join(phrase.split())) else pattern
 
 
 def _find_erased_phrases(before: str, present: str, survivor: DraftContent, min_words: int) -> Iterator[str]:
@@ -137,20 +137,24 @@ def _find_erased_phrases(before: str, present: str, survivor: DraftContent, min_
     front_matter = FRONT_MATTER.match(survivor.text)
     old_lines = lines_of(before)
     new_lines = lines_of(after)
-    field_lines = set(lines_of(front_matter[0]) if front_matter else ())
+    front_matter_lines = set(lines_of(front_matter[0]) if front_matter else ())
     in_old = set(old_lines)
     in_new = set(new_lines)
-    changed = [line for line in old_lines if line not in in_new]
+    changed_lines = [line for line in old_lines if line not in in_new]
     # A version that this machine never got may have had a colleague's typing.
-    typed = [line for line in lines_of(present) if line not in in_new and line not in in_old]
+    typed_lines = [line for line in lines_of(present) if line not in in_new and line not in in_old]
     split_lines = (
-        split_at_gaps(line, is_front_matter=line in field_lines) for line in new_lines if line not in in_old
+        split_at_gaps(line, is_front_matter=line in front_matter_lines)
+        for line in new_lines
+        if line not in in_old
     )
     gaps = [(pieces[index], pieces[index + 1]) for pieces in split_lines for index in range(len(pieces) - 1)]
     for left, right in gaps[:_MAX_GAPS]:
-        phrases = _find_between(left, right, changed)
+        phrases = _find_between(left, right, changed_lines)
         if not phrases and len(_WORD.findall(f"{left} {right}")) >= min_words:
-            phrases = [phrase if right else phrase.split()[0] for phrase in _find_between(left, right, typed)]
+            phrases = [
+                phrase if right else phrase.split()[0] for phrase in _find_between(left, right, typed_lines)
+            ]
         for phrase in phrases[:_MAX_GAPS]:
             if (
                 len(phrase) >= _MIN_ERASED_CHARS

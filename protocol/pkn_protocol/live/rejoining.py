@@ -87,8 +87,8 @@ def _join_lines(left: str, right: str) -> str | None:
     )
     if shared_words < _MIN_SHARED_WORDS and 2 * shared_words < max(min(len(left_words), len(right_words)), 3):
         return None
-    gap = "" if prefix or not left_words[: len(left_words) - suffix] else " "
-    return "".join((*left_words[: len(left_words) - suffix], gap, *right_words[prefix:]))
+    separator = "" if prefix or not left_words[: len(left_words) - suffix] else " "
+    return "".join((*left_words[: len(left_words) - suffix], separator, *right_words[prefix:]))
 
 
 def _common_prefix_length(left: Sequence[str], right: Sequence[str]) -> int:

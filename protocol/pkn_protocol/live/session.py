@@ -66,7 +66,7 @@ class LiveSession:
         This is set when the last `advance` had to repeat an offer.
         """
         self._cursor_count = since
-        self._turns = OfferQueue()
+        self._offer_queue = OfferQueue()
         self._offers_to_forward: list[m.Submit] = []
         self._forwarded_offers: deque[tuple[bytes, bytes]] = deque(maxlen=_MAX_TABS)
         self._own_offers: dict[bytes, tuple[m.Submit, float | None]] = {}
@@ -79,11 +79,11 @@ class LiveSession:
 
     @property
     def is_idle_host(self) -> bool:
-        return self.upstream is None and not self._turns.waiting and not self._own_offers
+        return self.upstream is None and not self._offer_queue.waiting and not self._own_offers
 
     @property
     def deadline(self) -> float | None:
-        times = (self._turns.turn_ends_at, *(retry_at for _, retry_at in self._own_offers.values()))
+        times = (self._offer_queue.turn_ends_at, *(retry_at for _, retry_at in self._own_offers.values()))
         return min((time for time in times if time is not None), default=None)
 
     def greeting(self) -> m.Attend:
@@ -149,8 +149,8 @@ class LiveSession:
         self._forwarded_offers.extend((offer.tab, offer.parent) for offer in offers)
         if self.upstream is None and self.tree is not None:
             for offer in offers:
-                self._turns.add(offer)
-            self._turns.advance(self.tree, now)
+                self._offer_queue.add(offer)
+            self._offer_queue.advance(self.tree, now)
             self._drop_closed_offers()
         updates = [
             (device, message)
@@ -171,7 +171,7 @@ class LiveSession:
             key=lambda route: (route.since, route.path[0], len(route.path), route.path),
         )
         if best != self.route:
-            self.route, self._turns = best, OfferQueue()
+            self.route, self._offer_queue = best, OfferQueue()
             self._own_offers = {tab: (offer, None) for tab, (offer, _) in self._own_offers.items()}
 
     def _due_own_offers(self, now: float) -> Iterator[m.Submit]:

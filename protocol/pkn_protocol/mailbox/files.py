@@ -313,9 +313,9 @@ def _seal_slots(ephemeral: Ed25519Key, keys_by_recipient: Mapping[bytes, bytes])
         for recipient, keys in keys_by_recipient.items()
         if is_valid_public_key(recipient)
     ]
-    spare = grant_boxes(len(slots)) - len(slots)
-    padding = shake_256(derive_key(b"padding", ephemeral.seed)).digest(spare * _SLOT_BYTES)
-    return b"".join(sorted([*slots, *split_evenly(padding, _SLOT_BYTES, spare)]))
+    padding_slot_count = grant_boxes(len(slots)) - len(slots)
+    padding = shake_256(derive_key(b"padding", ephemeral.seed)).digest(padding_slot_count * _SLOT_BYTES)
+    return b"".join(sorted([*slots, *split_evenly(padding, _SLOT_BYTES, padding_slot_count)]))
 
 
 def _secret_mark(nonce: bytes, secret: bytes) -> bytes:

@@ -109,7 +109,7 @@ def letters_to_reread(
     entries: Iterable[CatalogueEntry], teams: Collection[Team], now: int
 ) -> list[CatalogueEntry]:
     """List the letters to read again, since a team's log has changed and may now accept more (rule 1)."""
-    state_hash = letter_state_hash(teams)
+    logs_hash = letter_state_hash(teams)
 
     def has_more(entry: CatalogueEntry, cover: Cover) -> bool:
         team = next((candidate for candidate in teams if cover.secret in candidate.log), None)
@@ -122,7 +122,7 @@ def letters_to_reread(
         for entry in entries
         if entry.kind in LETTER_KINDS
         and entry.status is FileStatus.OPEN
-        and entry.basis != state_hash
+        and entry.basis != logs_hash
         and entry.may_fetch(now)
         if entry.cover and has_more(entry, entry.cover)
     ]
@@ -147,31 +147,31 @@ def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> Lett
     }
     if not new_changes:
         return LetterOrder([[letter] for letter in letters])
-    merged = stored_log.extended(new_changes.values())
-    team = Team(merged, {})
-    removals = {change: act for change, act in merged.admin_acts(Remove) if change.id not in stored_log}
+    merged_log = stored_log.extended(new_changes.values())
+    team = Team(merged_log, {})
+    removals = {change: act for change, act in merged_log.admin_acts(Remove) if change.id not in stored_log}
     if until := _removal_wait_end(team, removals, letters, now):
         return LetterOrder([], until)
-    disputing_authors = {removal.author for removal in removals if is_disputed(merged, removal)}
-    from_lost_devices = merged.made_under(
+    disputing_authors = {removal.author for removal in removals if is_disputed(merged_log, removal)}
+    changes_under_lost_devices = merged_log.made_under(
         change.id
-        for loss, act in merged.acts(Lost)
-        for change in merged.changes
-        if (change.author, change.by) == act.device and not merged.knows(loss.id, change.id)
+        for loss, act in merged_log.acts(Lost)
+        for change in merged_log.changes
+        if (change.author, change.by) == act.device and not merged_log.knows(loss.id, change.id)
     )
     ordinary = []
     disputed = []
-    stolen = []
+    lost_device_letters = []
     for letter in sorted(letters, key=lambda letter: letter.cover.author not in team.people):
         cover = letter.cover
-        seats = _claimed_seats(merged, cover)
-        if (cover.author, cover.device) in merged.lost or (seats and seats <= from_lost_devices):
-            stolen.append([letter])
-        elif cover.author in disputing_authors or all(map(merged.is_void, seats)):
+        seats = _claimed_seats(merged_log, cover)
+        if (cover.author, cover.device) in merged_log.lost or (seats and seats <= changes_under_lost_devices):
+            lost_device_letters.append([letter])
+        elif cover.author in disputing_authors or all(map(merged_log.is_void, seats)):
             disputed.append(letter)
         else:
             ordinary.append([letter])
-    return LetterOrder([*ordinary, disputed, *stolen])
+    return LetterOrder([*ordinary, disputed, *lost_device_letters])
 
 
 def may_store_pack(local_state: MailboxLocalState, cover: Cover) -> bool:

@@ -53,8 +53,10 @@ def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[C
         if local_state.is_leaving
         else ()
     )
-    posted = {pack.name for pack in sound_packs if given_up_seats and pack.cover.author == local_state.me}
-    last_packs = sorted(posted.difference(acknowledged, snapshot.reported_damaged))[:MAX_FILE_NAMES]
+    own_pack_names = {
+        pack.name for pack in sound_packs if given_up_seats and pack.cover.author == local_state.me
+    }
+    last_packs = sorted(own_pack_names.difference(acknowledged, snapshot.reported_damaged))[:MAX_FILE_NAMES]
     damaged = sorted(name for name, entry in snapshot.entries.items() if entry.status is FileStatus.RUINED)[
         :MAX_FILE_NAMES
     ]
@@ -183,7 +185,7 @@ def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
         for pack in snapshot.files_of_kind(FileKind.PACK)
         if leave_requests and pack.is_sound and snapshot.is_fully_stored(pack)
     ]
-    names = {name for pack in stored_packs for name in (pack.name, *pack.cover.replaces)}
+    stored_pack_names = {name for pack in stored_packs for name in (pack.name, *pack.cover.replaces)}
     return sorted(
         {
             file.cover.author
@@ -191,7 +193,7 @@ def leavers_to_remove(snapshot: MailboxSnapshot) -> list[AuthorId]:
             if file.cover.author not in local_state.team.admins
             and all(seat.id in receipt.given_up_seats for seat, _ in snapshot.log.seats(file.cover.author))
             and (
-                names.issuperset(receipt.last_packs)
+                stored_pack_names.issuperset(receipt.last_packs)
                 or not is_within(file.entry.found, DAY_MS, local_state.now)
             )
         }

@@ -185,12 +185,14 @@ def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
         person for person in people for seat, _ in log.all_seats(person) if not log.knows(seat.id, move)
     )
     # A lost device may have made them believe that they are out.
-    misled = people if any(not log.knows(move, loss.id) for loss, _ in log.acts(Lost)) else set()
+    possibly_misled_people = (
+        people if any(not log.knows(move, loss.id) for loss, _ in log.acts(Lost)) else set()
+    )
     plans = []
     written_digests = {notice.cover.digest for notice in snapshot.own_files(FileKind.NOTICE)}
     for readers, heads in (
         (members_at_move, {move}),
-        ((guests - members_at_move | misled) & people, {move, *log.heads}),
+        ((guests - members_at_move | possibly_misled_people) & people, {move, *log.heads}),
     ):
         keys = [key for person in sorted(readers) for key in _recipient_keys(local_state, person)]
         if keys and (digest := derive_key(b"digest", *sorted(heads), *keys)) not in written_digests:
@@ -358,7 +360,7 @@ def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
     local_state = snapshot.local_state
     log = snapshot.log
     # The erasure may be late, or refused here. Then the two sides must not undo each other's work all day.
-    hidden = {
+    erased_by_others = {
         cid
         for pack in snapshot.files_of_kind(FileKind.PACK)
         for cid, key in (pack.entry.contents.named_erasures.items() if pack.is_sound else ())
@@ -370,12 +372,12 @@ def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
         cid
         for cid, record in local_state.stored_records.items()
         if local_state.is_participating or record.is_own
-    } - hidden
+    } - erased_by_others
 
 
 def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator[PackPlan]:
-    spoiled = defaultdict(list)
-    small = defaultdict(list)
+    packs_to_rewrite = defaultdict(list)
+    small_packs = defaultdict(list)
     packs = sorted(snapshot.packs, key=lambda pack: (pack.cover.time, pack.name))
     duplicates = set(
         _find_duplicate_packs(
@@ -395,19 +397,19 @@ def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator
         if is_reported_damaged or any(
             cid not in snapshot.local_state.stored_records for cid in contents.erased
         ):
-            spoiled[contents.epoch].append(pack)
+            packs_to_rewrite[contents.epoch].append(pack)
         elif pack.name in duplicates:
             yield PackPlan(contents.epoch, (), (pack.name,), contents.named_erasures)
         elif pack.is_sound and pack.entry.size < min(
             _MERGE_SIZE_LIMITS[-1], limit // PACKS_PER_MERGE if limit else FULL_PACK_BYTES
         ):
-            small[contents.epoch, pack.entry.size < _MERGE_SIZE_LIMITS[0]].append(pack)
-    for packs in spoiled.values():
+            small_packs[contents.epoch, pack.entry.size < _MERGE_SIZE_LIMITS[0]].append(pack)
+    for packs in packs_to_rewrite.values():
         yield from (
             _plan_replacement(snapshot, group)
             for group in _group_by_size(packs, lambda pack: pack.entry.size, limit)
         )
-    for packs in small.values():
+    for packs in small_packs.values():
         for end in range(PACKS_PER_MERGE, len(packs) + 1, PACKS_PER_MERGE):
             yield _plan_replacement(snapshot, packs[end - PACKS_PER_MERGE : end])
 

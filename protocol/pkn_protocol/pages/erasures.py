@@ -94,8 +94,10 @@ def plan_drops(
         record.id for record in records if about is None or record.id in state.late_versions
     )
     linked = [record for record in records if record.id not in unlinked]
-    marks: dict[str, Value] = {"ended": ended} if ended else {"cleaned": cleaned} if cleaned else {}
-    drops = [(ids, fields | marks) for ids, fields in drop_fields(linked, about, owner)] if about else []
+    erasure_fields: dict[str, Value] = {"ended": ended} if ended else {"cleaned": cleaned} if cleaned else {}
+    drops = (
+        [(ids, fields | erasure_fields) for ids, fields in drop_fields(linked, about, owner)] if about else []
+    )
     return drops + [(ids, {"owner": owner} if owner else {}) for ids in in_drops(list(unlinked))]
 
 

@@ -66,10 +66,10 @@ class VersionHistory(Ancestry[Cid]):
 
         A link that lies on a cycle is ignored. It must be false, since ids are hashes.
         """
-        stated = {
+        claimed_parents = {
             cid: (*self.parents.get(cid, ()), *bridges.get(cid, ())) for cid in {*self.parents, *bridges}
         }
-        component = find_components(stated)
+        component = find_components(claimed_parents)
         for about, earlier in bridges.items():
             valid = (cid for cid in earlier if component.get(cid) != component[about])
             self.parents[about] = (*self.parents.get(about, ()), *valid)
@@ -111,13 +111,15 @@ class VersionHistory(Ancestry[Cid]):
             if head == leader or len(plan) == REPLACES or not _can_merge(first, self.versions[head]):
                 continue
             candidate_plan = plan_merge(self, [*(cid for cid, _ in plan), head], self.sort_key)
-            texts = {
+            text_availability = {
                 cid: has_text(version)
                 for cid in versions_in_plan(candidate_plan)
                 if (version := self._mergeable_version(cid))
             }
-            awaited.update(cid for cid, is_available in texts.items() if not is_available)
-            if _has_all_bases(candidate_plan, {cid for cid, is_available in texts.items() if is_available}):
+            awaited.update(cid for cid, is_available in text_availability.items() if not is_available)
+            if _has_all_bases(
+                candidate_plan, {cid for cid, is_available in text_availability.items() if is_available}
+            ):
                 plan = candidate_plan
         merged = [cid for cid, _ in plan]
         unmerged = tuple(cid for cid in heads if cid not in merged)

@@ -101,14 +101,14 @@ def rights_of(versions: Sequence[Record], drops: Sequence[Drop], context: ItemCo
             else _claimed_owners_elsewhere(versions, drops, context)
         )
         owner = claims.pop() if len(claims) == 1 else None
-    closed_rights = Rights(owner, audience, False, context)
+    rights_if_not_page = Rights(owner, audience, False, context)
     kinds = {
         version.kind
         for version in versions
-        if (version.understood or version.item is None) and closed_rights.is_by_owner_or_admin(version)
+        if (version.understood or version.item is None) and rights_if_not_page.is_by_owner_or_admin(version)
     }
     # A member without the past may hold no version by the owner.
-    return Rights(owner, audience, PAGE in kinds or (closed_rights.in_circle and not kinds), context)
+    return Rights(owner, audience, PAGE in kinds or (rights_if_not_page.in_circle and not kinds), context)
 
 
 def _claimed_owners_in_circle(

@@ -76,9 +76,11 @@ def compute_item_state(
         for cid in _find_heads(history, valid_versions, rights)
         if not _is_owners_move_notice(valid_versions[cid], rights)
     ]
-    authoritative = [version for version in valid_versions.values() if rights.is_by_owner_or_admin(version)]
+    owner_or_admin_versions = [
+        version for version in valid_versions.values() if rights.is_by_owner_or_admin(version)
+    ]
     # Only the owner or an admin turns an item into a page, or a page into another kind.
-    state = state._replace(kind=(authoritative or list(valid_versions.values()))[-1].kind)
+    state = state._replace(kind=(owner_or_admin_versions or list(valid_versions.values()))[-1].kind)
     if not heads:
         return state, set(valid_versions)
     positions = _compute_positions(history, order, valid_versions)
@@ -92,15 +94,18 @@ def compute_item_state(
         head_position=max(positions[cid] for cid in heads),
         placed_position=position,
         trash=trash,
-        earlier_items=inherited(authoritative, heads, lambda body: body.was, parents=history.parents) or (),
-        editors=inherited(authoritative, heads, lambda body: body.editors, parents=history.parents),
+        earlier_items=inherited(
+            owner_or_admin_versions, heads, lambda body: body.was, parents=history.parents
+        )
+        or (),
+        editors=inherited(owner_or_admin_versions, heads, lambda body: body.editors, parents=history.parents),
         name_hashes=_collect_name_hashes(reversed(valid_versions.values())),
         is_attached=any(
             version.extra.get(ATTACHED_FIELD) is True
-            for version in (authoritative if rights.owner else valid_versions.values())
+            for version in (owner_or_admin_versions if rights.owner else valid_versions.values())
         ),
         missing_replaced=tuple(sorted(replaced_ids - history.versions.keys() - history.dropped)),
-        has_move_notice=any(_is_owners_move_notice(version, rights) for version in authoritative),
+        has_move_notice=any(_is_owners_move_notice(version, rights) for version in owner_or_admin_versions),
     )
     head = valid_versions[heads[0]]
     if not state.ended and is_old_placeholder(state, head, admin_drops) and rights.is_by_admin(head):

@@ -310,12 +310,12 @@ class _DutyPlanner:
             for comment_id, post in onward_posts(referral, person).items()
         }
         replies = onward_posts(question, asker)
-        counterparts = {original: copy.comment_id for original, copy in self._copy_by_original.items()}
-        counterparts |= {copy.comment_id: original for original, copy in self._own_copies}
+        id_on_other_side = {original: copy.comment_id for original, copy in self._copy_by_original.items()}
+        id_on_other_side |= {copy.comment_id: original for original, copy in self._own_copies}
         routes = [(post, referral, question, asker) for post in answers.values()]
         for reply in replies.values():
             copy = find_up_thread(question, reply.comment_id, lambda post: post.comment_id not in replies)
-            if copy and (answer := answers.get(counterparts.get(copy.comment_id, copy.comment_id))):
+            if copy and (answer := answers.get(id_on_other_side.get(copy.comment_id, copy.comment_id))):
                 routes.append((reply, question, referral, answer.author))
         duties: list[CopyDuty | ForbidDuty] = []
         for post, source, target, reader in routes:
@@ -323,8 +323,10 @@ class _DutyPlanner:
             parent = post.comment.about
             if post.comment_id in self._carried.forbidden or target.version is None:
                 continue
-            if existing_copy is None and (deleted := self._find_deleted_copy(post, target, candidate)):
-                duties.append(ForbidDuty(deleted, target, post.comment_id))
+            if existing_copy is None and (
+                deleted_copy_id := self._find_deleted_copy(post, target, candidate)
+            ):
+                duties.append(ForbidDuty(deleted_copy_id, target, post.comment_id))
                 continue
             is_copied = post.record.id in candidate.copied_versions or (
                 existing_copy and not self._is_outdated(existing_copy, post)
@@ -332,9 +334,11 @@ class _DutyPlanner:
             is_parent_forwarded = (
                 parent in answers or parent in replies
             ) and parent not in self._carried.forbidden
-            waits_for_parent = existing_copy is None and is_parent_forwarded and parent not in counterparts
+            waits_for_parent = (
+                existing_copy is None and is_parent_forwarded and parent not in id_on_other_side
+            )
             if not is_copied and not waits_for_parent:
-                about = counterparts.get(parent, target.version.id)
+                about = id_on_other_side.get(parent, target.version.id)
                 duties.append(CopyDuty(post, source, target, about, reader, referral.item, existing_copy))
         return duties[: max(MAX_COPIES - self._count_copies(candidate), 0)]
 

@@ -36,21 +36,21 @@ def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
     A reply to a duplicate copy is placed below the oldest copy.
     """
     duplicates = duplicate_copies(side)
-    thread = {}
+    entries = {}
     for post_id, post in side.posts.items():
         if post_id in duplicates:
             continue
         comment = post.comment
         parent = duplicates.get(comment.about, comment.about)
         is_copy = original_of(post.record) is not None
-        thread[post_id] = ThreadEntry(
+        entries[post_id] = ThreadEntry(
             post,
             parent if parent in side.posts else None,
             comment.speaker if is_copy else None,
             post.author if is_copy else None,
             None if comment.introduces else comment.encloses,
         )
-    return thread
+    return entries
 
 
 def duplicate_copies(side: Side) -> dict[Cid, Cid]:
@@ -74,7 +74,9 @@ def strip_fallback_text(comment: Comment, text: str) -> str:
     These are the original writer's name at the start, and the link to the attached note at the end.
     """
     prefixes: Iterable[str] = (
-        (comment.speaker + verb for verb in (ANSWER_SEPARATOR, REPLY_SEPARATOR)) if comment.speaker else ()
+        (comment.speaker + separator for separator in (ANSWER_SEPARATOR, REPLY_SEPARATOR))
+        if comment.speaker
+        else ()
     )
     text = text.removeprefix(next(filter(text.startswith, prefixes), ""))
     link = _LAST_LINK.search(text) if comment.encloses else None

@@ -180,7 +180,7 @@ class GroupSolver:
             counts[self._decoder_indices[number]] = len(self._groups[number].data) // SYMBOL_BYTES
         data = b"".join(self._groups[number].data for number in numbers)
         self._decoder.add(Symbols.from_bytes(data), counts)
-        complete = self._decoder.complete()
+        is_complete_by_set = self._decoder.complete()
         estimates = self._decoder.estimates()
         only_there, only_here = self._decoder.differences()
         for number in numbers:
@@ -189,7 +189,7 @@ class GroupSolver:
             if not are_distinct(group.own_short_ids):
                 yield IdsAsk(number, Form.WHOLE)
             elif (
-                complete[index]
+                is_complete_by_set[index]
                 and len(group.own_ids) - len(only_here[index]) + len(only_there[index]) == group.peer_id_count
             ):
                 yield from self._apply_differences(number, only_there[index], only_here[index])

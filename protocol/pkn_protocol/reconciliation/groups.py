@@ -129,11 +129,11 @@ class GroupSource:
 
         Each group carries as much of its data as fits into one message.
         """
-        codes = self._encode_symbols(dict.fromkeys(self._coded_groups, self._first_symbol_count))
+        symbols_by_group = self._encode_symbols(dict.fromkeys(self._coded_groups, self._first_symbol_count))
         groups = []
         rest = []
         for number, (rows, ids, form) in enumerate(zip(self._rows, self._ids, self._forms, strict=True)):
-            data = codes[number] if form is Form.CODE else whole_data(form, ids)
+            data = symbols_by_group[number] if form is Form.CODE else whole_data(form, ids)
             head, *tail = in_parts(number, form, data)
             periods = tuple(row[2] for row in rows)
             groups.append(Group(rows[0][0], rows[0][1], periods, len(ids), form, head.data))
@@ -146,10 +146,10 @@ class GroupSource:
         Raises ChannelError if a request names an unknown group, asks for too many symbols, or repeats another
         request. It does so too if one group is requested too often.
         """
-        codes = self._encode_symbols(self._accept_requests(asks))
+        symbols_by_group = self._encode_symbols(self._accept_requests(asks))
         for request in asks:
             if request.form is Form.CODE:
-                yield from in_parts(request.group, request.form, codes[request.group])
+                yield from in_parts(request.group, request.form, symbols_by_group[request.group])
             else:
                 yield from in_parts(
                     request.group, request.form, whole_data(request.form, self._ids[request.group])

@@ -177,10 +177,10 @@ class Decoder:
         fraction = share(index)
         deviation = self._residual.counts.astype(np.float64) - fraction * self._peer_surplus[sets]
         deviation = (deviation + 128) % 256 - 128
-        is_later = index > 0
-        weight = deviation[is_later] ** 2 / (fraction * (1 - fraction))[is_later]
-        spread = np.bincount(sets[is_later], weights=weight, minlength=len(self.lengths))
-        mean = spread / np.maximum(self.lengths - 1, 1)
+        is_after_first_symbol = index > 0
+        weight = deviation[is_after_first_symbol] ** 2 / (fraction * (1 - fraction))[is_after_first_symbol]
+        summed_weights = np.bincount(sets[is_after_first_symbol], weights=weight, minlength=len(self.lengths))
+        mean = summed_weights / np.maximum(self.lengths - 1, 1)
         estimates: NDArray[np.float64] = np.maximum(mean, np.abs(self._peer_surplus))
         estimates[self.complete()] = 0.0
         for peeled_sets, _, _ in self._peeled:
@@ -195,15 +195,15 @@ class Decoder:
         residual = self._residual
         for _ in range(MAX_PEELING_ROUNDS):
             counts = residual.counts[self._unchecked_slots]
-            pure_slots = self._unchecked_slots[(counts == _ONLY_THERE) | (counts == _ONLY_HERE)]
-            checks = siphash(self._key, residual.items[pure_slots])
-            pure_slots = pure_slots[checks == residual.checks[pure_slots]]
+            single_item_slots = self._unchecked_slots[(counts == _ONLY_THERE) | (counts == _ONLY_HERE)]
+            checks = siphash(self._key, residual.items[single_item_slots])
+            single_item_slots = single_item_slots[checks == residual.checks[single_item_slots]]
             self._unchecked_slots = np.empty(0, np.int64)
-            if not len(pure_slots):
+            if not len(single_item_slots):
                 return
-            new_indices = self._select_new_items(sets[pure_slots], residual.items[pure_slots])
+            new_indices = self._select_new_items(sets[single_item_slots], residual.items[single_item_slots])
             self._unchecked_slots = self._subtract_items(
-                pure_slots[new_indices], sets[pure_slots[new_indices]]
+                single_item_slots[new_indices], sets[single_item_slots[new_indices]]
             )
 
     def _select_new_items(self, sets: Numbers, items: Words) -> list[int]:

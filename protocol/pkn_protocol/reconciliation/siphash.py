@@ -31,8 +31,10 @@ def siphash(key: bytes, items: Words) -> Words:
     """
     if len(key) != KEY_BYTES:
         raise ValueError(f"a key of {len(key)} bytes")
-    halves = np.frombuffer(key, "<u8").astype(np.uint64)
-    initial_state = tuple(np.uint64(word) ^ halves[index % 2] for index, word in enumerate(_INITIAL_STATE))
+    key_halves = np.frombuffer(key, "<u8").astype(np.uint64)
+    initial_state = tuple(
+        np.uint64(word) ^ key_halves[index % 2] for index, word in enumerate(_INITIAL_STATE)
+    )
     values = np.empty(len(items), np.uint64)
     for offset in range(0, len(items), _BATCH_ITEMS):
         values[offset : offset + _BATCH_ITEMS] = _hash_batch(

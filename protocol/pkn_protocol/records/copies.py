@@ -52,7 +52,7 @@ def turns_to_wait(me: AuthorId, payload: Cid, members: Set[AuthorId], holders: S
     A turn is a short wait, in which the members who rank earlier can copy the file. `members` are all members
     except the file's author. `holders` are the members who have a copy already.
     """
-    missing = HOLDERS - len(holders)
-    if missing <= 0 or me in holders or me not in members:
+    missing_copies = HOLDERS - len(holders)
+    if missing_copies <= 0 or me in holders or me not in members:
         return None
-    return max(0, rank_among(members - holders, me, payload) - missing + 1).bit_length()
+    return max(0, rank_among(members - holders, me, payload) - missing_copies + 1).bit_length()

@@ -219,14 +219,14 @@ def resolve_parts(parts: Iterable[tuple[int, RecognisedPart]]) -> RecognisedText
         key=lambda timed_part: (*_PRIORITY(timed_part[1]), timed_part[0], timed_part[1].id),
         reverse=True,
     )
-    erased_reading = min(
+    first_erased_run = min(
         (part.reading for _, part in ranked if part.erasures and part.reading), default=TIME_MOST
     )
     winners = list[RecognisedPart]()
-    late = list[RecognisedPart]()
+    late_parts = list[RecognisedPart]()
     for _, part in ranked:
-        if part.reading > erased_reading and not part.erasures:
-            late.append(part)
+        if part.reading > first_erased_run and not part.erasures:
+            late_parts.append(part)
             continue
         first = bisect_right(winners, part.start, key=_END)
         last = bisect_left(winners, part.end, key=_START)
@@ -237,7 +237,7 @@ def resolve_parts(parts: Iterable[tuple[int, RecognisedPart]]) -> RecognisedText
         )
     ids = {part.id for part in winners}
     return RecognisedText(
-        tuple(winners), tuple(late), tuple(part for _, part in ranked if part.id not in ids)
+        tuple(winners), tuple(late_parts), tuple(part for _, part in ranked if part.id not in ids)
     )
 
 

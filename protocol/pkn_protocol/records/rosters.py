@@ -326,19 +326,19 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
         )
         start = max(roster.start for roster in circle_rosters)
         last = replace(circle_rosters[-1], members=members, membership=membership, start=start)
-        since_start = [roster for roster in circle_rosters if roster.number >= start]
-        quit_times = {roster.quit for roster in since_start if roster.quit}
+        rosters_since_start = [roster for roster in circle_rosters if roster.number >= start]
+        quit_times = {roster.quit for roster in rosters_since_start if roster.quit}
         circles[circle] = NamedCircle(
             last,
             epochs,
             is_forked=last != circle_rosters[-1],
-            names={person: name for roster in since_start for person, name in roster.names.items()},
-            leavers=_find_leavers(since_start, last, quit_times) if quit_times else {},
+            names={person: name for roster in rosters_since_start for person, name in roster.names.items()},
+            leavers=_find_leavers(rosters_since_start, last, quit_times) if quit_times else {},
             removals=frozenset[int]().union(*(roster.membership.left.values() for roster in circle_rosters))
             - quit_times,
-            former=frozenset(person for roster in since_start for person in roster.members).difference(
-                members
-            ),
+            former=frozenset(
+                person for roster in rosters_since_start for person in roster.members
+            ).difference(members),
             has_changes=any(roster.changes is not None for roster in circle_rosters),
         )
     return circles

@@ -109,7 +109,12 @@ class PayloadWalk:
         start = len(stack)
         if begin:
             start = next(
-                (n for n in range(len(stack), 0, -1) if _end_offset(stack[n - 1]) > begin), len(stack)
+                (
+                    position
+                    for position in range(len(stack), 0, -1)
+                    if _end_offset(stack[position - 1]) > begin
+                ),
+                len(stack),
             )
         blocks = stack[max(0, start - most) : start][::-1]
         if len(blocks) < most and start < len(stack):

@@ -49,5 +49,5 @@ def _derive_cipher(key: bytes, nonce: bytes) -> tuple[ChaCha20Poly1305, bytes]:
         _EIGHT_UINT32.unpack(_CHACHA_CONSTANT + nonce[:16]),
         strict=True,
     )
-    subkey = _EIGHT_UINT32.pack(*((word - added) & 0xFFFFFFFF for word, added in pairs))
+    subkey = _EIGHT_UINT32.pack(*((word - input_word) & 0xFFFFFFFF for word, input_word in pairs))
     return ChaCha20Poly1305(subkey), bytes(4) + nonce[16:]

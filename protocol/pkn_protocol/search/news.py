@@ -191,18 +191,18 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
     """Group the pieces of news that may be bundled into one line."""
     groups: dict[BundleKey, list[NewsPiece]] = defaultdict(list)
     # An enum's members are slow to look up.
-    match = Reason.MATCH
-    feed = Reason.FEED
-    published = Reason.PUBLISHED
+    match_reason = Reason.MATCH
+    feed_reason = Reason.FEED
+    published_reason = Reason.PUBLISHED
     for piece in pieces:
         reason = piece.reason
         # Group by the first matching question, since there may be many combinations.
-        subject: object = piece.watches[:1] if reason is match else piece.author
+        subject: object = piece.watches[:1] if reason is match_reason else piece.author
         if piece.remark == "rating":
             subject = piece.item
-        elif reason is feed:
+        elif reason is feed_reason:
             subject = piece.feed
-        elif reason is published:
+        elif reason is published_reason:
             subject = piece.author, piece.changed
         groups[reason, piece.remark, piece.event, subject].append(piece)
     return groups

@@ -26,7 +26,7 @@ Fewer are shown if a sentence begins within this distance.
 _MAX_PHRASE_GAP_CHARS = 2
 """Matching words that are at most this many characters apart count as a phrase."""
 _TOKEN = re.compile(r"\S+")
-_MAX_PATTERN_TOKENS = 64
+_MAX_TOKENS_SEARCHED_SINGLY = 64
 """Up to this many distinct tokens are searched for one by one.
 
 For more tokens, a single pass over the whole text is quicker.
@@ -34,7 +34,7 @@ For more tokens, a single pass over the whole text is quicker.
 _MAX_CACHED_TOKEN_CHARS = 32
 """The analysis of tokens up to this length is cached, since the hits of one search share many tokens."""
 _SPACE = re.compile(r"\s")
-_OTHER_SPACE = re.compile(r"[^\S ]")
+_WHITESPACE_EXCEPT_SPACE = re.compile(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 
@@ -116,15 +116,15 @@ def _cached_words(token: str, lang: str, stems: frozenset[int]) -> tuple[Word, .
 
 def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
     """Yield (offset, token) wherever one of `tokens` stands between white space in a text, in any order."""
-    if len(tokens) > _MAX_PATTERN_TOKENS:
+    if len(tokens) > _MAX_TOKENS_SEARCHED_SINGLY:
         yield from ((match.start(), match[0]) for match in _TOKEN.finditer(text) if match[0] in tokens)
         return
-    spaced = f" {text} "
+    padded_text = f" {text} "
     for token in tokens:
         end = 0
-        while (start := spaced.find(token, end)) >= 0:
+        while (start := padded_text.find(token, end)) >= 0:
             end = start + len(token)
-            if spaced[start - 1].isspace() and spaced[end].isspace():
+            if padded_text[start - 1].isspace() and padded_text[end].isspace():
                 yield start - 1, token
 
 
@@ -202,4 +202,4 @@ def _merge_marks(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
 
 def _to_one_line(text: str) -> str:
     # Keep the length, so that the marks keep their positions.
-    return _OTHER_SPACE.sub(" ", text)
+    return _WHITESPACE_EXCEPT_SPACE.sub(" ", text)

@@ -31,7 +31,7 @@ _RTT_FACTOR = 4.0
 
 It applies until a first answer shows how long peers take to search.
 """
-_SLOWEST_FACTOR = 1.15
+_NEW_RECORD_MARGIN_FACTOR = 1.15
 """Factor by which the timeout exceeds the expected answer time, for a peer that may have new records."""
 _NEW_RECORD_ROUND_TRIPS = 2.0
 """A new record takes two round trips, one for the answer and one to fetch it."""
@@ -155,7 +155,8 @@ class Patience:
             timeout = max(MIN_TIMEOUT_MS, _RTT_FACTOR * self._estimate_rtt(peer))
         elif peer.unknown:
             timeout = max(
-                MIN_TIMEOUT_MS, _SLOWEST_FACTOR * self._estimate_answer_time(peer, _NEW_RECORD_ROUND_TRIPS)
+                MIN_TIMEOUT_MS,
+                _NEW_RECORD_MARGIN_FACTOR * self._estimate_answer_time(peer, _NEW_RECORD_ROUND_TRIPS),
             )
         else:
             timeout = max(MIN_TIMEOUT_MS, self._estimate_answer_time(peer, 1.0))

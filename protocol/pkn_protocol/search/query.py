@@ -253,10 +253,10 @@ def _disambiguate_names(words: list[AskedWord], text: str) -> list[AskedWord]:
         [word] = words
         return [word._replace(names=(*word.names, word.word.upper()))] if stop_languages(word.word) else words
     is_question = len(words) > 2 and text[:2].istitle() and stop_languages(words[1].word)
-    leading_words = len(words) if len(words) > 2 and text.isupper() else int(bool(is_question))
+    non_name_count = len(words) if len(words) > 2 and text.isupper() else int(bool(is_question))
     return [
         word._replace(names=())
-        if index < leading_words and word.names == (word.word.upper(),) and not word.exact
+        if index < non_name_count and word.names == (word.word.upper(),) and not word.exact
         else word
         for index, word in enumerate(words)
     ]
@@ -302,12 +302,12 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
     )[:MAX_SENT_TERMS]
     phrases = [_phrase_for_peers(phrase) for phrase in query.phrases]
     excluded_phrases = [_phrase_for_peers(phrase) for phrase in query.excluded_phrases]
-    room = MAX_SENT_TERMS - len(excluded)
+    free_term_slots = MAX_SENT_TERMS - len(excluded)
     sent_exclusions: list[tuple[str, ...]] = []
     for phrase in filter(None, excluded_phrases):
-        if len(phrase) < room:
+        if len(phrase) < free_term_slots:
             sent_exclusions.append(phrase)
-            room -= len(phrase)
+            free_term_slots -= len(phrase)
     weights = statistics.weights()
     sendable = {
         index: sent_term
@@ -315,10 +315,10 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
         if (sent_term := _term_for_peers(term)) is not None
     }
     phrase_words = {word for phrase in query.phrases for word in phrase}
-    chosen = sorted(
+    chosen_indexes = sorted(
         sendable, key=lambda index: (query.terms[index].word not in phrase_words, -weights[index])
-    )[: max(room, 1)]
-    terms = {index: sendable[index] for index in sorted(chosen)}
+    )[: max(free_term_slots, 1)]
+    terms = {index: sendable[index] for index in sorted(chosen_indexes)}
     words = dict.fromkeys(term.word for term in terms.values())
     unsent = {term.word for term in sendable.values()} - words.keys()
     sent_query = Query(
@@ -344,12 +344,12 @@ def rebuild_query_text(query: Query) -> str:
     text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MAX_SENT_CHARS]
     if any(quoted or is_excluded for _, quoted, is_excluded in _split_query(text)):
         return text
-    rules = [
+    signed_phrases = [
         *(("", phrase) for phrase in query.phrases),
         *(("-", (term.word,)) for term in query.excluded),
         *(("-", phrase) for phrase in query.excluded_phrases),
     ]
-    for sign, words in dict.fromkeys(rules):
+    for sign, words in dict.fromkeys(signed_phrases):
         if len(text) + len(part := " ".join(words).replace('"', " ")) < 2 * MAX_SENT_CHARS:
             text += f' {sign}"{part}"'
     return text
@@ -393,7 +393,7 @@ def _split_query(text: str) -> Iterator[tuple[str, bool, bool]]:
         position = end
 
 
-def _joins_words(bigram: str) -> bool:
+def _is_particle_bigram(bigram: str) -> bool:
     """Tell whether a Japanese bigram consists of a particle and the first or last character of a word.
 
     Such bigrams carry only grammar, yet they are rare enough to outweigh the real words in the score.
@@ -426,7 +426,9 @@ def _build_terms(
         # In a script without spaces each bigram is a term. Other words are one term.
         positions = range(max(map(len, stems_by_lang)))
         useful_positions = [
-            position for position in positions if not _joins_words(word.analysed[position : position + 2])
+            position
+            for position in positions
+            if not _is_particle_bigram(word.analysed[position : position + 2])
         ]
         for position in useful_positions if len(positions) > 1 and useful_positions else positions:
             stems = frozenset(stems[position] for stems in stems_by_lang if len(stems) > position)

@@ -77,7 +77,7 @@ class Variants:
     """Grouping of one query's matches, so that copies and near-duplicates appear as one result."""
 
     def __init__(self) -> None:
-        self._classes_cache: dict[Cid, Mapping[int, int]] = {}
+        self._stem_classes_by_id: dict[Cid, Mapping[int, int]] = {}
 
     def grouped(self, ranked: Sequence[Ranked], most: int) -> list[VariantGroup]:
         """Group ranked matches into at most `most` groups, each with the variants of one text.
@@ -86,8 +86,8 @@ class Variants:
         least the same `standing`, so that a stranger cannot hide a friend's item behind a copy.
         """
         groups: list[VariantGroup] = []
-        compared = _sketches_to_compare(ranked)
-        sketches = _SketchTable(compared) if any(compared) else None
+        sketch_blobs = _sketches_to_compare(ranked)
+        sketch_table = _SketchTable(sketch_blobs) if any(sketch_blobs) else None
         groups_by_key: dict[bytes | str, list[int]] = defaultdict(list)
         similar_groups: dict[int, list[int]] = defaultdict(list)
         for index, match in enumerate(ranked):
@@ -102,7 +102,7 @@ class Variants:
             elif len(groups) < most:
                 for key in keys:
                     groups_by_key[key].append(len(groups))
-                for similar_index in sketches.find_similar(index) if sketches else ():
+                for similar_index in sketch_table.find_similar(index) if sketch_table else ():
                     similar_groups[similar_index].append(len(groups))
                 groups.append(VariantGroup(match))
         return groups
@@ -168,13 +168,13 @@ class Variants:
         )
 
     def _stem_classes(self, record: Record) -> Mapping[int, int]:
-        classes = self._classes_cache.get(record.id)
+        classes = self._stem_classes_by_id.get(record.id)
         if classes is None:
             try:
                 classes = decode_sketch(_trusted_sketch(record)).classes
             except BadSketch:
                 classes = {}
-            self._classes_cache[record.id] = classes
+            self._stem_classes_by_id[record.id] = classes
         return classes
 
 

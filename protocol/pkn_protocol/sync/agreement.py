@@ -254,8 +254,8 @@ class Agreement:
 
     def refuse_here(self, ids: Sequence[Cid]) -> None:
         """Note records that this side refused."""
-        room = max(0, MAX_REFUSED_RECORDS - len(self._refused_locally))
-        self._refused_locally.update(ids[:room])
+        free_slots = max(0, MAX_REFUSED_RECORDS - len(self._refused_locally))
+        self._refused_locally.update(ids[:free_slots])
 
     def now_held(self, records: Iterable[RecordFacts]) -> bool:
         """Note newly stored records, and tell whether this side had refused any of them earlier.

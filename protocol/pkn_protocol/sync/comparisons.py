@@ -120,7 +120,7 @@ class Comparisons:
         self._start_awaits_root = False
         self._compare_awaiting_root: m.Compare | None = None
         self._throttled_compare: m.Compare | None = None
-        self._answer_at = 0
+        self._throttled_until = 0
         self._start_limiter = Allowance(BURST, ONE_IN_MS)
         self._answer_limiter = Allowance(BURST, ONE_IN_MS)
         self._is_due = False
@@ -171,7 +171,7 @@ class Comparisons:
         elif self._is_due and self._agreement.ready and not self._start_awaits_root:
             times.append(self._not_before)
         if self._throttled_compare is not None:
-            times.append(self._answer_at)
+            times.append(self._throttled_until)
         if self._next_check is not None and not self._is_due:
             times.append(self._next_check)
         return min(times, default=None)
@@ -277,8 +277,8 @@ class Comparisons:
     def _try_answer_compare(self, compare: m.Compare, now: int) -> None:
         # A new comparison ends the previous one.
         self._incoming = self._compare_awaiting_root = self._throttled_compare = None
-        self._answer_at = self._answer_limiter.earliest(now)
-        if now < self._answer_at:
+        self._throttled_until = self._answer_limiter.earliest(now)
+        if now < self._throttled_until:
             self._throttled_compare = compare
             return
         self._answer_limiter.take(now)

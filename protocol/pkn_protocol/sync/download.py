@@ -72,8 +72,8 @@ class Download:
         self._store_device_at: int | None = None
         self._store_retry_ms = NOT_STORED_MS
         self._in_round = False
-        self._rounds = 0
-        self._refuse_orphans_after = 0
+        self._finished_rounds = 0
+        self._refuse_orphans_after_round = 0
         self._compare_again = False
         self._fruitless_rounds = 0
 
@@ -228,9 +228,9 @@ class Download:
     def _end_round(self, now: int) -> None:
         queue = self._queue
         self._in_round = False
-        self._rounds += 1
+        self._finished_rounds += 1
         is_complete = not (queue.left_to_other_peer or queue.left_to_graft)
-        if self._orphans.waits and self._rounds >= self._refuse_orphans_after and is_complete:
+        if self._orphans.waits and self._finished_rounds >= self._refuse_orphans_after_round and is_complete:
             # All the peer's records were fetched, and none names the owners of these devices.
             self._refuse(self._orphans.give_up(), UNKNOWN_DEVICE)
         if self._compare_again:
@@ -253,15 +253,15 @@ class Download:
             return
         if not was_waiting:
             # The current round may have started before the peer knew the device.
-            self._refuse_orphans_after = self._rounds + (2 if self._in_round else 1)
+            self._refuse_orphans_after_round = self._finished_rounds + (2 if self._in_round else 1)
         # Their devices are standing records, which a comparison finds.
         self._comparisons.set_due()
 
     def _refuse(self, ids: Sequence[Cid], reason: str) -> None:
         self._agreement.refuse_here(ids)
-        for at in range(0, len(ids), m.MAX_FETCHED_RECORDS):
+        for offset in range(0, len(ids), m.MAX_FETCHED_RECORDS):
             self._outbox.send(
-                m.Refused(tuple(ids[at : at + m.MAX_FETCHED_RECORDS]), reason[:_MAX_REASON_CHARS])
+                m.Refused(tuple(ids[offset : offset + m.MAX_FETCHED_RECORDS]), reason[:_MAX_REASON_CHARS])
             )
 
 

@@ -76,11 +76,11 @@ def is_witness(log: ChangeLog, person: AuthorId, arrivals: Mapping[Cid, int], no
     have the same time.
     """
     return any(
-        (end := log.first_end_cause(seat.id)) is None
+        (end_cause_id := log.first_end_cause(seat.id)) is None
         or (
-            log.arrived_before(seat.id, end)
-            and arrivals[seat.id] != arrivals[end]
-            and abs(now - arrivals[end]) <= WITNESS_PERIOD_MS
+            log.arrived_before(seat.id, end_cause_id)
+            and arrivals[seat.id] != arrivals[end_cause_id]
+            and abs(now - arrivals[end_cause_id]) <= WITNESS_PERIOD_MS
         )
         for seat, _ in log.all_seats(person)
     )
@@ -129,8 +129,8 @@ def is_disputed(log: ChangeLog, removal: Change) -> bool:
     if not isinstance(act, Remove) or act.quit or act.asked or seat is None:
         return False
     return log.is_void(seat) or any(
-        ending.id != removal.id and not log.knows(ending.id, removal.id)
-        for ending in _removals_ending_seat(log, log[seat])
+        author_removal.id != removal.id and not log.knows(author_removal.id, removal.id)
+        for author_removal in _removals_ending_seat(log, log[seat])
     )
 
 
@@ -139,8 +139,8 @@ def disputed_removals_of(log: ChangeLog, person: AuthorId) -> list[Change]:
     disputed: list[Change] = []
     for seat, _ in () if log.seats(person) else log.all_seats(person):
         causes = _removals_ending_seat(log, seat)
-        if log.is_void(seat.id) and (first := log.first_end_cause(seat.id)) is not None:
-            causes.append(log[first])
+        if log.is_void(seat.id) and (first_cause_id := log.first_end_cause(seat.id)) is not None:
+            causes.append(log[first_cause_id])
         if all(is_disputed(log, cause) for cause in causes):
             disputed += causes
     return list(dict.fromkeys(disputed))

@@ -87,9 +87,9 @@ class ChangeLog:
         """The ids of the changes that have no children."""
         self.lost: set[tuple[AuthorId, DeviceId]] = set()
         """The devices that a `Lost` act has announced as removed, each with its owner."""
-        self._places: dict[Cid, int] = {}
+        self._position_by_id: dict[Cid, int] = {}
         """The position of each change in `changes`, by its id."""
-        self._knows: list[int] = []
+        self._ancestor_masks: list[int] = []
         """For the change at each position, the bit mask of its ancestors."""
         self._acts: dict[type, int] = {}
         self._seats: dict[AuthorId, int] = {}
@@ -123,10 +123,10 @@ class ChangeLog:
         """
 
     def __contains__(self, change: object) -> bool:
-        return change in self._places
+        return change in self._position_by_id
 
     def __getitem__(self, change: Cid) -> Change:
-        return self.changes[self._places[change]]
+        return self.changes[self._position_by_id[change]]
 
     def extended(self, changes: Iterable[Change]) -> ChangeLog:
         """Return the log with verified changes added. They may be given in any order.
@@ -159,10 +159,12 @@ class ChangeLog:
         if self.seats(sender):
             return log
         # Until the loss is final, a thief could come back as a person whom the lost device adds.
-        doubtful = {
+        ids_by_lost_devices = {
             change.id for change in log.changes[len(self.changes) :] if (change.author, change.by) in log.lost
         }
-        return log if {seat.id for seat, _ in log.seats(sender)} - log.made_under(doubtful) else self
+        return (
+            log if {seat.id for seat, _ in log.seats(sender)} - log.made_under(ids_by_lost_devices) else self
+        )
 
     def signed(self, act: Act, *, author: AuthorId, key: SigningKey, time: int) -> ChangeLog:
         """Sign an act, and return the log with the act added as the newest change.
@@ -229,7 +231,7 @@ class ChangeLog:
 
         Return None if the seat still counts.
         """
-        place = self._ended.get(self._places[seat], self._void.get(self._places[seat]))
+        place = self._ended.get(self._position_by_id[seat], self._void.get(self._position_by_id[seat]))
         return None if place is None else self.changes[place].id
 
     def first_end_cause(self, seat: Cid) -> Cid | None:
@@ -237,12 +239,14 @@ class ChangeLog:
 
         Earliest means by the order of arrival.
         """
-        place = self._places[seat]
-        causes = [marks[place] for marks in (self._ended, self._void) if place in marks]
+        place = self._position_by_id[seat]
+        causes = [
+            cause_by_place[place] for cause_by_place in (self._ended, self._void) if place in cause_by_place
+        ]
         return self.changes[min(causes)].id if causes else None
 
     def arrived_before(self, change: Cid, other: Cid) -> bool:
-        return self._places[change] < self._places[other]
+        return self._position_by_id[change] < self._position_by_id[other]
 
     def made_under(self, changes: Iterable[Cid]) -> set[Cid]:
         """Return the given change ids, plus the ids of all admissions that depend on them.
@@ -257,18 +261,18 @@ class ChangeLog:
 
     def is_void(self, change: Cid) -> bool:
         """Tell whether a change has no effect, because its author or device was removed (rule 2)."""
-        return self._places[change] in self._void
+        return self._position_by_id[change] in self._void
 
     def has_ended(self, seat: Cid) -> bool:
-        return self._places[seat] in self._ended
+        return self._position_by_id[seat] in self._ended
 
     def knows(self, change: Cid, other: Cid) -> bool:
         """Tell whether `other` is an ancestor of `change`."""
-        return bool(self._knows[self._places[change]] >> self._places[other] & 1)
+        return bool(self._ancestor_masks[self._position_by_id[change]] >> self._position_by_id[other] & 1)
 
     def order(self, change: Cid) -> tuple[int, Cid]:
         """Return a sort key that is the same on all machines, and puts a change after its ancestors."""
-        return self._knows[self._places[change]].bit_count(), change
+        return self._ancestor_masks[self._position_by_id[change]].bit_count(), change
 
     def may_write_under(self, key: Cid) -> bool:
         """Tell whether a key may be used to encrypt new records (rule 5).
@@ -276,7 +280,7 @@ class ChangeLog:
         It may if all members are allowed to have the key, and nobody else is.
         """
         change = self[key]
-        is_fresh = not self._ending_keys & ~self._knows[self._places[key]]
+        is_fresh = not self._ending_keys & ~self._ancestor_masks[self._position_by_id[key]]
         return is_fresh and bool(self.seats(change.author)) and (change.author, change.by) not in self.lost
 
     def may_read(self, person: AuthorId, key: Cid) -> bool:
@@ -301,9 +305,9 @@ class ChangeLog:
 
     def is_suspended(self, link: Cid) -> bool:
         """Tell whether an invitation link is suspended, because an unwelcome person may know the link."""
-        unknown = ~self._knows[self._places[link]]
-        is_used_up = (self._acts[Add] & unknown).bit_count() >= MAX_LINK_GUESTS
-        return self.is_void(link) or is_used_up or bool(self._ending_links & unknown)
+        non_ancestors = ~self._ancestor_masks[self._position_by_id[link]]
+        is_used_up = (self._acts[Add] & non_ancestors).bit_count() >= MAX_LINK_GUESTS
+        return self.is_void(link) or is_used_up or bool(self._ending_links & non_ancestors)
 
     def summary(self) -> tuple[Cid, ...]:
         """Return some change ids from which a peer can tell what this log has.
@@ -350,8 +354,8 @@ class ChangeLog:
         """Return the bit mask of the given changes and all their ancestors. Unknown ids are skipped."""
         mask = 0
         for change in changes:
-            if (place := self._places.get(change)) is not None:
-                mask |= self._knows[place] | 1 << place
+            if (place := self._position_by_id.get(change)) is not None:
+                mask |= self._ancestor_masks[place] | 1 << place
         return mask
 
     def _append(self, change: Change) -> bool:
@@ -360,13 +364,13 @@ class ChangeLog:
         if change.id in self or place >= MAX_CHANGES or not self._is_valid(change, ancestors):
             return False
         self.changes.append(change)
-        self._places[change.id] = place
-        self._knows.append(ancestors)
+        self._position_by_id[change.id] = place
+        self._ancestor_masks.append(ancestors)
         self.heads.difference_update(change.parents)
         self.heads.add(change.id)
         act = change.act
         _set_bit(self._acts, type(act), place)
-        if change.seat is not None and not self._admin_seats >> self._places[change.seat] & 1:
+        if change.seat is not None and not self._admin_seats >> self._position_by_id[change.seat] & 1:
             self._plain |= 1 << place
         if isinstance(act, Add | Link | ReaderLink | Follows | SetMailbox | OldEpoch | Former):
             self._index_voidable(change, place)
@@ -383,11 +387,11 @@ class ChangeLog:
             return False
         if change.seat is None:
             return root_begun_by(change) == self.root
-        seat = self._places.get(change.seat)
+        seat = self._position_by_id.get(change.seat)
         act = change.act
         if seat is None or not (self._seats.get(change.author, 0) & ancestors) >> seat & 1:
             return False
-        if self._removals.get(change.author, 0) & ancestors & ~self._knows[seat]:
+        if self._removals.get(change.author, 0) & ancestors & ~self._ancestor_masks[seat]:
             return False
         is_leaving = isinstance(act, Remove) and act.quit and act.person == change.author
         is_for_members = is_leaving or isinstance(act, Key | Lost | Merge | ReaderLink | Follows | SetMailbox)
@@ -403,15 +407,15 @@ class ChangeLog:
         for loss in _bit_positions(self._losses.get((change.author, change.by), 0) & self._final_losses):
             self._void.setdefault(place, loss)
         if change.seat is not None:
-            _set_bit(self._voidable, self._places[change.seat], place)
+            _set_bit(self._voidable, self._position_by_id[change.seat], place)
             if (cause := self.cause(change.seat)) is not None:
-                self._void.setdefault(place, self._places[cause])
+                self._void.setdefault(place, self._position_by_id[cause])
 
     def _apply_seat(self, add: Add, place: int) -> None:
         _set_bit(self._seats, add.person, place)
         self._admin_seats |= add.admin << place
         self._ending_keys |= (not add.past) << place
-        for removal in _bit_positions(self._removals.get(add.person, 0) & ~self._knows[place]):
+        for removal in _bit_positions(self._removals.get(add.person, 0) & ~self._ancestor_masks[place]):
             self._ended.setdefault(place, removal)
 
     def _apply_removal(self, removal: Remove, place: int) -> None:
@@ -426,7 +430,7 @@ class ChangeLog:
         self.lost.add(loss.device)
         _set_bit(self._losses, loss.device, place)
         self._ending_keys |= 1 << place
-        if self._seats.get(loss.retraction.author, 0) & self._admin_seats & self._knows[place]:
+        if self._seats.get(loss.retraction.author, 0) & self._admin_seats & self._ancestor_masks[place]:
             self._ending_links |= 1 << place
         if loss.final:
             self._final_losses |= 1 << place
@@ -437,7 +441,7 @@ class ChangeLog:
 
         If a voided change is an admission, the changes made under that admission become void too.
         """
-        pending = list(_bit_positions(mask & ~self._knows[cause]))
+        pending = list(_bit_positions(mask & ~self._ancestor_masks[cause]))
         while pending:
             if (place := pending.pop()) not in self._void:
                 self._void[place] = cause

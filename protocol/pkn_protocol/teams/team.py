@@ -293,9 +293,9 @@ class Team:
         seats = [(seat.id, log.cause(seat.id)) for seat, _ in log.all_seats(person)]
         return {
             tag
-            for seat, end in seats
+            for seat, end_cause_id in seats
             for tag, key in self.epochs.items()
-            if log.entitles(seat, key) and (end is None or not log.knows(key, end))
+            if log.entitles(seat, key) and (end_cause_id is None or not log.knows(key, end_cause_id))
         }
 
     def brought_in_by(self, changes: Collection[Cid]) -> set[AuthorId]:

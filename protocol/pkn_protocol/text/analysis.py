@@ -40,7 +40,7 @@ UNSPACED = re.compile(
     "\U0001b000-\U0001b16f\U00020000-\U0003ffff]+"
 )
 """Matches a run of characters of the scripts that are written without spaces between words."""
-_FINAL_SEPARATOR = " "
+_END_SENTINEL = " "
 
 
 @value_class
@@ -188,7 +188,7 @@ def pieces(normal: str) -> Iterator[tuple[int, int, bool]]:
             yield *match.span(), False
         return
     start = -1
-    for position, char in enumerate(normal + _FINAL_SEPARATOR):
+    for position, char in enumerate(normal + _END_SENTINEL):
         # Letters, marks and numbers; a word does not begin with a mark.
         kind = category(char)[0]
         if start < 0:

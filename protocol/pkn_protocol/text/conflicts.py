@@ -106,11 +106,15 @@ def _find_separators(bare_lines: Sequence[str]) -> set[int]:
         if bare_line == BEGIN_MARKER:
             open_blocks.append({})
         elif open_blocks and bare_line == MIDDLE_MARKER:
-            above = bare_lines[number - 1]
-            open_blocks[-1][number] = is_quoted or (len(above) == len(MIDDLE_MARKER) and above[0].isalnum())
+            previous_line = bare_lines[number - 1]
+            open_blocks[-1][number] = is_quoted or (
+                len(previous_line) == len(MIDDLE_MARKER) and previous_line[0].isalnum()
+            )
         elif open_blocks and bare_line == END_MARKER:
-            is_text = open_blocks.pop()
-            separators.update([index for index in is_text if not is_text[index]] or is_text)
+            is_text_by_line = open_blocks.pop()
+            separators.update(
+                [index for index in is_text_by_line if not is_text_by_line[index]] or is_text_by_line
+            )
         is_quoted = bare_line.startswith(f"{BEGIN_MARKER} ") or (
             is_quoted and bare_line not in (BEGIN_MARKER, MIDDLE_MARKER, END_MARKER)
         )

@@ -65,7 +65,7 @@ _SAMPLE_BYTES = 64 * 1024
 _MIN_VALID_PER_INVALID = 2
 # Most of the files that are not in UTF-8 are in the code page of Western Windows.
 _CODEC_WEIGHTS = {"cp1252": 1.5, "cp1257": 0.6, "cp850": 0.7, "iso8859-2": 0.8}
-_MIN_WEIGHT = 0.001
+_MIN_GUESS_WEIGHT = 0.001
 _MAX_SAMPLED_CHARS = 2000
 _IN_WORD_PUNCTUATION = "’·‐\xad"
 # Where the alphabets end: Latin, Greek, Cyrillic, Armenian, Hebrew, Arabic.
@@ -188,8 +188,8 @@ def _decode_damaged_utf8(data: bytes) -> tuple[str, str] | None:
         return None
     is_latin = all(char < "\u0250" or "\u2000" < char < "\u2200" for char in valid_chars)
     repaired = _INVALID_BYTE.sub(lambda match: _repair_byte(match[0]) if is_latin else "\ufffd", text)
-    bytes_are = amounts.count(len(invalid_bytes), "byte is", "bytes are")
-    return repaired, f"{bytes_are} not UTF-8, and may show a wrong letter"
+    count_phrase = amounts.count(len(invalid_bytes), "byte is", "bytes are")
+    return repaired, f"{count_phrase} not UTF-8, and may show a wrong letter"
 
 
 def _repair_byte(escaped_byte: str) -> str:
@@ -218,7 +218,7 @@ def _guess_encoding(data: bytes) -> str | None:
         weight *= 1 if "þ" in text else _CODEC_WEIGHTS.get(codec, 1)
         if best is None or weight > best[0]:
             best = weight, codec
-    return None if best is None or best[0] < _MIN_WEIGHT else best[1]
+    return None if best is None or best[0] < _MIN_GUESS_WEIGHT else best[1]
 
 
 def _garbled_fraction(text: str) -> float:

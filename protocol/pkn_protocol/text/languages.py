@@ -94,7 +94,7 @@ _FREQUENT_WORD_SCORE = 6
 _DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
 _FENCED_CODE = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
-_CODE = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
+_INLINE_CODE_TAG_OR_URL = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
 _WORD = re.compile(r"[^\W\d_]+")
 _PACKED_SCORES = Struct(f"<{len(LATIN_LANGUAGES)}H")
 """The layout of the integer that holds the scores of all languages, with 16 bits for each."""
@@ -130,7 +130,7 @@ def guess_language(text: str, default: str) -> str:
         middle = len(prose) // 2
         sample = f"{prose[:_SAMPLE_CHARS]} {prose[middle : middle + _SAMPLE_CHARS]}"
     if "`" in sample or "<" in sample or "http" in sample:
-        sample = _CODE.sub(" ", sample)
+        sample = _INLINE_CODE_TAG_OR_URL.sub(" ", sample)
     return (
         guess_by_telltale_words(sample, default)
         or _guess_by_script(sample)

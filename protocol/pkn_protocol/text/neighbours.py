@@ -44,7 +44,9 @@ def _line_changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, 
     for tag, begin, end, new_begin, new_end in LineMatcher(None, base, changed).get_opcodes():
         lines = changed[new_begin:new_end]
         if tag == "replace" and len(lines) == end - begin:
-            yield from (((at, at + 1), [line]) for at, line in enumerate(lines, begin))
+            yield from (
+                ((line_number, line_number + 1), [line]) for line_number, line in enumerate(lines, begin)
+            )
         elif tag != "equal":
             yield (begin, end), lines
 

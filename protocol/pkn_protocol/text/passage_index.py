@@ -29,7 +29,7 @@ _SPACE = re.compile(r"\s+")
 _REST_OF_MARKUP = re.compile(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
 """Matches the rest of a link, tag or comment, which must stay in one passage."""
 _CLAUSE_END = re.compile("[、。，：；（）]")
-_CONTEXT_BYTES = 8 * HASH_BYTES
+_EDGE_HASH_BYTES = 8 * HASH_BYTES
 """Bytes of word hashes that are kept at the edge of a passage without markup, next to one with markup.
 
 They set how far a phrase in the source text may reach into the passage without markup.
@@ -193,8 +193,8 @@ def _keep_differing_hashes(source_hashes: list[bytes], rendered_hashes: list[byt
     return [
         passage_hashes
         if differs[index] or (differs[index - 1] and differs[index + 1])
-        else passage_hashes[:_CONTEXT_BYTES] * differs[index - 1]
-        + passage_hashes[-_CONTEXT_BYTES:] * differs[index + 1]
+        else passage_hashes[:_EDGE_HASH_BYTES] * differs[index - 1]
+        + passage_hashes[-_EDGE_HASH_BYTES:] * differs[index + 1]
         for index, passage_hashes in enumerate(source_hashes)
     ]
 

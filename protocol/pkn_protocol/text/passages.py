@@ -100,13 +100,15 @@ class QuotableText:
         spans = list(self._find_in_similar_sentences(Quote(exact, before, after)))
         if not set(spans) - {span}:
             return Quote(exact, before, after)
-        likeness = max(
+        best_twin_score = max(
             self._context_score(other_span, remove_whitespace(before), remove_whitespace(after))
             for other_span in spans
             if other_span != span
         )
         index = spans.index(span) if span in spans else len(spans)
-        return Quote(exact, before, after, QuoteOccurrence(index, max(len(spans), index + 1), likeness))
+        return Quote(
+            exact, before, after, QuoteOccurrence(index, max(len(spans), index + 1), best_twin_score)
+        )
 
     def find(self, quote: Quote) -> Span | None:
         """Find a quote's passage, even if it was moved or reworded. Return None if it is gone."""
@@ -190,15 +192,16 @@ class QuotableText:
         spans = self._find_exact(quote)
         # Lines may be added around words that occur nowhere else, and whose sentence has lost nothing.
         is_single = quote.twins is None and len(spans) == 1 and quote_words.total() > 1
-        intact = spans[0] if is_single and quote_words <= Counter(self._sentence_at(spans[0])) else None
+        intact_span = spans[0] if is_single and quote_words <= Counter(self._sentence_at(spans[0])) else None
         candidates = {
-            self._align_in_window(quote, window, intact)
+            self._align_in_window(quote, window, intact_span)
             for window in islice(self._candidate_windows(quote), _MAX_WINDOWS)
         }
         matches = [
             span
             for span in candidates
-            if span and (span == intact or self._sentence_overlap(quote_words, span) >= _MIN_UNCHANGED_SHARE)
+            if span
+            and (span == intact_span or self._sentence_overlap(quote_words, span) >= _MIN_UNCHANGED_SHARE)
         ]
         if len(matches) != 1:
             return None
@@ -242,28 +245,30 @@ class QuotableText:
         positions: dict[str, list[int]] = matcher.b2j  # type: ignore[attr-defined]
         if sum(len(positions.get(token[0], ())) for token in old_tokens) > _MAX_WORD_PAIRS:
             return None
-        matched: tuple[list[re.Match[str]], ...] = ([], [], [])
+        matched_tokens_by_part: tuple[list[re.Match[str]], ...] = ([], [], [])
         for block in matcher.get_matching_blocks():
             for step in range(block.size):
                 old_token = old_tokens[block.a + step]
                 part = (old_token.end() > len(quote.before)) + (
                     old_token.start() >= len(old_text) - len(quote.after)
                 )
-                matched[part].append(new_tokens[block.b + step])
-        sizes = [sum(len(token[0]) for token in part) for part in matched]
+                matched_tokens_by_part[part].append(new_tokens[block.b + step])
+        sizes = [sum(len(token[0]) for token in part) for part in matched_tokens_by_part]
         min_sizes = (
             _MIN_CONTEXT_SHARE * len(remove_whitespace(quote.before)),
             _MIN_UNCHANGED_SHARE * len(remove_whitespace(quote.exact)),
             _MIN_CONTEXT_SHARE * len(remove_whitespace(quote.after)),
         )
-        if not matched[1] or any(size < min_size for size, min_size in zip(sizes, min_sizes, strict=True)):
+        if not matched_tokens_by_part[1] or any(
+            size < min_size for size, min_size in zip(sizes, min_sizes, strict=True)
+        ):
             return None
-        span = Span(matched[1][0].start(), matched[1][-1].end())
+        span = Span(matched_tokens_by_part[1][0].start(), matched_tokens_by_part[1][-1].end())
         # All between the two contexts must be mostly the old passage.
         between_contexts = self.text[
-            matched[0][-1].end() if matched[0] else span.begin : matched[2][0].start()
-            if matched[2]
-            else span.end
+            matched_tokens_by_part[0][-1].end()
+            if matched_tokens_by_part[0]
+            else span.begin : matched_tokens_by_part[2][0].start() if matched_tokens_by_part[2] else span.end
         ]
         is_mostly_unchanged = sizes[1] >= _MIN_UNCHANGED_SHARE * _MIN_UNCHANGED_SHARE * len(
             remove_whitespace(between_contexts)
@@ -304,9 +309,9 @@ class QuotableText:
 
     def _context_score(self, span: Span, before: str, after: str) -> int:
         """Count the bytes of context that match next to a span. The context must have no white space."""
-        above = remove_whitespace(self.text[max(span.begin - 2 * len(before), 0) : span.begin])
-        below = remove_whitespace(self.text[span.end : span.end + 2 * len(after)])
-        return _common_prefix_bytes(above[::-1], before[::-1]) + _common_prefix_bytes(below, after)
+        text_before = remove_whitespace(self.text[max(span.begin - 2 * len(before), 0) : span.begin])
+        text_after = remove_whitespace(self.text[span.end : span.end + 2 * len(after)])
+        return _common_prefix_bytes(text_before[::-1], before[::-1]) + _common_prefix_bytes(text_after, after)
 
     def _from_compact_offsets(self, begin: int, end: int) -> Span:
         """Convert offsets in the text without white space to a span of `text`."""

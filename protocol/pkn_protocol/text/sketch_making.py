@@ -82,27 +82,27 @@ def _encode_entries(
     gaps[1:] = np.where(text_indexes[1:] == text_indexes[:-1], np.diff(stems) - 1, stems[1:])
     quotients = gaps >> rice
     width = rice + CLASS_BITS
-    bits = quotients + 1 + width
+    entry_bits = quotients + 1 + width
     needs_fallback = (sizes > MAX_STEMS) | (
-        np.bincount(text_indexes, bits > _MAX_ENTRY_BITS, minlength=len(sizes)) > 0
+        np.bincount(text_indexes, entry_bits > _MAX_ENTRY_BITS, minlength=len(sizes)) > 0
     )
     fits = ~needs_fallback[text_indexes]
     quotients = np.where(fits, quotients, 0)
-    bits = np.where(fits, bits, 0)
+    entry_bits = np.where(fits, entry_bits, 0)
     # The quotient in unary ones, a zero, the gap's remainder, and the frequency class.
     entry = ((1 << quotients) - 1) << width + 1 | (gaps & (1 << rice) - 1) << CLASS_BITS | classes
     # Where each text begins, in bytes, and each entry, in bits.
-    size_bytes = -(-np.bincount(text_indexes, bits, minlength=len(sizes)).astype(np.int64) // 8)
+    size_bytes = -(-np.bincount(text_indexes, entry_bits, minlength=len(sizes)).astype(np.int64) // 8)
     ends = np.cumsum(size_bytes)
-    bits_before = np.cumsum(bits) - bits
+    bits_before = np.cumsum(entry_bits) - entry_bits
     first_entries = np.cumsum(sizes) - sizes
-    start = (
+    start_bits = (
         bits_before
         - bits_before[np.minimum(first_entries, len(bits_before) - 1)][text_indexes]
         + 8 * (ends - size_bytes)[text_indexes]
     )
-    windows = entry.astype(np.uint64) << (8 * _WINDOW_BYTES - bits - (start & 7)).astype(np.uint64)
-    byte_offsets = (start >> 3)[:, None] + np.arange(_WINDOW_BYTES)
+    windows = entry.astype(np.uint64) << (8 * _WINDOW_BYTES - entry_bits - (start_bits & 7)).astype(np.uint64)
+    byte_offsets = (start_bits >> 3)[:, None] + np.arange(_WINDOW_BYTES)
     parts = windows.astype(">u8").view(np.uint8).reshape(-1, _WINDOW_BYTES)
     # No two entries share a bit, so that adding them is joining them.
     data = np.bincount(byte_offsets[fits].ravel(), parts[fits].ravel(), minlength=int(ends[-1]))

@@ -93,18 +93,18 @@ def weights(
     excluded = {me, *blocked}
     already_rated = excluded.union(trusted)
     frontier = {author: 1.0 for author in trusted if author not in excluded}
-    best = dict(frontier)
+    best_weights = dict(frontier)
     for _ in range(1, horizon):
         reached: dict[AuthorId, float] = {}
         for author, weight in frontier.items():
             people = set(vouches.get(author, ())) - already_rated - {author}
             for person in people:
                 passed_weight = weight * HANDED_ON / len(people)
-                if passed_weight > max(best.get(person, 0.0), reached.get(person, 0.0)):
+                if passed_weight > max(best_weights.get(person, 0.0), reached.get(person, 0.0)):
                     reached[person] = passed_weight
-        best |= reached
+        best_weights |= reached
         frontier = reached
-    return best
+    return best_weights
 
 
 def shares(

@@ -125,8 +125,8 @@ def fair_level(sizes: Collection[int], room: int) -> int:
     """
     room_left = room
     for index, size in enumerate(sorted(sizes)):
-        if size > (level := room_left // (len(sizes) - index)):
-            return level
+        if size > (equal_share := room_left // (len(sizes) - index)):
+            return equal_share
         room_left -= size
     return room
 
@@ -148,8 +148,8 @@ def circle_cuts(
     quota = fair_level([sum(group.values()) for group in groups], room)
     cuts: dict[AuthorId, int] = {}
     for group in groups:
-        level = fair_level(group.values(), quota)
-        cuts |= {author: level for author, size in group.items() if size > level}
+        size_limit = fair_level(group.values(), quota)
+        cuts |= {author: size_limit for author, size in group.items() if size > size_limit}
     return cuts
 
 
@@ -179,14 +179,18 @@ def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | N
 
     Return None if all records fit. `entries` must be ordered newest first.
     """
-    used = 0
-    last: QuotaEntry | None = None
+    used_bytes = 0
+    last_fitting: QuotaEntry | None = None
     for number, entry in enumerate(entries):
-        used += entry.size
-        if used > quota.bytes or (quota.records is not None and number >= quota.records):
+        used_bytes += entry.size
+        if used_bytes > quota.bytes or (quota.records is not None and number >= quota.records):
             # Nothing fits at all: the floor lies just above the newest.
-            return (last.time, last.id) if last is not None else (entry.time + 1, entry.id)
-        last = entry
+            return (
+                (last_fitting.time, last_fitting.id)
+                if last_fitting is not None
+                else (entry.time + 1, entry.id)
+            )
+        last_fitting = entry
     return None
 
 

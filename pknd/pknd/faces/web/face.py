@@ -124,7 +124,7 @@ class KnownPeople:
             person for person in self.people if any(team in teams_of_two for team in person.circles)
         ]
         """The people with whom the user is connected by a team of two."""
-        self._pair_notes = {f"in {team}" for team in teams_of_two}
+        self._team_of_two_notes = {f"in {team}" for team in teams_of_two}
         self._circle = circle
         self._people_by_id = {person.id: person for person in self.people}
         self.me = next((person for person in self.people if person.trust is Trust.SELF), None)
@@ -148,11 +148,11 @@ class KnownPeople:
 
     def person_speaker(self, person: Person, voucher_name: str | None) -> Speaker:
         """Describe a known person as a `Speaker`. `voucher_name` names the person who vouches for them."""
-        return self._hide_pair_team(speaker_from_person(person, voucher_name))
+        return self._hide_team_of_two(speaker_from_person(person, voucher_name))
 
-    def _hide_pair_team(self, person: Speaker) -> Speaker:
+    def _hide_team_of_two(self, person: Speaker) -> Speaker:
         """Change a speaker's note from "in TEAM" to "connected", if TEAM only connects two people."""
-        return replace(person, note="connected") if person.note in self._pair_notes else person
+        return replace(person, note="connected") if person.note in self._team_of_two_notes else person
 
     def speaker(self, item: ItemSummary) -> Speaker:
         """Describe the author of an item. For a forwarded item, describe the original writer."""
@@ -173,7 +173,7 @@ class KnownPeople:
             met_in=() if person is None else person.met_in,
             voucher_name=self.voucher_name(item.author) if item.distance not in (None, 0, 1) else None,
         )
-        author = self._hide_pair_team(author)
+        author = self._hide_team_of_two(author)
         if item.through and item.trust is Trust.NONE and author.distance > 1:
             return replace(author, note=f"through {item.through}")
         return (

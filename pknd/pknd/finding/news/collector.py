@@ -243,12 +243,12 @@ class NewsCollector:
             if arrival.is_text:
                 news += [FoundNews(arrival.seq, arrival.rowid, None, watch_numbers)] if watch_numbers else []
                 continue
-            is_drop_or_place = arrival.kind in (DROP, PLACE)
+            is_deletion_or_placement = arrival.kind in (DROP, PLACE)
             if not arrival.is_shown and (late := detect_late_version(db, arrival, view.me)) is not None:
                 news.append(
                     FoundNews(arrival.seq, arrival.rowid, Reason.VERSION, event=late.name, actor=late.actor)
                 )
-            if not (arrival.is_shown or is_drop_or_place) or arrival.author in blocked:
+            if not (arrival.is_shown or is_deletion_or_placement) or arrival.author in blocked:
                 continue
             try:
                 event, effect = detect_event(db, arrival, view.me), watched.find_effect(db, arrival)
@@ -256,7 +256,7 @@ class NewsCollector:
                     event = event or NewsEvent(effect.move_event, arrival.author)
                 if event is not None and event.actor not in blocked:
                     news.append(_news_for_event(db, arrival, event, effect, view.me))
-                if is_drop_or_place or arrival.is_join:
+                if is_deletion_or_placement or arrival.is_join:
                     continue
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
                 reason = self._find_news_reason(db, arrival, view, is_watched=effect.is_watched)
@@ -324,8 +324,8 @@ class NewsCollector:
         is_watched: bool,
     ) -> Reason | None:
         """Return the reason why a new record is news for the user, or None if it is not."""
-        is_close = view.distance(arrival.author, arrival.audience) == 1
-        is_near = is_close or arrival.author in (
+        is_direct_contact = view.distance(arrival.author, arrival.audience) == 1
+        is_near = is_direct_contact or arrival.author in (
             view.search_distances if arrival.kind in ("question", "comment") else view.distances
         )
         remark_kind = arrival.kind if arrival.kind in REMARKS else ""
@@ -333,11 +333,11 @@ class NewsCollector:
             # Readers of a sealed item may be strangers to each other, but not to its author.
             is_near = not relayers_of(db, arrival.rowid).isdisjoint(view.distances)
         stored = get_by_rowid(db, arrival.rowid) if remark_kind or arrival.has_mentions else None
-        is_praise = remark_kind in ("rating", "share")
+        is_rating_or_share = remark_kind in ("rating", "share")
         is_known = is_near or arrival.author in view.circle_only_people
         facts = Arrival(
             own=arrival.author == view.me,
-            trusted=is_close,
+            trusted=is_direct_contact,
             near=is_near,
             remark=remark_kind,
             told_before=bool(remark_kind)
@@ -351,8 +351,11 @@ class NewsCollector:
             later=arrival.is_later_version,
             feed=arrival.author == view.me
             and is_feed_news(db, arrival.item, is_later_version=arrival.is_later_version),
-            took_part=(is_watched and not is_praise)
-            or (arrival.is_later_version and _took_part(db, arrival.item, view.me, only_versions=is_praise)),
+            took_part=(is_watched and not is_rating_or_share)
+            or (
+                arrival.is_later_version
+                and _took_part(db, arrival.item, view.me, only_versions=is_rating_or_share)
+            ),
         )
 
         def may_know() -> bool:

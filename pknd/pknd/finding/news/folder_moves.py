@@ -52,13 +52,13 @@ def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> lis
     """List the move that `record` made, and the item's later moves. Return [] if `record` made no move."""
     if not _may_move(db, record):
         return []
-    settings: dict[int, tuple[Record, str, int | None]] = {}
+    placement_by_time: dict[int, tuple[Record, str, int | None]] = {}
     for candidate in (version.record for version in distinct_versions(db, state.item) if version.shown):
         if isinstance(body := candidate.body, Item) and (
             candidate.id == state.item or _may_move(db, candidate)
         ):
             # Later versions repeat a setting with its time. The oldest comes last.
-            settings[candidate.time if body.placed is None else body.placed] = (
+            placement_by_time[candidate.time if body.placed is None else body.placed] = (
                 candidate,
                 body.path or TOP,
                 None,
@@ -68,10 +68,12 @@ def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> lis
         placement = read_placement(candidate)
         # A record that is newer than the item's position did not count.
         if placement.path and candidate.audience == state.audience and candidate.time <= state.position.time:
-            settings[candidate.time] = candidate, placement.path, placement.below
+            placement_by_time[candidate.time] = candidate, placement.path, placement.below
     moves = [
         FolderMove(moving_record, old, new, depth)
-        for (_, old, _), (moving_record, new, depth) in pairwise(settings[time] for time in sorted(settings))
+        for (_, old, _), (moving_record, new, depth) in pairwise(
+            placement_by_time[time] for time in sorted(placement_by_time)
+        )
         if old != new
     ]
     return next((moves[index:] for index, move in enumerate(moves) if move.record.id == record.id), [])

@@ -111,10 +111,10 @@ def role_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
     """
     changes = []
     for team in (team for team in view.teams.values() if team.id in view.circles):
-        if (seat := _last_role_change(team.log, view.me)) and (
-            time := change_arrival_time(db, seat.id)
+        if (role_change := _last_role_change(team.log, view.me)) and (
+            time := change_arrival_time(db, role_change.id)
         ) > after:
-            admin = name_in_team(view, team, seat.author)
+            admin = name_in_team(view, team, role_change.author)
             changes.append(RoleChange(audience_label(view, team.id), team.role_of(view.me), admin, time))
     return tuple(changes)
 
@@ -126,9 +126,9 @@ def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
     """
     return next(
         (
-            seat
-            for (_, before), (seat, add) in reversed(list(pairwise(log.all_seats(me))))
-            if log.cause(seat.id) is None
+            admission
+            for (_, before), (admission, add) in reversed(list(pairwise(log.all_seats(me))))
+            if log.cause(admission.id) is None
             and (
                 add.admin
                 or add.role

@@ -106,7 +106,7 @@ class NewsFeed:
         self._env = env
         self._collector = collector
         self._people = people
-        self._holders = holders
+        self._get_source_devices = holders
         self._result_names = result_names
         """Callback that returns the names of the authors of recent search results."""
         self._unread_cache = UnreadNewsCache()
@@ -130,7 +130,7 @@ class NewsFeed:
 
     def summary_reader(self) -> Callable[[sqlite3.Connection, StoredRecord], ItemSummary]:
         """Return a function that summarises an item, for use inside a database read."""
-        return partial(summary_of, view=self._people.view, holders=self._holders())
+        return partial(summary_of, view=self._people.view, holders=self._get_source_devices())
 
     async def list_read_requests(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
         """List the items that the user is asked to read and sign. Each stays in the inbox until signed."""
@@ -141,9 +141,9 @@ class NewsFeed:
     async def list_inbox(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
         """List the unread entries of the inbox, the most personal first."""
         view = self._people.view
-        holders = self._holders()
+        holders = self._get_source_devices()
 
-        def work(db: sqlite3.Connection) -> list[NewsLine]:
+        def load_lines(db: sqlite3.Connection) -> list[NewsLine]:
             unread = self._unread_cache.read(db, self._env.now())
             page, _ = unread.arrange_lines(limit=None, bundled=bundled, personal=True)
             return [
@@ -151,7 +151,7 @@ class NewsFeed:
                 for line in page.lines[skip : skip + limit]
             ]
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_lines)
 
     def inbox_entries(self, db: sqlite3.Connection) -> list[NewsEntry]:
         """List the unread inbox entries one by one, without the cost of building display lines."""
@@ -162,18 +162,18 @@ class NewsFeed:
     def line_reader(self) -> LineReader:
         """Return a function that turns a news entry into a display line, for use in a database read."""
         view = self._people.view
-        holders = self._holders()
+        holders = self._get_source_devices()
         files = self._env.store.files
         return lambda db, entry: _build_line(db, files, entry, 1, view, holders)
 
     async def count_unread(self, *, bundled: bool = True) -> int:
         """Count the unread inbox entries. With `bundled`, many similar entries by one person count as one."""
 
-        def work(db: sqlite3.Connection) -> int:
+        def count_entries(db: sqlite3.Connection) -> int:
             sizes = self._unread_cache.read(db, self._env.now()).group_sizes
             return count_lines(sizes) if bundled else sizes.total()
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(count_entries)
 
     async def mark_item_seen(self, item: str) -> bool:
         """Mark the news about an item as seen; return whether there were any."""
@@ -198,7 +198,7 @@ class NewsFeed:
         news = await self.news(limit=limit, bundled=bundled, circle=circle)
         yield news
         after = news.upto
-        people_after = _latest_people_time(news, 0)
+        people_after = _latest_people_news_time(news, 0)
         reported_requests = {(request.id, request.reminded) for request in news.to_read}
         while True:
             if not news.left:
@@ -213,7 +213,7 @@ class NewsFeed:
             news = replace(news, to_read=tuple(new_requests))
             if news.lines or news.has_people or new_requests:
                 after = news.upto if news.lines else after
-                people_after = _latest_people_time(news, people_after)
+                people_after = _latest_people_news_time(news, people_after)
                 yield news
 
     async def mark_seen(
@@ -227,24 +227,24 @@ class NewsFeed:
         except BadId as error:
             raise DomainError(ErrorCode.BAD_REQUEST, "an entry is not named by its id") from error
 
-        def work(db: sqlite3.Connection) -> Seen:
+        def mark_and_count(db: sqlite3.Connection) -> Seen:
             mark_seen(db, last_seq=upto, now=now, audience=audience, entries=entry_ids)
             return Seen(count_unseen(db, now=now), now)
 
-        return await self._env.store.write(work)
+        return await self._env.store.write(mark_and_count)
 
     async def list_watches(self, *, with_pages: bool = True) -> Watches:
         """List the saved questions, and the watched pages and folders."""
         view = self._people.view
 
-        def work(db: sqlite3.Connection) -> Watches:
+        def load_watches(db: sqlite3.Connection) -> Watches:
             unread_counts = Counter(self._unread_cache.read(db, self._env.now()).watch_names)
             return Watches(
                 tuple(_describe_watch(watch, view, unread_counts[watch.name]) for watch in saved_watches(db)),
                 watched=list_watched(db, view, self._env.now()) if with_pages else (),
             )
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_watches)
 
     async def save_question(self, name: str, request: WatchRequest) -> Watch:
         """Save a question, and match it against every item that arrives from now on.
@@ -256,7 +256,7 @@ class NewsFeed:
         now = self._env.now()
         clean_name = _validate_name(name)
 
-        def work(db: sqlite3.Connection) -> Watch:
+        def check_and_save(db: sqlite3.Connection) -> Watch:
             question = build_saved_watch(db, view, request, self._result_names(), now)
             if find_watch(db, clean_name) is not None:
                 raise DomainError(
@@ -276,7 +276,7 @@ class NewsFeed:
                 raise RuntimeError("a question was saved and is not there")
             return _describe_watch(saved, view, 0)
 
-        return await self._env.store.write(work)
+        return await self._env.store.write(check_and_save)
 
     async def remove_question(self, name: str) -> Watch:
         """Remove a saved question.
@@ -287,7 +287,7 @@ class NewsFeed:
         view = self._people.view
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> Watch:
+        def find_and_remove(db: sqlite3.Connection) -> Watch:
             watch = find_watch(db, _collapse_whitespace(name))
             if watch is None:
                 raise DomainError(
@@ -299,7 +299,7 @@ class NewsFeed:
             remove_watch(db, watch.name)
             return _describe_watch(watch, view, unread_count)
 
-        return await self._env.store.write(work)
+        return await self._env.store.write(find_and_remove)
 
     async def stream_matches(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
         """Stream the newly arriving items that match a query.
@@ -342,10 +342,10 @@ class NewsFeed:
 
     async def _load_history(self, limit: int, bundled: bool, circle: str | None) -> News:
         view = self._people.view
-        holders = self._holders()
+        holders = self._get_source_devices()
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> News:
+        def load_news(db: sqlite3.Connection) -> News:
             entries = seen_news(db, now=now, audience=self._find_audience(circle))
             by_read_time = groupby(entries, key=lambda entry: entry.seen_at)
             all_lines = [
@@ -359,7 +359,7 @@ class NewsFeed:
             )
             return News(lines, len(entries), len(all_lines) - len(lines), 0, last_seen_time(db))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_news)
 
     async def _load_unread(
         self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
@@ -370,9 +370,9 @@ class NewsFeed:
         later than the time `people_after` (ms).
         """
         view = self._people.view
-        holders = self._holders()
+        holders = self._get_source_devices()
 
-        def work(db: sqlite3.Connection) -> News:
+        def load_news(db: sqlite3.Connection) -> News:
             unread = self._unread_cache.read(db, self._env.now())
             page, total = unread.arrange_lines(
                 limit=limit,
@@ -406,7 +406,7 @@ class NewsFeed:
                 role_changes(db, view, after=since),
             )
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_news)
 
 
 def _group_into_lines(entries: list[NewsEntry], bundled: bool) -> list[tuple[NewsEntry, int]]:
@@ -427,7 +427,7 @@ def _compatible_reason(piece: NewsPiece) -> NewsReason:
     return NewsReason(piece.reason.value)
 
 
-def _latest_people_time(news: News, default: int) -> int:
+def _latest_people_news_time(news: News, default: int) -> int:
     """Return the time of the latest news about people, such as a new member, or `default` if none."""
     times = [*(truster.time for truster in news.trusting), *(friend.time for friend in news.joined)]
     times += [*(change.time for change in news.members), *(removal.time for removal in news.refused)]
@@ -492,7 +492,7 @@ def _build_line(
         remark.shared,
         remark.kind,
         remark.rating,
-        _count_wordings(db, files, state),
+        _count_conflicting_versions(db, files, state),
         summary.feed if entry.piece.reason is Reason.FEED else None,
         mention=is_mention,
         personal=entry.piece.reason in PERSONAL,
@@ -525,14 +525,14 @@ def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int
     return min(number, count_versions(db, version.record.item_id) - 1) or None
 
 
-def _count_wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
+def _count_conflicting_versions(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
     """Count the conflicting versions of an item's text, between which a reader must choose.
 
     The count is 1 if there is no conflict. Versions that have not been received yet do not count.
     """
-    wording = state.text_merge
-    text = read_merged_text(db, files, wording) if len(wording.merged) > 1 else None
-    return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.unmerged)
+    text_merge = state.text_merge
+    text = read_merged_text(db, files, text_merge) if len(text_merge.merged) > 1 else None
+    return (len(text_merge.merged) if text is not None and text.conflicts else 1) + len(text_merge.unmerged)
 
 
 def _describe_watch(saved: SavedWatch, view: PeopleView, unread_count: int) -> Watch:

@@ -82,7 +82,7 @@ class WatchList:
         view = self._people.view
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> Watched:
+        def add_watch(db: sqlite3.Connection) -> Watched:
             target = _resolve_target(db, view, request)
             if (existing := next(iter(_rows_for(db, target)), None)) is None:
                 _make_room(db, view, now)
@@ -94,14 +94,14 @@ class WatchList:
             put_watched(db, row)
             return watch
 
-        return await self._env.store.write(work)
+        return await self._env.store.write(add_watch)
 
     async def stop_watching(self, request: WatchedRequest) -> Watched:
         """Stop watching a page or folder. Its unread news stay. Raises DomainError."""
         view = self._people.view
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> Watched:
+        def remove_watch(db: sqlite3.Connection) -> Watched:
             target = _resolve_target(db, view, request)
             if not (rows := _rows_for(db, target)):
                 watched_folder = target.item and _watched_folder_above(
@@ -117,31 +117,31 @@ class WatchList:
                 target.path[1:], rows[0].created_at, item, target.path
             )
 
-        return await self._env.store.write(work)
+        return await self._env.store.write(remove_watch)
 
     async def page_status(self, item: str) -> tuple[bool, Watched | None]:
         """Return (whether the user watches the item itself, a watched folder above it or None)."""
         view = self._people.view
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
+        def load_status(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
             state = state_of(db, parse_cid(item))
             is_direct = any(is_watched(db, target) for target in page_targets(db, state))
             return is_direct, _watched_folder_above(db, view, state, now)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_status)
 
     async def folder_status(self, request: WatchedRequest) -> tuple[bool, Watched | None]:
         """Return (whether the user watches the folder itself, the nearest watched ancestor or None)."""
         view = self._people.view
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
+        def load_status(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
             target = _resolve_target(db, view, request)
             ancestors = [WatchTarget(None, target.tree, path) for path in trail(target.path)[:-1]]
             return is_watched(db, target), _nearest_watched(db, view, ancestors, now)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_status)
 
     def _find_outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, WatchTarget | None]]:
         """List the obsolete watches, as pairs of (watch, new location of its folder).

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 MAX_RANKED_MATCHES = 200
 """Number of top matches on a subject whose authors are ranked as experts."""
 MAX_ITEMS_PER_EXPERT = 3
-_MAX_FAR_QUESTIONS_PER_DAY = 10
+_MAX_INDIRECT_QUESTIONS_PER_DAY = 10
 """Daily limit on the questions from indirect contacts that may appear in the user's news.
 
 All people to whom the same friend connects the user share one such limit.
@@ -74,7 +74,7 @@ class ExpertSearch:
         self._meaning = meaning
         self._env = env
         self._people = people
-        self._holders = holders
+        self._get_source_devices = holders
         self._config = config
         self._recent_hits = recent_hits
         self._matchers = matchers
@@ -93,7 +93,7 @@ class ExpertSearch:
         else:
             question, problem = await self._meaning.embed_query(request.query)
         view = self._people.view
-        holders = self._holders()
+        holders = self._get_source_devices()
         audience = find_audience(view, request.audience or PUBLIC)
         readers = None if audience == PUBLIC else view.readers(audience)
 
@@ -128,7 +128,7 @@ class ExpertSearch:
             )
             return result.hits, parsed_query.corrections
 
-        def work(db: sqlite3.Connection) -> Experts:
+        def rank_experts(db: sqlite3.Connection) -> Experts:
             hits, corrected = find_hits(db)
             versions = {hit.stored.record.id: hit.stored for hit in hits}
             ranked = [
@@ -142,20 +142,20 @@ class ExpertSearch:
             )
             return Experts(request.query, people, corrected if ranked else (), problem)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(rank_experts)
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:
         """Find the solved questions that resemble a new question."""
         view = self._people.view
-        holders = self._holders()
+        holders = self._get_source_devices()
 
-        def work(db: sqlite3.Connection) -> Related:
+        def load_questions(db: sqlite3.Connection) -> Related:
             questions = find_similar_solved(
                 db, self._index_reader(db), request.question, self._config.config.lang, self._env.now(), view
             )
             return Related(tuple(summary_of(db, question, view, holders) for question in questions))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_questions)
 
     async def filter_sendable(self, items: Sequence[ItemSummary]) -> list[ItemSummary]:
         """Return those of `items` whose text the user could send as an answer."""
@@ -177,13 +177,13 @@ class ExpertSearch:
             DomainError: no such item.
         """
         view = self._people.view
-        holders = self._holders()
+        holders = self._get_source_devices()
 
-        def work(db: sqlite3.Connection) -> Related:
+        def load_related(db: sqlite3.Connection) -> Related:
             similar = self.find_similar_items(db, find_item(db, ref), limit)
             return Related(tuple(summary_of(db, version, view, holders) for version in similar))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_related)
 
     def find_similar_items(
         self, db: sqlite3.Connection, stored: StoredRecord, limit: int
@@ -220,7 +220,7 @@ class ExpertSearch:
         )
         if is_close and (body_of(record).onward or referral_in(record) or only_member(record.audience or "")):
             return True
-        if not is_close and _count_recent_questions(db, question, view) >= _MAX_FAR_QUESTIONS_PER_DAY:
+        if not is_close and _count_recent_questions(db, question, view) >= _MAX_INDIRECT_QUESTIONS_PER_DAY:
             return False
         # A question in other words than the user's notes misses the threshold, and should still reach them.
         ranked = _rank_people(
@@ -320,9 +320,9 @@ def _count_recent_questions(db: sqlite3.Connection, question: StoredRecord, view
     That friend is the trusted person who connects the user to the author of `question`.
     """
     query = "SELECT author FROM record WHERE kind = 'question' AND id = item AND received > ? AND +rowid < ?"
-    voucher = view.introducers.get(question.record.author)
+    connecting_friend = view.introducers.get(question.record.author)
     rows = db.execute(query, (question.received - DAY_MS, question.rowid))
-    return sum(view.introducers.get(author) == voucher for (author,) in rows)
+    return sum(view.introducers.get(author) == connecting_friend for (author,) in rows)
 
 
 def _credited_writers(db: sqlite3.Connection, version: StoredRecord, view: PeopleView) -> set[AuthorId]:
@@ -335,12 +335,12 @@ def _credited_writers(db: sqlite3.Connection, version: StoredRecord, view: Peopl
         return {record.author}
     people = (owner_of(db, record.item_id), folder_moves(db, record.id)[-1].record.author)
     # The rank is that of the version's author, and must not lift a stranger.
-    near = {
+    credited = {
         person
         for person in people
         if person is not None and (person == record.author or person in view.neighbours)
     }
-    return near or {record.author}
+    return credited or {record.author}
 
 
 def _describe_expert(

@@ -87,10 +87,10 @@ class FarReranker:
         self._meaning = meaning
         self._state = state
         self._rerank_lock = asyncio.Lock()
-        self._far_records = _list_far_records(state, view)
+        self._remote_records = _list_remote_records(state, view)
         # An author whose sketches lied may have false excerpts too.
         self._records_to_embed = [
-            record for record in self._far_records if record.author not in view.doubted_authors
+            record for record in self._remote_records if record.author not in view.doubted_authors
         ][:MAX_EMBEDDED_REMOTE_HITS]
 
     @property
@@ -112,7 +112,7 @@ class FarReranker:
         if isinstance(vectors, str):
             state.meaning_problem = f"results from afar are ordered by words only: {vectors}"
             return
-        vectors_by_id = {record.id: vectors.get(record.id) for record in self._far_records}
+        vectors_by_id = {record.id: vectors.get(record.id) for record in self._remote_records}
         # Two tabs may resume one query.
         async with self._rerank_lock:
             hits = [LocalHit(state.records[cid], rank.text, False, rank) for cid, rank in state.ranks.items()]
@@ -120,7 +120,7 @@ class FarReranker:
                 state.add_hit(hit.stored, hit.rank, None, confirmed=False)
 
 
-def _list_far_records(state: QueryState, view: PeopleView) -> list[Record]:
+def _list_remote_records(state: QueryState, view: PeopleView) -> list[Record]:
     """List the remote results, the best first.
 
     Return [] for a query of a few keywords. Meaning has little weight in such a query, so embedding the

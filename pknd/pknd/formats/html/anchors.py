@@ -43,8 +43,8 @@ def extract_section(rendered: str, name: str) -> str | None:
     Return None if no element has the anchor. The result is not sanitized yet.
     """
     open_tags: list[re.Match[str]] = []
-    previous = slice(0)
-    depth = 0
+    previous_block = slice(0)
+    anchor_depth = 0
     for tag in _TAG.finditer(rendered):
         is_end = tag[1]
         element = tag[2]
@@ -53,16 +53,16 @@ def extract_section(rendered: str, name: str) -> str | None:
         elif element in _BLOCK_ELEMENTS and open_tags:
             start = open_tags.pop()
             block = slice(start.start(), tag.end())
-            if len(open_tags) < depth:
+            if len(open_tags) < anchor_depth:
                 # The id of a list, table or quotation is a paragraph of its own behind it.
-                fragment = rendered[previous if start.end() == tag.start() else block]
+                fragment = rendered[previous_block if start.end() == tag.start() else block]
                 return f"<ul>{fragment}</ul>" if element == "li" else fragment
-            previous = block
-        if not depth and (id_match := _ID.search(tag[3])) and normalise_anchor(id_match[1]) == name:
+            previous_block = block
+        if not anchor_depth and (id_match := _ID.search(tag[3])) and normalise_anchor(id_match[1]) == name:
             if element in _HEADINGS or not open_tags:
                 # The heading that repeats the title has left only its id.
                 level = element[1] if element in _HEADINGS else 1
                 end = re.compile(rf"<h[1-{level}][\s>]").search(rendered, tag.end())
                 return rendered[tag.start() : None if end is None else end.start()]
-            depth = len(open_tags)
+            anchor_depth = len(open_tags)
     return None

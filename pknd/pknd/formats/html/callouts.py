@@ -54,17 +54,17 @@ def _parse_diagram(state: StateBlock, line: int, end: int, silent: bool) -> bool
 def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a callout between `:::tip` and `:::`, or between `{% hint %}` and `{% endhint %}`."""
     text = _line_text(state, line)
-    if hint := _GITBOOK_HINT.fullmatch(text):
-        kind = hint[1] or "info"
+    if gitbook_hint := _GITBOOK_HINT.fullmatch(text):
+        kind = gitbook_hint[1] or "info"
         title = ""
-    elif (colons := COLON_CALLOUT.fullmatch(text)) and colons[1].lower() in CALLOUT_TONES:
-        kind = colons[1]
-        title = colons[2] or colons[3] or ""
+    elif (colon_callout := COLON_CALLOUT.fullmatch(text)) and colon_callout[1].lower() in CALLOUT_TONES:
+        kind = colon_callout[1]
+        title = colon_callout[2] or colon_callout[3] or ""
     else:
         return False
     if (
         state.is_code_block(line)
-        or (last := _find_closing_line(state, line, end, is_hint=bool(hint))) is None
+        or (last := _find_closing_line(state, line, end, is_hint=bool(gitbook_hint))) is None
     ):
         return False
     if silent:
@@ -73,12 +73,12 @@ def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) 
     opening.meta = {"tag": kind}
     opening.content = title
     opening.markup = "???" if kind in ("details", "spoiler") else ""
-    if hint:
-        _add_text_beside_tag(state, hint[2])
+    if gitbook_hint:
+        _add_text_beside_tag(state, gitbook_hint[2])
     line_max = state.lineMax
     state.lineMax = last
     state.md.block.tokenize(state, line + 1, last)
-    if hint and last > line:
+    if gitbook_hint and last > line:
         _add_text_beside_tag(state, _line_text(state, last))
     state.push("admonition_close", "", -1)
     state.lineMax = line_max

@@ -36,7 +36,7 @@ the text.
 """
 _INDENT = re.compile(r"[ \t>]*")
 _BULLET = re.compile(r"[ \t>]*(?:[-*+]|[0-9]+[.)]) +")
-_HEAD_LINES = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
+_OPENING_LINE_COUNTS = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
 """Map from each kind of block that a conflict can interrupt to the number of its opening lines.
 
 Those lines, such as a code fence or a table's header, are repeated to continue the block.
@@ -99,7 +99,7 @@ def _split_at_conflicts(
     block_by_line = {
         index: token
         for token in tokens
-        if token.type in _HEAD_LINES and token.map
+        if token.type in _OPENING_LINE_COUNTS and token.map
         for index in range(*token.map)[1:]
     }
     outer_lines = list[_Line]()
@@ -189,7 +189,7 @@ def _reopening_lines(sample: Sequence[str], token: Token | None, until: int) -> 
     """
     if token is None or token.map is None:
         return []
-    head = list(sample[token.map[0] : min(token.map[0] + _HEAD_LINES[token.type], until)])
+    head = list(sample[token.map[0] : min(token.map[0] + _OPENING_LINE_COUNTS[token.type], until)])
     if token.type == "fence":
         # Its line may begin an item of a list.
         prefix, fence, rest = head[0].partition(token.markup)

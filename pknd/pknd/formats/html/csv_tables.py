@@ -27,12 +27,12 @@ def csv_table(text: str, *, is_complete: bool = True) -> str | None:
     dropped.
     """
     text = text.removeprefix("\ufeff")
-    declaration = _SEPARATOR_LINE.match(text)
-    text = text[declaration.end() :] if declaration else text
+    separator_line = _SEPARATOR_LINE.match(text)
+    text = text[separator_line.end() :] if separator_line else text
     try:
         separator = (
-            declaration[1]
-            if declaration
+            separator_line[1]
+            if separator_line
             else max(_SEPARATORS, key=lambda candidate: _score_separator(text, candidate))
         )
         rows = [row for row in csv.reader(io.StringIO(text, newline=""), delimiter=separator) if any(row)]

@@ -314,25 +314,43 @@ class _Comparison:
         For each run, yield whether it is equal, its slice of `old`, and its slice of `new`.
         """
         min_length = min(len(old), len(new))
-        head = next((index for index in range(min_length) if old[index] != new[index]), min_length)
-        tail = next(
-            (index for index in range(min_length - head) if old[-1 - index] != new[-1 - index]),
-            min_length - head,
+        common_prefix_length = next(
+            (index for index in range(min_length) if old[index] != new[index]), min_length
         )
-        old_middle = old[head : len(old) - tail]
-        new_middle = new[head : len(new) - tail]
-        if head:
-            yield True, slice(head), slice(head)
+        common_suffix_length = next(
+            (
+                index
+                for index in range(min_length - common_prefix_length)
+                if old[-1 - index] != new[-1 - index]
+            ),
+            min_length - common_prefix_length,
+        )
+        old_middle = old[common_prefix_length : len(old) - common_suffix_length]
+        new_middle = new[common_prefix_length : len(new) - common_suffix_length]
+        if common_prefix_length:
+            yield True, slice(common_prefix_length), slice(common_prefix_length)
         if old_middle and new_middle and self._try_spend(len(old_middle) * len(new_middle)):
             matcher = SequenceMatcher(
                 None, old_middle, new_middle, autojunk=len(new_middle) > _AUTOJUNK_THRESHOLD
             )
-            for kind, a, b, c, d in matcher.get_opcodes():
-                yield kind == "equal", slice(head + a, head + b), slice(head + c, head + d)
+            for kind, old_begin, old_end, new_begin, new_end in matcher.get_opcodes():
+                yield (
+                    kind == "equal",
+                    slice(common_prefix_length + old_begin, common_prefix_length + old_end),
+                    slice(common_prefix_length + new_begin, common_prefix_length + new_end),
+                )
         elif old_middle or new_middle:
-            yield False, slice(head, len(old) - tail), slice(head, len(new) - tail)
-        if tail:
-            yield True, slice(len(old) - tail, None), slice(len(new) - tail, None)
+            yield (
+                False,
+                slice(common_prefix_length, len(old) - common_suffix_length),
+                slice(common_prefix_length, len(new) - common_suffix_length),
+            )
+        if common_suffix_length:
+            yield (
+                True,
+                slice(len(old) - common_suffix_length, None),
+                slice(len(new) - common_suffix_length, None),
+            )
 
     def _try_spend(self, steps: int) -> bool:
         if steps > self._steps_left:

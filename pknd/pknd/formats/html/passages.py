@@ -71,30 +71,32 @@ def highlight_quotes(sanitized: Markup, quotes: Mapping[str, Quote]) -> Highligh
     end_indexes = dict[int, int]()
     nodes = list(_walk_text_parts(parts, end_indexes))
     passages = QuotableText("".join(part_text for _, part_text, _ in nodes))
-    located = sorted((span, name) for name, quote in quotes.items() if (span := passages.find(quote)))
-    pending = [(passages.to_compact_span(span), name) for span, name in reversed(located)]
+    located_quotes = sorted((span, name) for name, quote in quotes.items() if (span := passages.find(quote)))
+    pending_highlights = [(passages.to_compact_span(span), name) for span, name in reversed(located_quotes)]
     threads = defaultdict[_OpenElement, list[str]](list)
-    active = list[tuple[Span, str]]()
+    active_highlights = list[tuple[Span, str]]()
     offset = 0
     for index, part_text, ancestors in nodes:
         if index % 2:
             continue
         end = offset + len(remove_whitespace(part_text))
-        while pending and pending[-1][0].begin < end:
-            active.append(pending.pop())
-            threads[_thread_container(ancestors) or _OpenElement("", index, False)].append(active[-1][1])
-        active = [highlight for highlight in active if highlight[0].end > offset]
+        while pending_highlights and pending_highlights[-1][0].begin < end:
+            active_highlights.append(pending_highlights.pop())
+            threads[_thread_container(ancestors) or _OpenElement("", index, False)].append(
+                active_highlights[-1][1]
+            )
+        active_highlights = [highlight for highlight in active_highlights if highlight[0].end > offset]
         # A formula has no room for a mark, and neither has the space between rows.
         if (
-            active
+            active_highlights
             and (end > offset or part_text == " ")
             and all(element.name != "math" for element in ancestors)
         ):
-            parts[index] = _highlight_spans(unescape(parts[index]), offset, active)
+            parts[index] = _highlight_spans(unescape(parts[index]), offset, active_highlights)
         offset = end
     return HighlightedHtml(
         tuple(_insert_thread_slots(parts, threads, end_indexes)),
-        {name: passages.text[slice(*span)] for span, name in located},
+        {name: passages.text[slice(*span)] for span, name in located_quotes},
     )
 
 

@@ -56,20 +56,22 @@ from pknd.formats.html.sanitizer import CODE_CLASS_PREFIX, EXTERNAL_URL, WIDE_CL
 
 _MAX_CODE_CHARS = 100_000
 _MAX_FORMULA_CHARS = 2_000
-_TAIL_SEARCH_CHARS = 300
+_ATTRIBUTE_SEARCH_CHARS = 300
 _MAX_NESTING = 120
 """Limit on the nesting of the parser's tokens. Each level of a list counts as two.
 
 If a token exceeds the limit, the parser drops all text after it.
 """
-_BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
+_OBSIDIAN_BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
-_WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
+_PICTURE_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _HIGHLIGHT = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _EMOJI_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
 """Short names of emoji, such as `:tada:`. Nothing in `1:100:2` or `std::link::a` matches."""
-_ICON = re.compile(r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?")
-_TRAILING_SIZE = re.compile(rf"\|{_WIKI_SIZE.pattern}$")
+_MKDOCS_ICON = re.compile(
+    r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?"
+)
+_TRAILING_SIZE = re.compile(rf"\|{_PICTURE_SIZE.pattern}$")
 _GENERIC_ALT_TEXTS = ("alt", "image", "img", "logo", "photo", "picture", "screenshot", "untitled")
 _FILE_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
 _MULTILINE_ENVIRONMENT = re.compile(
@@ -155,7 +157,7 @@ def _render_image(
     source = html.escape(str(token.attrs.get("src", "")))
     label = html.escape(self.renderInlineAsText(token.children or [], options, env))
     alt_text, bar, last = label.rpartition("|")
-    if bar and (size := _WIKI_SIZE.fullmatch(last)):
+    if bar and (size := _PICTURE_SIZE.fullmatch(last)):
         return f'<img src="{source}" alt="{alt_text}" width="{size[1]}">'
     return f'<img src="{source}" alt="{label}">'
 
@@ -188,7 +190,7 @@ def _render_wiki_link(
         return f'<a href="{target}">{label.removeprefix("#")}</a>'
     if token.meta["embedded"]:
         alt_text, _, last = label.rpartition("|")
-        if size := _WIKI_SIZE.fullmatch(last):
+        if size := _PICTURE_SIZE.fullmatch(last):
             return f'<img src="{target}" alt="{alt_text or html.escape(name)}" width="{size[1]}">'
         return f'<img src="{target}" alt="{label}">'
     return f'<a href="{target}">{label}</a>'
@@ -236,7 +238,7 @@ def _replace_emoji(state: StateCore) -> None:
             # Its tables take longer to load than most texts to render.
             from emoji import emojize
 
-            content = _ICON.sub("", token.content)
+            content = _MKDOCS_ICON.sub("", token.content)
             token.content = _EMOJI_NAMES.sub(lambda names: emojize(names[0], language="alias"), content)
 
 
@@ -254,7 +256,7 @@ def _render_list_item(
 def _apply_explicit_anchors(state: StateCore) -> None:
     """Turn `{#name}` at the end of a heading, or Obsidian's `^name` at the end of a paragraph, into an id."""
     for start, text in pairwise(state.tokens):
-        pattern = HEADING_ID if start.type == "heading_open" else _BLOCK_ID
+        pattern = HEADING_ID if start.type == "heading_open" else _OBSIDIAN_BLOCK_ID
         if text.type != "inline" or ("^" not in text.content and "{" not in text.content):
             continue
         if match := pattern.search(text.content):
@@ -263,7 +265,7 @@ def _apply_explicit_anchors(state: StateCore) -> None:
                 text.content += f'<span id="{match[1]}"></span>'
             else:
                 start.attrs["id"] = match[1]
-        elif match := _TRAILING_ATTRIBUTES.search(text.content[-_TAIL_SEARCH_CHARS:]):
+        elif match := _TRAILING_ATTRIBUTES.search(text.content[-_ATTRIBUTE_SEARCH_CHARS:]):
             # Classes of a site's theme, on a line of their own or behind a heading.
             is_dropped = not match["space"] or start.type == "heading_open"
             text.content = text.content.removesuffix(match[0] if is_dropped else "")

@@ -228,12 +228,12 @@ class HttpClient:
             proxy = await asyncio.to_thread(proxy_for, url, self._proxy())
         except FetchError:
             # Private servers are tried directly in any case, so an unusable proxy stops only others.
-            if await self._place_behind_proxy(url.raw_host or "") is NetworkScope.INTERNET:
+            if await self._estimate_network_scope(url.raw_host or "") is NetworkScope.INTERNET:
                 raise
             proxy = None
         if proxy is None:
             return await send(None)
-        place = await self._place_behind_proxy(url.raw_host or "")
+        place = await self._estimate_network_scope(url.raw_host or "")
         if place is not NetworkScope.INTERNET:
             try:
                 return await send(None)
@@ -249,7 +249,7 @@ class HttpClient:
                 ErrorCode.UNREACHABLE, f"the proxy {proxy.host} is not reachable", "check the setting proxy"
             ) from error
 
-    async def _place_behind_proxy(self, host: str) -> NetworkScope:
+    async def _estimate_network_scope(self, host: str) -> NetworkScope:
         """Tell which kind of network a host is in, judging by its name and by a local DNS lookup.
 
         This is needed with a proxy, because a proxy does not reveal the IP address that it connects to.

@@ -18,7 +18,7 @@ from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, text_t
 
 _MIN_PROSE_CHARS = 20
 """Minimum length of a piece of text that counts as the article's prose. Shorter pieces occur in menus too."""
-_CORE_SHARE = 0.8
+_ARTICLE_PROSE_SHARE = 0.8
 """Share of a page's prose that identifies the article.
 
 The article is the innermost element that contains more than this share.
@@ -44,11 +44,13 @@ def read_article(data: bytes, address: str) -> bytes:
     prose = trafilatura.extract(deepcopy(document), include_comments=False) or ""
     _reveal_media(document)
     lxml.etree.strip_elements(document, *INVISIBLE_ELEMENTS, "svg", "select", "textarea", with_tail=False)
-    weights = _count_prose_chars(document, letters := _word_chars(prose))
-    if 2 * weights[document] <= len(letters) and len(_word_chars(document.text_content())) < len(letters):
+    weights = _count_prose_chars(document, prose_letters := _word_chars(prose))
+    if 2 * weights[document] <= len(prose_letters) and len(_word_chars(document.text_content())) < len(
+        prose_letters
+    ):
         # The prose stands in a script's data.
         return encode_facts(Facts(title=title, text=html_to_markdown(text_to_html(prose), base)))
-    _prune(document, weights)
+    _remove_non_article(document, weights)
     for heading in document.xpath("//h1"):
         if _word_chars(heading.text_content()) in _word_chars(title):
             heading.drop_tree()
@@ -93,31 +95,33 @@ def _count_prose_chars(document: Element, prose: str) -> Counter[Element]:
     return weights
 
 
-def _prune(document: Element, weights: Counter[Element]) -> None:
+def _remove_non_article(document: Element, weights: Counter[Element]) -> None:
     """Remove the elements that contain none of the article's prose.
 
     Outside the article, such elements are removed unless they stand beside prose. Inside the article, only
     menus and similar parts are removed.
     """
-    core = document
-    threshold = _CORE_SHARE * weights[document]
-    while core.tag != "article" and (inner := [child for child in core if weights[child] > threshold]):
+    article = document
+    threshold = _ARTICLE_PROSE_SHARE * weights[document]
+    while article.tag != "article" and (inner := [child for child in article if weights[child] > threshold]):
         if inner[0].tag in _TEXT_BLOCKS:
             break
-        core = inner[0]
-    ancestors = set(core.iterancestors())
+        article = inner[0]
+    ancestors = set(article.iterancestors())
     pending = [(document, False)]
     while pending:
         parent, is_inside = pending.pop()
-        is_inside = is_inside or parent is core or parent.tag in _TEXT_BLOCKS
+        is_inside = is_inside or parent is article or parent.tag in _TEXT_BLOCKS
         has_prose = weights[parent] > sum(weights[child] for child in parent if child.tag not in _TEXT_BLOCKS)
         for child in list(parent):
             names = " ".join((child.tag, child.get("class", ""), child.get("role", ""), child.get("id", "")))
             is_boilerplate = child.tag not in HEADINGS and _BOILERPLATE.search(
                 names.lower().replace("_", " ")
             )
-            is_near = is_inside or (has_prose and (parent not in ancestors or child.tag in _TEXT_BLOCKS))
-            if not weights[child] and (is_boilerplate or not is_near or is_hidden(child)):
+            is_near_prose = is_inside or (
+                has_prose and (parent not in ancestors or child.tag in _TEXT_BLOCKS)
+            )
+            if not weights[child] and (is_boilerplate or not is_near_prose or is_hidden(child)):
                 child.drop_tree()
             elif child.tag not in ("pre", "code"):
                 pending.append((child, is_inside or not weights[child]))

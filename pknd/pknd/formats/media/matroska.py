@@ -14,7 +14,7 @@ _INFO = 0x1549A966
 _TRACKS = 0x1654AE6B
 _TRACK = 0xAE
 _VIDEO = 0xE0
-_SCALE = 0x2AD7B1
+_TIMESTAMP_SCALE = 0x2AD7B1
 _DURATION = 0x4489
 _TITLE = 0x7BA9
 _WIDTH = 0xB0
@@ -29,7 +29,7 @@ def matroska_facts(read: ReadAt, size: int) -> Facts:
     values: dict[int, bytes] = {}
     with suppress(BadFormat):
         _collect_values(read, 0, size, values)
-    scale = int.from_bytes(values.get(_SCALE, b""), "big") or 1_000_000
+    scale = int.from_bytes(values.get(_TIMESTAMP_SCALE, b""), "big") or 1_000_000
     raw_duration = values.get(_DURATION, b"")
     duration = (
         struct.unpack(">f" if len(raw_duration) == 4 else ">d", raw_duration)[0]
@@ -50,7 +50,7 @@ def _collect_values(read: ReadAt, begin: int, end: int, values: dict[int, bytes]
             return
         if element_id in (_SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO):
             _collect_values(read, content_start, content_end, values)
-        elif element_id in (_SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT):
+        elif element_id in (_TIMESTAMP_SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT):
             values.setdefault(
                 element_id, read(content_start, min(content_end - content_start, _MAX_TEXT_BYTES))
             )

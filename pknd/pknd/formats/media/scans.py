@@ -20,8 +20,8 @@ _PDF_RENDER_SCALE = 300 / 72
 _TARGET_LETTER_PIXELS = 26
 _MAX_SIDE_PIXELS = 32_000
 """Limit on a picture's width and height, since tesseract stores coordinates in 16 bits."""
-_SHARP = Image.Resampling.NEAREST
-_SMOOTH = Image.Resampling.BICUBIC
+_NEAREST_RESAMPLING = Image.Resampling.NEAREST
+_BICUBIC_RESAMPLING = Image.Resampling.BICUBIC
 
 
 def flag_scanned_pages(file: BinaryIO, media_type: str) -> bytes:
@@ -50,7 +50,7 @@ def render_page(
     picture, embedded_text = _load_page(file, media_type, number)
     if letter_height:
         picture = _remove_background(picture, max(letter_height // 4, 3)).rotate(
-            angle, _SMOOTH, expand=True, fillcolor=255
+            angle, _BICUBIC_RESAMPLING, expand=True, fillcolor=255
         )
         scale = min(
             round(_TARGET_LETTER_PIXELS / letter_height),
@@ -70,8 +70,8 @@ def _remove_background(picture: Image.Image, step: int) -> Image.Image:
 
     OCR can then also read text that stands on a coloured panel.
     """
-    coarse = picture.resize((picture.width // step or 1, picture.height // step or 1), _SHARP)
-    background = coarse.filter(ImageFilter.MedianFilter(9)).resize(picture.size, _SHARP)
+    coarse = picture.resize((picture.width // step or 1, picture.height // step or 1), _NEAREST_RESAMPLING)
+    background = coarse.filter(ImageFilter.MedianFilter(9)).resize(picture.size, _NEAREST_RESAMPLING)
     return ImageChops.invert(ImageChops.difference(picture, background))
 
 

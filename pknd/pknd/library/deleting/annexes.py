@@ -183,7 +183,7 @@ def _draft_proof_file(
     )
     return [
         UnsignedVersion(parsed, PRIVATE).with_fields(
-            handle=_annex_handle(b"file", (sign_off.record for sign_off in sign_offs))
+            handle=_annex_dedup_key(b"file", (sign_off.record for sign_off in sign_offs))
         )
     ]
 
@@ -225,10 +225,10 @@ def _draft_listing(
     )
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(
-        handle=_annex_handle(b"list", remarks)
+        handle=_annex_dedup_key(b"list", remarks)
     )
 
 
-def _annex_handle(kind: bytes, records: Iterable[Record]) -> bytes:
+def _annex_dedup_key(kind: bytes, records: Iterable[Record]) -> bytes:
     ids = b"".join(sorted(record.id for record in records))
     return blake2b(kind + ids, digest_size=HANDLE_BYTES, person=b"pkn annex").digest()

@@ -55,7 +55,7 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     section_flags = bytes([bool(texts), bool(lines), bool(hidden)])
-    handle = _copy_handle([section_flags, *(record.id for record in finder.lost_records)])
+    handle = _copy_dedup_key([section_flags, *(record.id for record in finder.lost_records)])
     return [UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(handle=handle), *files]
 
 
@@ -66,7 +66,7 @@ def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> 
     title = private_copy_title(title, item)
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(
-        handle=_copy_handle([item, text.encode()])
+        handle=_copy_dedup_key([item, text.encode()])
     )
 
 
@@ -89,7 +89,7 @@ def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersi
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
     parsed = ParsedContent(ItemKind.FILE, title, kind, size=size, name=finder.own_field(version, body.name))
     return UnsignedVersion(parsed, PRIVATE, same_content_as=version).with_fields(
-        handle=_copy_handle([version.id])
+        handle=_copy_dedup_key([version.id])
     )
 
 
@@ -102,7 +102,7 @@ def private_copy_title(title: str | None, item: Cid) -> str:
     )
 
 
-def _copy_handle(parts: Iterable[bytes]) -> bytes:
+def _copy_dedup_key(parts: Iterable[bytes]) -> bytes:
     return blake2b(b"".join(parts), digest_size=HANDLE_BYTES, person=b"pkn kept words").digest()
 
 

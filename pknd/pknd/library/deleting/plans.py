@@ -294,12 +294,12 @@ def prepare_rewrite(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, request: EditRequest
 ) -> Callable[[Store], UnsignedVersion]:
     """Prepare an edit of the item's current text. Return a function that builds the new version's draft."""
-    lead = None if state.main_head is None else get_record(db, state.main_head)
-    if lead is None:
+    main_version = None if state.main_head is None else get_record(db, state.main_head)
+    if main_version is None:
         raise DomainError(ErrorCode.CONFLICT, "it has no current version")
 
     def draft(store: Store) -> UnsignedVersion:
-        plan = store.read_blocking(lambda db: plan_edit(db, store.files, lead, state, request, view))
+        plan = store.read_blocking(lambda db: plan_edit(db, store.files, main_version, state, request, view))
         parsed = apply_edit(store, plan.base_version, plan.item, plan.request, view, plan.text)
         parsed = replace(parsed, kind=plan.kind, is_title_given=None)
         has_new_text = plan.request.text is not None

@@ -316,8 +316,8 @@ class DeletionService:
         to_retract: list[StoredRecord] = []
 
         def plan_whole(db: sqlite3.Connection, stored: StoredRecord) -> Erasure | None:
-            order = deletion_mode_of(request, is_remark=not stored.record.is_item)
-            return plan_deletion(db, stored, state_of(db, stored.record.item_id), view, order)
+            mode = deletion_mode_of(request, is_remark=not stored.record.is_item)
+            return plan_deletion(db, stored, state_of(db, stored.record.item_id), view, mode)
 
         def plan_version(db: sqlite3.Connection, version: StoredRecord) -> Erasure:
             return plan_version_erasure(db, version.record, state_of(db, version.record.item_id), view)

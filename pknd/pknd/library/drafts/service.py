@@ -205,10 +205,10 @@ class Drafts:
     def store_draft(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
         stored.put_private_draft(db, rebased.draft)
         if rebased.status is RebaseStatus.MERGED:
-            self._release_trees(db, rebased)
+            self._mark_steps_published(db, rebased)
             schedule_erasure(db)
 
-    def _release_trees(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
+    def _mark_steps_published(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
         """Mark the user's live-editing changes that a draft contains as published.
 
         A step tree (the stored history of a live-editing session) can be deleted once it has no unpublished
@@ -220,7 +220,7 @@ class Drafts:
             )
 
     def _delete(self, db: sqlite3.Connection, rebased: RebasedDraft) -> None:
-        self._release_trees(db, rebased)
+        self._mark_steps_published(db, rebased)
         stored.delete_private_draft(db, rebased.draft.id)
         if rebased.draft.cause is DraftCause.MIXED:
             schedule_erasure(db)
@@ -267,7 +267,7 @@ class Drafts:
                 db, self._env, item, draft, is_mixed=start is None and not rebased.is_redundant
             )
             if base is not None and base.content is not None:
-                self._release_trees(db, rebased)
+                self._mark_steps_published(db, rebased)
             stored.delete_private_draft(db, draft.id)
 
         self.drafted_items.discard(cid_text(item))

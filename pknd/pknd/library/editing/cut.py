@@ -29,7 +29,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
 
-_CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
+_KINDS_KEPT_BY_EXCERPTS = (ItemKind.NOTE, ItemKind.PAGE)
 """Kinds of item whose excerpts have the same kind. An excerpt of any other item becomes a note."""
 _OLD_CLIENT_HINT = "with a pkn before 0.3, publish the text as a new note instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
@@ -56,7 +56,7 @@ def capture_cutting(original: StoredRecord, request: CutRequest) -> ParsedConten
     kind = ItemKind(original.record.kind)
     return replace(
         parsed,
-        kind=kind if kind in _CUT_KINDS else ItemKind.NOTE,
+        kind=kind if kind in _KINDS_KEPT_BY_EXCERPTS else ItemKind.NOTE,
         title=request.title or parsed.stated_title or parsed.heading or "",
         is_title_given=bool(request.title or parsed.stated_title),
         name=None,
@@ -78,7 +78,7 @@ def draft_cutting(
     Return the draft, and warnings about who can read the new item.
     """
     # This refuses to leak another person's non-public text. A wider audience needs the user's confirmation.
-    audience, notes = _choose_audience(
+    audience, audience_warnings = _choose_audience(
         original, state, parsed, request.audience, people=people, default_audience=default_audience
     )
     original_audience = original.record.audience or PUBLIC
@@ -94,7 +94,7 @@ def draft_cutting(
     origin = original.record.item_id
     path = None if request.path is None else Path(request.path)
     draft = UnsignedVersion(parsed, audience, link_base_path=path)
-    return draft.with_fields(links=(origin,), derived_from=original.record.id), notes
+    return draft.with_fields(links=(origin,), derived_from=original.record.id), audience_warnings
 
 
 def _choose_audience(
@@ -116,14 +116,14 @@ def _choose_audience(
     usual_audience = original_audience if is_own else PRIVATE
     audience = choose_audience(requested, parsed.audience, usual_audience)
     # A team has the same readers for every writer. The audience `trusted` differs from person to person.
-    is_of_team = name_in(original_audience) is not None and original_audience in people.circles
-    if is_of_team and audience == original_audience:
+    is_team_item = name_in(original_audience) is not None and original_audience in people.circles
+    if is_team_item and audience == original_audience:
         check_writer(people, original_audience)
         return audience, ()
     if not may_widen and widens_audience(usual_audience, audience):
         hint = "a private copy is possible"
         if (is_own and original_audience != PRIVATE) or (
-            is_of_team and not has_reader_role(people, original_audience)
+            is_team_item and not has_reader_role(people, original_audience)
         ):
             hint += f", or one for {audience_label(people, original_audience)}"
         raise DomainError(

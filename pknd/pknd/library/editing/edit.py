@@ -94,8 +94,8 @@ def apply_edit(
         else _load_unchanged_content(store, version, item, view.me)
     )
     # Outside circles a new title may be a suggestion, whose heading would conflict with the author's.
-    is_teams_page = version.record.kind == ItemKind.PAGE and name_in(audience) is not None
-    if request.title and is_teams_page and parsed.media_type == "text/markdown":
+    is_team_page = version.record.kind == ItemKind.PAGE and name_in(audience) is not None
+    if request.title and is_team_page and parsed.media_type == "text/markdown":
         # The old title would show as a heading below the new one.
         text = replace_title_heading(parsed.text or "", item.title, request.title)
         if parsed.data is not None and text != parsed.text:
@@ -144,14 +144,15 @@ def _warn_of_ignored_fields(
     """
     if request.text is None or parsed.media_type == "text/html":
         return ()
-    differs = {
+    is_overridden_by_field = {
         "title": request.title not in (None, parsed.stated_title),
         "tags": request.tags is not None and not set(parsed.tags) <= set(clean_tags(request.tags)),
         "lang": request.lang not in (None, parsed.lang),
         "kind": parsed.kind != (request.kind or version.record.kind) and not parsed.url,
     }
     return unsaved_field_warnings(
-        request.text, overridden=[name for name, is_different in differs.items() if is_different]
+        request.text,
+        overridden=[name for name, is_different in is_overridden_by_field.items() if is_different],
     )
 
 

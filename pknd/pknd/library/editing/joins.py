@@ -34,7 +34,7 @@ TURN_SECONDS = 5.0
 
 The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
 """
-_GATHER_SECONDS = 0.5
+_DEBOUNCE_SECONDS = 0.5
 _CATCH_UP_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
 _TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
@@ -83,7 +83,7 @@ class JoinPublisher:
             delay = min(self._deadlines.values(), default=math.inf) - self._env.monotonic()
             # No topic signals the arrival of a text.
             wakeup = commits if any(state.text_merge.awaited for state in states) else record_changes
-            await wakeup.wait(None if delay == math.inf else max(delay, 0), debounce=_GATHER_SECONDS)
+            await wakeup.wait(None if delay == math.inf else max(delay, 0), debounce=_DEBOUNCE_SECONDS)
 
     def _find_readable_epochs(self) -> _ReadableEpochs:
         by_circle = {

@@ -156,13 +156,13 @@ class _MovePlanner:
                 continue
             trees = (state.circle, OWN_TREE if state.creator == self._view.me else None)
             moved_folders.update((tree, folder) for tree in trees if tree is not None for folder in folders)
-        vacated = {
+        emptied_folders = {
             (tree, path)
             for tree, path in moved_folders
             if path not in staying_folders
             and move.items.keys() >= set(self._reader_for_tree(tree).items_below(path))
         }
-        for tree, path in vacated:
+        for tree, path in emptied_folders:
             # A later folder of this name is another one.
             move.set_folder(tree, path, title="")
         for tree, path in moved_folders:
@@ -170,7 +170,7 @@ class _MovePlanner:
                 continue
             setting = folder_setting_of(self._db, tree, path)
             target_setting = folder_setting_of(self._db, tree, target)
-            if (tree, target) not in vacated and self._reader_for_tree(tree).has_items_in(target):
+            if (tree, target) not in emptied_folders and self._reader_for_tree(tree).has_items_in(target):
                 move.set_folder(
                     tree,
                     target,
@@ -202,9 +202,9 @@ class _MovePlanner:
         index = 0
         if neighbour is not None and neighbour != front_page:
             if neighbour not in order:
-                where = f'the folder "{parent[1:]}"' if parent != TOP else "the top folder"
+                folder_label = f'the folder "{parent[1:]}"' if parent != TOP else "the top folder"
                 raise _bad_request(
-                    f"the neighbour is not in {where} of this collection", "check its name and team"
+                    f"the neighbour is not in {folder_label} of this collection", "check its name and team"
                 )
             index = order.index(neighbour) + (self._request.after is not None)
         order.insert(index, moved)

@@ -134,8 +134,8 @@ def _check_edit(
     check_not_ended(state)
     check_may_edit(state, view)
     # A restore repairs an erasure level that a writer has made up.
-    repairs_level = request.restore and controls_item(state, view) and not is_level_proven(db, state)
-    if not repairs_level and (request.restore or not (request.shown or request.base)):
+    repairs_erasure_level = request.restore and controls_item(state, view) and not is_level_proven(db, state)
+    if not repairs_erasure_level and (request.restore or not (request.shown or request.base)):
         check_not_late(state, target.record)
     if request.kind not in (None, state.kind) and not controls_item(state, view):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
@@ -186,13 +186,13 @@ def _rebase_edit(
     if (current := read_merged_text(db, files, state.text_merge)) is None:
         return request, opened
     opened_text = opened.with_hidden_comments(db, files, me)
-    sides = (
+    merge_inputs = (
         opened_text,
         current.with_hidden_comments(db, files, me),
         opened_text if request.text is None else request.text,
     )
-    text = merge_cleanly(*sides)
-    if text is None or not stays_hidden(text, sides[1:], current.media_type):
+    text = merge_cleanly(*merge_inputs)
+    if text is None or not stays_hidden(text, merge_inputs[1:], current.media_type):
         return request, opened
     title, _ = merge_values(opened.title, [current.title, request.title or opened.title])
     tags = None if request.tags is None else merge_tags(opened.tags, [current.tags, request.tags])

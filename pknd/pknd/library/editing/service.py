@@ -176,7 +176,7 @@ class EditingService:
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish an excerpt of an item as the user's own item, with a link to its origin."""
         store = self._env.store
-        default = self._config.config.default_audience
+        default_audience = self._config.config.default_audience
         original, state = await store.read(lambda db: find_with_state(db, ref))
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
@@ -189,7 +189,7 @@ class EditingService:
             parsed,
             request,
             people=self._people.view,
-            default_audience=default,
+            default_audience=default_audience,
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
         [signed_draft] = await self._publisher.publish(
@@ -219,7 +219,7 @@ class EditingService:
             describe_version(version, numbers[version.record.id], state, self._people.view)
             for version in (old, new)
         ]
-        names = tuple(f"version {shape.number}" for shape in descriptions)
+        names = tuple(f"version {description.number}" for description in descriptions)
         diff = await compare_in_thread(partial(unified_diff, old_text, new_text, (names[0], names[1])))
         tags = [
             version.record.body.tags if isinstance(version.record.body, Item) else ()
@@ -264,10 +264,10 @@ class EditingService:
             printable_author = " ".join("".join(char for char in author if char.isprintable()).split())
             return f"{'cutting' if number is None else f'version {number}'} by {printable_author}"
 
-        work = partial(run_merge, planned_merge.plan, make_text_lookup(texts.loaded), version_label)
+        merge_task = partial(run_merge, planned_merge.plan, make_text_lookup(texts.loaded), version_label)
         while True:
             try:
-                return await compare_in_thread(work)
+                return await compare_in_thread(merge_task)
             except MissingText as missing:
                 await texts.try_load(missing.cid)
 

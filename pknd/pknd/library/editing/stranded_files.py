@@ -60,5 +60,5 @@ def relink_drafts(db: sqlite3.Connection, page: Cid, copies: Mapping[Cid, Cid]) 
     readers = state_of(db, page).audience
     copies = {file: copy for file, copy in copies.items() if state_of(db, copy).audience == readers}
     for draft in private_drafts(db, page):
-        present = replace(draft.content, text=link_to_copies(draft.content.text, copies))
-        put_private_draft(db, replace(draft, content=present))
+        relinked_content = replace(draft.content, text=link_to_copies(draft.content.text, copies))
+        put_private_draft(db, replace(draft, content=relinked_content))

@@ -135,9 +135,13 @@ def _name_deciders(state: ItemState, view: PeopleView) -> str:
     """Name the people who can accept or decline a suggestion on an item, for a message to the user."""
     if state.circle is None:
         return "its author" if state.creator is None else view.name(state.creator)[0]
-    is_present = state.owner in view.readers(state.circle) - circle_readers(view.circles.get(state.circle))
+    is_owner_still_writer = state.owner in view.readers(state.circle) - circle_readers(
+        view.circles.get(state.circle)
+    )
     return (
-        f"{view.name(state.owner)[0]} or an admin" if state.owner and is_present else "an admin of the team"
+        f"{view.name(state.owner)[0]} or an admin"
+        if state.owner and is_owner_still_writer
+        else "an admin of the team"
     )
 
 

@@ -330,8 +330,8 @@ def _implied_aliases(stem: str) -> Iterator[str]:
             day = datetime.date(*map(int, journal.groups()))
         except ValueError:
             return
-        ending = "th" if 10 < day.day < 14 else {1: "st", 2: "nd", 3: "rd"}.get(day.day % 10, "th")
-        yield f"{_MONTHS[day.month - 1]} {day.day}{ending}, {day.year}"
+        ordinal_suffix = "th" if 10 < day.day < 14 else {1: "st", 2: "nd", 3: "rd"}.get(day.day % 10, "th")
+        yield f"{_MONTHS[day.month - 1]} {day.day}{ordinal_suffix}, {day.year}"
 
 
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")

@@ -26,7 +26,7 @@ from pknd.storage.store.records.states import current_version
 _INVALIDATING_TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
 """The kinds of store change that can alter where a link leads."""
 _MAX_BACKLINKS_BY_NAME = 5_000
-_LINK_CHARS = 500
+_CACHE_CHARS_PER_LINK = 500
 """Estimated cache size of one resolved link, in characters."""
 
 
@@ -79,7 +79,7 @@ class LinkCache:
         if slot.value is not None:
             return slot.value
         targets = targets_in(db, record, text or "", self.scan_links)
-        return slot.store(targets, _LINK_CHARS * len(targets))
+        return slot.store(targets, _CACHE_CHARS_PER_LINK * len(targets))
 
     def outgoing(self, db: sqlite3.Connection, record: Record, text: str | None) -> OutgoingLinks:
         slot: Slot[OutgoingLinks] = self._slot("outgoing", record.id, text is None)
@@ -93,7 +93,7 @@ class LinkCache:
         outgoing = OutgoingLinks(
             ids, linked, targets, missing_page_links(db, record, text or "", targets, self.scan_links)
         )
-        return slot.store(outgoing, _LINK_CHARS * (len(ids) + len(targets) + len(outgoing.missing)))
+        return slot.store(outgoing, _CACHE_CHARS_PER_LINK * (len(ids) + len(targets) + len(outgoing.missing)))
 
     def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> IncomingLinks:
         slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
@@ -129,7 +129,7 @@ class LinkCache:
             for record, body in _load_items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])
         )
         incoming = IncomingLinks(backlinks, len(rows), tuple(cuttings), tuple(annexes))
-        return slot.store(incoming, _LINK_CHARS * (len(backlinks) + len(cuttings)))
+        return slot.store(incoming, _CACHE_CHARS_PER_LINK * (len(backlinks) + len(cuttings)))
 
     def _slot(self, *key: Hashable) -> Slot[Any]:
         return self._memo.slot(key, stamp=self._change_count)

@@ -218,7 +218,7 @@ class Mentions:
         view = self._people.view
         word_prefix = " " + normalise_name(typed.removeprefix("@"))
 
-        def work(db: sqlite3.Connection) -> list[MentionCompletion]:
+        def list_completions(db: sqlite3.Connection) -> list[MentionCompletion]:
             readers = self._find_readers(db, to, item)
             index = _build_index(view, readers)
             candidates = sorted(
@@ -240,7 +240,7 @@ class Mentions:
                 completions.append(MentionCompletion(name, ", ".join(hints), mention))
             return completions
 
-        return await self._store.read(work)
+        return await self._store.read(list_completions)
 
     async def find_spans(
         self, texts: Sequence[str], to: str = "", *, item: str = ""
@@ -251,13 +251,13 @@ class Mentions:
         """
         view = self._people.view
 
-        def work(db: sqlite3.Connection) -> list[list[tuple[int, int]]]:
+        def locate_mentions(db: sqlite3.Connection) -> list[list[tuple[int, int]]]:
             readers = self._find_readers(db, to, item)
             index = _build_index(view, readers)
 
             def will_notify(mention: MentionMatch) -> bool:
-                is_clear = len(mention.people) == 1 and readers.audience != PRIVATE
-                return is_clear and (
+                is_unambiguous = len(mention.people) == 1 and readers.audience != PRIVATE
+                return is_unambiguous and (
                     mention.people[0] in readers.known_readers or readers.trusted_by is not None
                 )
 
@@ -267,7 +267,7 @@ class Mentions:
                 for mentions in mentions_by_text
             ]
 
-        return await self._store.read(work)
+        return await self._store.read(locate_mentions)
 
     def format_mention(self, person: str) -> str:
         """Return the `@Name` that mentions the person with this did:key."""

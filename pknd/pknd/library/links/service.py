@@ -73,7 +73,7 @@ class LinkService:
         """Suggest items whose names match the start of a link being typed."""
         view = self._people.view
 
-        def work(db: sqlite3.Connection) -> list[Completion]:
+        def list_completions(db: sqlite3.Connection) -> list[Completion]:
             origin, _ = self._find_origin(db, to, folder, item)
             titles = TitleResolver(db, origin, include_friends=True)
             completions = []
@@ -83,20 +83,22 @@ class LinkService:
                 record = stored.record
                 if isinstance(record.body, Item):
                     path = state_of(db, record.item_id).path or TOP
-                    name, is_claimed = view.name(record.author)
-                    author_label = "" if record.author == view.me else f"“{name}”" if is_claimed else name
+                    name, is_name_self_chosen = view.name(record.author)
+                    author_label = (
+                        "" if record.author == view.me else f"“{name}”" if is_name_self_chosen else name
+                    )
                     readers = f"for {describe_audience(view, record.audience or PUBLIC)}"
                     detail = " · ".join(filter(None, (path.strip("/"), author_label, readers)))
                     link = _shortest_link(record.item_id, record.body.title, path, titles)
                     completions.append(Completion(record.body.title, detail, link))
             return completions
 
-        return await self._store.read(work)
+        return await self._store.read(list_completions)
 
     async def resolve_draft(self, text: str, *, to: str = "", folder: str = "", item: str = "") -> DraftLinks:
         """Find where the links of an unsaved text lead. The caller must first strip `<!-- -->` comments."""
 
-        def work(db: sqlite3.Connection) -> DraftLinks:
+        def resolve_links(db: sqlite3.Connection) -> DraftLinks:
             origin, base = self._find_origin(db, to, folder, item)
             hrefs = local_hrefs(links_of(text))
             bases = [base.id] if base else []
@@ -107,14 +109,14 @@ class LinkService:
             warnings = link_warnings(db, self._people.view, origin, targets.values(), missing)
             return DraftLinks(*describe_targets(db, targets), missing, warnings)
 
-        return await self._store.read(work)
+        return await self._store.read(resolve_links)
 
     async def resolve_comments(self, item: ItemDetail) -> dict[str, DraftLinks]:
         """Resolve the links in an item's comments, keyed by comment id."""
         comments = [comment for comment in item.comments if "[[" in comment.text or "bafyrei" in comment.text]
         comments.sort(key=lambda comment: comment.distance is None)
 
-        def work(db: sqlite3.Connection) -> dict[str, DraftLinks]:
+        def resolve_links(db: sqlite3.Connection) -> dict[str, DraftLinks]:
             commented = find_item(db, item.id).record
             links_by_comment = {}
             links_left = _MAX_COMMENT_LINKS
@@ -126,7 +128,7 @@ class LinkService:
                 links_by_comment[comment.id] = DraftLinks(*describe_targets(db, targets), missing)
             return links_by_comment
 
-        return await self._store.read(work) if comments else {}
+        return await self._store.read(resolve_links) if comments else {}
 
     def warnings(self, db: sqlite3.Connection, record: Record, connections: LinkCache) -> tuple[str, ...]:
         """Return warnings about links in a just-published text that will not work for its readers."""

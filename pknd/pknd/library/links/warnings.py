@@ -24,7 +24,7 @@ from pknd.storage.store.records.states import STATE_OF_FOUND_ITEMS, state_of
 from pknd.storage.store.rows import select_from_values
 
 _MAX_LISTED_NAMES = 5
-_SITE_PREFIXES = ("/", "www.")
+_WEBSITE_LINK_PREFIXES = ("/", "www.")
 
 
 def link_warnings(
@@ -80,7 +80,7 @@ def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent)
     unresolved = (
         href.replace("[[file:", "[[")
         for href in hrefs
-        if href not in resolved and not href.startswith(_SITE_PREFIXES)
+        if href not in resolved and not href.startswith(_WEBSITE_LINK_PREFIXES)
     )
     if names := list(
         dict.fromkeys(basename(name_in_link(href)) for href in unresolved if is_file_link(href))

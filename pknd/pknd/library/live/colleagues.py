@@ -202,10 +202,10 @@ class Colleagues:
         """
         if contact not in self._dialling:
             self._dialling.add(contact)
-            friend = self.network.connections.get(
+            announcing_peer = self.network.connections.get(
                 self._presence.source_of(item, contact.device) or contact.device
             )
-            task = self.tasks.begin(self._connect(contact, friend))
+            task = self.tasks.begin(self._connect(contact, announcing_peer))
             task.add_done_callback(lambda _: self._dialling.discard(contact))
 
 

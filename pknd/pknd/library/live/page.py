@@ -137,9 +137,9 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     state = state_of(db, item)
     drops = [drop for drop in all_drops if drop.record.author == me or has_admin_right(db, drop.record)]
     erased = frozenset(cid for drop in drops for cid in (*drop.record.replaces, *drop.over))
-    trees = draft_rows(db, item) if drops else []
+    stored_drafts = draft_rows(db, item) if drops else []
     level = shown_level(db, state)
-    legacy_trees = frozenset(row.number for row in trees if row.survived_drops == len(all_drops))
+    legacy_trees = frozenset(row.number for row in stored_drafts if row.survived_drops == len(all_drops))
     dropped = erased.union(*(drop.record.replaces for drop in all_drops))
     is_version_missing = any(
         _is_survivor_missing(db, state, drop) for drop in drops if drop.about not in dropped
@@ -182,11 +182,11 @@ def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
     Words found in the result are known not to be erased.
     """
     survivors = load_versions(db, [drop.about for drop in drops_of(db, item) if drop.about][-1:])
-    wordings = (
+    text_merges = (
         state_of(db, item).text_merge,
         *(wording_of(survivor.record) for survivor in survivors if survivor.record.is_item),
     )
-    texts = filter(None, (read_merged_text(db, files, wording) for wording in wordings))
+    texts = filter(None, (read_merged_text(db, files, text_merge) for text_merge in text_merges))
     return "\n".join(part for text in texts for part in (text.title, *text.tags, text.text))
 
 

@@ -86,7 +86,7 @@ def plan_version(
     published_clocks = [read_draft_clock(page.draft_fields[version.record.id]) for version in published]
     typists = {batch.author for batch in batches if not any(map(batch.is_in, published_clocks))}
     shown_versions = [latest] if published else bases
-    shared = SharedEdit(
+    shared_edit = SharedEdit(
         tuple(version.record.id for version in bases),
         tuple(sorted(typists - {me}))[:MAX_CO_WRITERS],
         write_draft_field(tree.key, clock),
@@ -94,7 +94,7 @@ def plan_version(
     )
     return replace(
         request, shown=tuple(cid_text(version.record.id) for version in shown_versions), base=None
-    ), shared
+    ), shared_edit
 
 
 def plan_merge(
@@ -111,22 +111,22 @@ def plan_merge(
     state = page.state
     if own_version not in state.heads or own_version not in page.draft_fields or state.is_trashed:
         return None
-    field = page.draft_fields[own_version]
+    draft_field = page.draft_fields[own_version]
     clock = read_draft_clock(page.draft_fields[own_version])
     for other_version in (
-        cid for cid in state.heads if is_same_draft(page.draft_fields.get(cid, b""), field)
+        cid for cid in state.heads if is_same_draft(page.draft_fields.get(cid, b""), draft_field)
     ):
         other_clock = read_draft_clock(page.draft_fields[other_version])
         if other_clock == clock or (clock_covers(other_clock, clock) and not is_new):
             continue
         pair = load_versions(db, (own_version, other_version))
-        wording = plan_version_merge(db, pair)
-        if len(wording.plan) != len(pair) or (text := _merge_texts(db, files, page, wording)) is None:
+        text_merge = plan_version_merge(db, pair)
+        if len(text_merge.plan) != len(pair) or (text := _merge_texts(db, files, page, text_merge)) is None:
             continue
-        own_wording = wording_of(pair[0].record)._replace(title=wording.title, tags=wording.tags)
+        own_text_merge = wording_of(pair[0].record)._replace(title=text_merge.title, tags=text_merge.tags)
         if (
             draft := draft_current_text(
-                db, files, state._replace(text_merge=own_wording), me, [other_version]
+                db, files, state._replace(text_merge=own_text_merge), me, [other_version]
             )
         ) is not None:
             full_text = with_earlier_comments(db, files, pair, text, me)
@@ -135,7 +135,9 @@ def plan_merge(
                 draft,
                 parsed=replace(draft.parsed, text=full_text, data=data, size=len(data), links=links_of(text)),
                 is_by_others=True,
-            ).with_fields(joined=True, draft=write_draft_field(field, merge_clocks((clock, other_clock))))
+            ).with_fields(
+                joined=True, draft=write_draft_field(draft_field, merge_clocks((clock, other_clock)))
+            )
     return None
 
 

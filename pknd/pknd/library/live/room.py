@@ -87,14 +87,14 @@ class Room:
         A browser tab whose draft is not among them must keep its own text, which the room does not have.
         """
         # A clock that is behind must not make a newcomer the host.
-        since = min(
+        min_join_time = min(
             max([0, *(announcement.count + 1 for announcement in self._other_announcements())]),
             env.now() + MAX_AHEAD_MS,
         )
         self.session = LiveSession(
             self.item,
             colleagues.me,
-            max(since, env.now()),
+            max(min_join_time, env.now()),
             self.current_draft.tree if self.current_draft else None,
         )
         self._draft_deadline = env.monotonic() + (_DRAFT_WAIT_SECONDS if self._other_announcements() else 0)
@@ -127,10 +127,14 @@ class Room:
                 for announcement in self._other_announcements()
             )
             is_old = last.time + _RESUME_WINDOW_MS < self._env.now()
-            is_private = has_cowriters and (last.standing is DraftStatus.ALONE or is_old)
+            needs_consent_to_share = has_cowriters and (last.standing is DraftStatus.ALONE or is_old)
             is_outdated = not self._other_announcements() and self.page.is_ahead_of(last.tree)
             is_outdated |= self.page.has_erased(last.tree.start.versions)
-            if is_private or is_outdated or clock_covers(self.page.published_clock, last.tree.merged_clock()):
+            if (
+                needs_consent_to_share
+                or is_outdated
+                or clock_covers(self.page.published_clock, last.tree.merged_clock())
+            ):
                 last = None
         for draft in self.drafts:
             if draft is last:
@@ -235,9 +239,9 @@ class Room:
     def receive(self, connection: Connection, message: m.Message) -> int:
         """Handle a peer's message. Return its cost: the number of tree nodes and clock entries visited."""
         tree = self.session.tree
-        walked_before = tree.visited_nodes if tree else 0
+        visited_before = tree.visited_nodes if tree else 0
         self._handle_message(connection, message)
-        return tree.visited_nodes - walked_before + tree.clock_entry_count if tree else 0
+        return tree.visited_nodes - visited_before + tree.clock_entry_count if tree else 0
 
     def _handle_message(self, connection: Connection, message: m.Message) -> None:
         device = connection.peer.device
@@ -264,9 +268,9 @@ class Room:
         self.advance()
 
     def _on_discarded(self, sender: m.Contact, clock: Clock) -> None:
-        has_room = sender in self._discarded_clocks or len(self._discarded_clocks) < _MAX_PEERS
+        is_within_peer_limit = sender in self._discarded_clocks or len(self._discarded_clocks) < _MAX_PEERS
         # A writer who has become a reader can still discard.
-        if has_room and is_member(self.people.view, self.circle, sender.author):
+        if is_within_peer_limit and is_member(self.people.view, self.circle, sender.author):
             self._discarded_clocks[sender] = clock
             self.advance()
 

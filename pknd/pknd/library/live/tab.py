@@ -161,8 +161,12 @@ class Tab:
         if (side_branch := (tree.head, tree.find_unmerged_tip())) != self._sent_side_branch:
             self._sent_side_branch = side_branch
             if side_branch[1] is not None:
-                kept_count, names = tree.find_fork(side_branch[1])
-                yield {"type": "loose", "keep": kept_count, "batches": _batches_as_json(tree.batches(names))}
+                kept_count, node_ids = tree.find_fork(side_branch[1])
+                yield {
+                    "type": "loose",
+                    "keep": kept_count,
+                    "batches": _batches_as_json(tree.batches(node_ids)),
+                }
         if (people := self._people_event(tree)) != self._sent_people:
             self._sent_people = people
             yield people

@@ -159,9 +159,11 @@ def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[StoredRecord]:
 def _narrow_audience(audience: str, note_audiences: Collection[str], people: PeopleView) -> str:
     """Restrict an attached file's audience to the people who can read the notes that embed the file."""
     narrower = clamp_audience(audience, note_audiences)
-    serves_all = not any(widens_audience(narrower, note_audience, people) for note_audience in note_audiences)
+    covers_all_readers = not any(
+        widens_audience(narrower, note_audience, people) for note_audience in note_audiences
+    )
     # Change nothing if no smaller audience covers the audiences of all those notes.
-    return narrower if serves_all and not widens_audience(audience, narrower, people) else audience
+    return narrower if covers_all_readers and not widens_audience(audience, narrower, people) else audience
 
 
 def _attached_files(

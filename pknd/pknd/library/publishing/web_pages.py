@@ -43,7 +43,7 @@ _MAX_HTML_BYTES = 4 * 1024 * 1024
 The parse tree takes about fifty times as much memory as the HTML.
 """
 _URL_OR_MARKUP = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
-_PARAGRAPH = re.compile(r"^.{60}", re.MULTILINE)
+_PARAGRAPH_START = re.compile(r"^.{60}", re.MULTILINE)
 _PARAGRAPH_SEARCH_CHARS = 400
 _HTML_TYPES = ("text/html", "application/xhtml+xml")
 _ACCEPTED_TYPES = (*_HTML_TYPES, "text/plain", "text/markdown", PDF)
@@ -128,7 +128,7 @@ def with_web_page(item: Item, text: str) -> Item:
     Search can then find the bookmark by the page's words.
     """
     # Bylines and captions often precede the first paragraph.
-    first_paragraph = _PARAGRAPH.search(text, 0, _PARAGRAPH_SEARCH_CHARS)
+    first_paragraph = _PARAGRAPH_START.search(text, 0, _PARAGRAPH_SEARCH_CHARS)
     return replace(
         item,
         excerpt=truncate_utf8(

@@ -83,7 +83,7 @@ class BookmarkList:
     ) -> Bookmark:
         newest = {bookmark.author: bookmark for bookmark in sorted(group)}
         items = []
-        keepers = []
+        bookmark_owners = []
         for bookmark in sorted(
             newest.values(),
             key=lambda bookmark: (view.distances.get(bookmark.author, _FARTHEST_DISTANCE), bookmark),
@@ -92,7 +92,7 @@ class BookmarkList:
             if stored is None or not isinstance(item := stored.record.body, Item):
                 continue
             items.append(item)
-            keepers.append(
+            bookmark_owners.append(
                 Keeper(
                     cid_text(stored.record.item_id),
                     *identify_person(view, bookmark.author),
@@ -108,7 +108,7 @@ class BookmarkList:
         # A bookmark without its web page is called by its address.
         title = next((item.title for item in items if item.title not in (item.url or "")), items[0].title)
         excerpt = next((item.excerpt for item in items if item.page_sketch is not None), "")
-        return Bookmark(items[0].url or "", title, excerpt, tuple(keepers))
+        return Bookmark(items[0].url or "", title, excerpt, tuple(bookmark_owners))
 
 
 def _select_rows(db: sqlite3.Connection, record_filter: ItemFilter) -> list[tuple[int, bytes, AuthorId]]:

@@ -178,7 +178,7 @@ class Collections:
         top = checked_folder(request.folder)
         top_depth = len(names_in(top))
 
-        def work(db: sqlite3.Connection) -> Tree:
+        def read_tree(db: sqlite3.Connection) -> Tree:
             reader = self._tree_reader(db, request, include_circles=include_circles)
             counts = reader.item_counts(top)
             totals = Counter[str]()
@@ -192,7 +192,7 @@ class Collections:
             entries: list[TreeEntry] = []
             folders: list[TreeFolder] = []
 
-            def add(path: str) -> None:
+            def add_folder(path: str) -> None:
                 own_entries = (
                     reader.entries(path, limit=request.limit - len(entries)) if path in expanded else []
                 )
@@ -207,14 +207,14 @@ class Collections:
                             folder.path, totals[folder.path], folder.title, order[folder.key], folder.rank
                         )
                     )
-                    add(folder.path)
+                    add_folder(folder.path)
 
             parents = {split_path(path)[0] for path in totals}
-            add(top)
+            add_folder(top)
             is_truncated = sum(counts[path] for path in expanded) > len(entries)
             return Tree(top, tuple(folders), tuple(entries), is_truncated)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(read_tree)
 
     async def branch(self, request: TreeRequest, *, skip: int = 0) -> Branch:
         """List the contents of a folder and of every folder above it."""
@@ -227,7 +227,7 @@ class Collections:
         view = self._publisher.people
         listings = self._cached_listings()
 
-        def work(db: sqlite3.Connection) -> Branch | None:
+        def read_branch(db: sqlite3.Connection) -> Branch | None:
             stored = find_item(db, ref)
             # An attachment is shown in the folder of the note that embeds it.
             record = (find_embedding_note(db, stored.record.item_id) or stored).record
@@ -243,7 +243,7 @@ class Collections:
                 db, listings, TreeRequest(author=did_key(place.owner), folder=folder, limit=limit)
             )
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(read_branch)
 
     async def recent_changes(
         self, request: TreeRequest, *, since: int | None, skip: int, limit: int
@@ -252,7 +252,7 @@ class Collections:
         view = self._publisher.people
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> Changes:
+        def read_changes(db: sqlite3.Connection) -> Changes:
             collection: list[str] | AuthorId
             if request.circle is None:
                 collection = view.me if request.author is None else find_person(db, view, request.author)
@@ -261,7 +261,7 @@ class Collections:
                 collection = [circle, *(section.id for section in view.sections_of(circle))]
             return list_recent_changes(db, view, collection, now=now, since=since, skip=skip, limit=limit)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(read_changes)
 
     async def folder_labels(self, places: Collection[tuple[str, str]]) -> dict[tuple[str, str], str]:
         """Build a short label for each folder in `places`, which are (audience, folder path) pairs.
@@ -270,7 +270,7 @@ class Collections:
         """
         circles = self.circle_names()
 
-        def work(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
+        def read_labels(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
             @cache
             def label(audience: str, path: str) -> str:
                 if audience not in circles:
@@ -282,7 +282,7 @@ class Collections:
                 for audience, path in places
             }
 
-        return await self._env.store.read(work) if places else {}
+        return await self._env.store.read(read_labels) if places else {}
 
     async def folder_title(self, request: TreeRequest) -> str:
         """Read the title that was set for a folder, if any."""

@@ -166,13 +166,13 @@ class Folders:
     async def find_trashed(self, key: str) -> tuple[TrashedFolder, list[Cid]]:
         """Find a trashed folder that the user may restore. Return its summary and its items' ids."""
 
-        def work(db: sqlite3.Connection) -> tuple[TrashedFolder, list[Cid]]:
+        def read_trashed_folder(db: sqlite3.Connection) -> tuple[TrashedFolder, list[Cid]]:
             if (items := self._trashed_batches(db, None).get(key)) is None:
                 raise DomainError(ErrorCode.NO_SUCH_FOLDER, "this folder is no longer in the trash")
             check_writer(self._publisher.people, state_of(db, items[0]).circle)
             return self._describe_trashed(db, key, items), items
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(read_trashed_folder)
 
     def restore(self, items: Iterable[Cid]) -> AsyncGenerator[Progress | UnmovedItem, None]:
         return self._write_placements(
@@ -244,8 +244,8 @@ class Folders:
             with_sign_offs=sum(bool(sign_offs_on(db, item)) for item in to_trash),
             pins_and_templates=sum(
                 any(
-                    folder_setting_of(db, tree, f"{mark}/{cid_text(item)}").title
-                    for mark in (PINS_FOLDER, TEMPLATES_FOLDER)
+                    folder_setting_of(db, tree, f"{marker_folder}/{cid_text(item)}").title
+                    for marker_folder in (PINS_FOLDER, TEMPLATES_FOLDER)
                 )
                 for item in to_trash
             ),

@@ -124,11 +124,11 @@ def list_recent_changes(
         f"SELECT 1 FROM item_state WHERE {in_collection} AND {is_single_item} LIMIT 1 "
         f"OFFSET {_MAX_SORTED_ITEMS}"
     )
-    is_by_time = (
+    uses_time_index = (
         since is None and not isinstance(collection, bytes) and db.execute(has_many_query, values).fetchone()
     )
     tables_by_time = "record INDEXED BY record_listed CROSS JOIN item_state"
-    usual_tables = tables_by_time if is_by_time else "item_state CROSS JOIN record"
+    usual_tables = tables_by_time if uses_time_index else "item_state CROSS JOIN record"
     columns = "record.item, time, record.rowid AS row"
     is_news = f"received > ? AND author <> ? AND {_NOT_BLOCKED}"
     max_time = now + REFUSED_AHEAD_MS
@@ -288,7 +288,7 @@ def _summarise_records(
         action_records = moves
     if not action_records:
         return None
-    lead = get_record(db, state.main_head) if action == ADDED and state.main_head else None
+    main_version = get_record(db, state.main_head) if action == ADDED and state.main_head else None
     people = dict.fromkeys(record.author for record in action_records)
     return Change(
         cid_text(state.item),
@@ -299,10 +299,10 @@ def _summarise_records(
         tuple(Contributor(*identify_person(view, author), own=author == view.me) for author in people),
         action_records[0].time,
         bool(moves),
-        local_excerpt(db, lead) if lead else "",
+        local_excerpt(db, main_version) if main_version else "",
         blank_front_pages=int(is_blank_front_page(db, state.item)),
         is_question=state.kind == "question",
-        speaker=speaker_of(db, lead.record) if lead else None,
+        speaker=speaker_of(db, main_version.record) if main_version else None,
     )
 
 

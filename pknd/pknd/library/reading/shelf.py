@@ -120,7 +120,7 @@ class Shelf:
         view = self._publisher.people
         cid = parse_cid(item)
 
-        def work(db: sqlite3.Connection) -> Marks:
+        def read_marks(db: sqlite3.Connection) -> Marks:
             is_favourite = cid in favourites or any(
                 current_item_id(db, favourite) == cid for favourite in favourites
             )
@@ -129,17 +129,17 @@ class Shelf:
                 return Marks(item, is_favourite)
             is_pinned = bool(folder_setting_of(db, circle, f"{PINS_FOLDER}/{item}").title)
             is_template = bool(folder_setting_of(db, circle, f"{TEMPLATES_FOLDER}/{item}").title)
-            pins_in = None if has_reader_role(view, circle) else audience_label(view, circle)
-            return Marks(item, is_favourite, is_pinned, is_template, pins_in)
+            pinnable_circle = None if has_reader_role(view, circle) else audience_label(view, circle)
+            return Marks(item, is_favourite, is_pinned, is_template, pinnable_circle)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(read_marks)
 
     async def set_favourite(self, ref: str, *, enabled: bool) -> Marks:
         """Add a favourite or remove it. Raises DomainError if there are too many."""
         state = await self._load_state()
         item = await self._env.store.read(lambda db: find_item(db, ref).record.item_id)
 
-        def work(db: sqlite3.Connection) -> list[Cid]:
+        def updated_favourites(db: sqlite3.Connection) -> list[Cid]:
             others = [favourite for favourite in state.favourites if current_item_id(db, favourite) != item]
             if enabled and len(others) >= MAX_FAVOURITES:
                 # Unavailable favourites are dropped only now, since a page can come back from the trash.
@@ -150,7 +150,7 @@ class Shelf:
             return [*others, item] if enabled else others
 
         async with self._favourites_lock:
-            state.favourites = await self._env.store.read(work)
+            state.favourites = await self._env.store.read(updated_favourites)
             await self._save(state)
         return await self.marks(cid_text(item))
 
@@ -194,12 +194,12 @@ class Shelf:
         With `mark_folder=TEMPLATES_FOLDER`, mark or unmark the page as a template instead.
         """
         view = self._publisher.people
-        mark = "pin" if mark_folder == PINS_FOLDER else "template"
+        mark_name = "pin" if mark_folder == PINS_FOLDER else "template"
 
-        def work(db: sqlite3.Connection) -> tuple[str, str]:
+        def find_and_check_page(db: sqlite3.Connection) -> tuple[str, str]:
             state = state_of(db, find_item(db, ref).record.item_id)
             if state.circle is None or state.circle not in view.circles:
-                raise DomainError(ErrorCode.BAD_REQUEST, f"only a page of your team can be a {mark}")
+                raise DomainError(ErrorCode.BAD_REQUEST, f"only a page of your team can be a {mark_name}")
             check_writer(view, state.circle)
             if enabled and state.is_trashed:
                 raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
@@ -209,15 +209,15 @@ class Shelf:
                 if page.id != cid_text(state.item)
             ]
             if enabled and len(others) >= _MAX_MARKED_PAGES[mark_folder]:
-                message = f"the team already has {_MAX_MARKED_PAGES[mark_folder]} {mark}s, the maximum"
+                message = f"the team already has {_MAX_MARKED_PAGES[mark_folder]} {mark_name}s, the maximum"
                 raise DomainError(ErrorCode.CONFLICT, message, "remove one first")
             return state.circle, cid_text(state.item)
 
-        circle, item = await self._env.store.read(work)
+        circle, item = await self._env.store.read(find_and_check_page)
         path = f"{mark_folder}/{item}"
         setting = {(circle, path): Placement(folder=path, title="pinned" if enabled else "")}
         if await save_folder_settings(self._env.store, self._publisher, setting):
-            message = f"the {mark} was last changed at a time ahead of this computer's clock"
+            message = f"the {mark_name} was last changed at a time ahead of this computer's clock"
             raise DomainError(ErrorCode.CONFLICT, message, "try again later")
         return await self.marks(item)
 

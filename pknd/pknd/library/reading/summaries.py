@@ -59,25 +59,25 @@ def summary_of(
     item = stored.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
-    name, is_claimed = view.name(record.author)
+    name, is_name_self_chosen = view.name(record.author)
     is_stored = item.payload is None or is_complete(db, stored.rowid)
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)
-    wording = state.text_merge if state.is_current(record.id) else wording_of(record)
+    text_merge = state.text_merge if state.is_current(record.id) else wording_of(record)
     copy = None if record.audience or record.author in view.neighbours else copy_of(db, record.item_id)
-    partners = () if record.audience else view.leads.get(record.author, ())
-    supplier = copy.supplier if copy else next(iter(partners), None)
+    mutual_contacts = () if record.audience else view.leads.get(record.author, ())
+    supplier = copy.supplier if copy else next(iter(mutual_contacts), None)
     return ItemSummary(
         id=cid_text(record.id),
         item=cid_text(record.item_id),
         kind=record.kind,
-        title=wording.title,
+        title=text_merge.title,
         author=did_key(record.author),
         author_name=name,
-        author_claimed=is_claimed,
+        author_claimed=is_name_self_chosen,
         trust=view.trust(record.author),
         distance=view.distance(record.author, record.audience),
         time=record.time,
-        tags=wording.tags,
+        tags=text_merge.tags,
         excerpt=plain_excerpt(local_excerpt(db, stored), None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
         lang=item.lang,

@@ -46,8 +46,10 @@ class Corrections:
         if not wrong:
             raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")
         await asyncio.to_thread(check_no_secret, right, PUBLIC)
-        edges = (f"(?<!{_WORD_CHAR})", wrong[0]), (f"(?!{_WORD_CHAR})", wrong[-1])
-        before, after = (edge if re.match(_WORD_CHAR, char) else "" for edge, char in edges)
+        word_boundaries = (f"(?<!{_WORD_CHAR})", wrong[0]), (f"(?!{_WORD_CHAR})", wrong[-1])
+        before, after = (
+            word_boundary if re.match(_WORD_CHAR, char) else "" for word_boundary, char in word_boundaries
+        )
         pattern = re.compile(before + re.escape(wrong) + after, re.IGNORECASE)
 
         async def attempt() -> Corrected:

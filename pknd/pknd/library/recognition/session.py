@@ -53,7 +53,7 @@ from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.records.states import state_of
 
 _FETCH_TIMEOUT_SECONDS = 60.0
-_GATHER_SECONDS = 1.0
+_DEBOUNCE_SECONDS = 1.0
 _RECHECK_SECONDS = 60.0
 """Delay before checking again for a missing program or a file's missing content."""
 _MAX_FILE_BACKOFF_SECONDS, _MAX_MODEL_BACKOFF_SECONDS = 3600.0, 24 * 3600.0
@@ -121,7 +121,7 @@ class RecognitionSession:
                     await self._process_file(file)
                 await changed.wait(
                     _RECHECK_SECONDS if self._paused_until or self.missing_pack else None,
-                    debounce=_GATHER_SECONDS,
+                    debounce=_DEBOUNCE_SECONDS,
                 )
         finally:
             await self.engines.close()
@@ -288,9 +288,11 @@ class RecognitionSession:
         await self._store.read(check_allowed)
         await self._contents.require(file, _FETCH_TIMEOUT_SECONDS)
         if payload.type == OCTET_STREAM:
-            head = await asyncio.to_thread(lambda: make_range_reader(self._store, payload)(0, HEAD_BYTES))
+            first_bytes = await asyncio.to_thread(
+                lambda: make_range_reader(self._store, payload)(0, HEAD_BYTES)
+            )
             if (
-                await asyncio.to_thread(detect_media_type, head, item.name or "", is_complete=False)
+                await asyncio.to_thread(detect_media_type, first_bytes, item.name or "", is_complete=False)
                 == OCTET_STREAM
             ):
                 return UNKNOWN_FORMAT, None
@@ -309,13 +311,13 @@ class RecognitionSession:
                     yield step
 
         if job.asked and words.parts:
-            reading_number = max(words.reading + 1, self._env.now())
+            run_number = max(words.reading + 1, self._env.now())
             preconditions = (same_heads(state), check_allowed)
             await replace_words(
                 self._publisher,
                 version,
                 words,
-                reading_number,
+                run_number,
                 recognise_range,
                 secrets.append,
                 *preconditions,

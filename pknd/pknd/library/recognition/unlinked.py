@@ -73,8 +73,8 @@ def _merged_links(db: sqlite3.Connection, blocks: BlockFiles, page: Cid) -> dict
 
     A version's own links are not enough, because a concurrent version may have removed one of its pictures.
     """
-    wording = state_of(db, page).text_merge
-    if len(wording.merged) < 2 or (merged := read_merged_text(db, blocks, wording)) is None:
+    text_merge = state_of(db, page).text_merge
+    if len(text_merge.merged) < 2 or (merged := read_merged_text(db, blocks, text_merge)) is None:
         return {}
     return {
         version.record.id: {*targets_in(db, version.record, merged.text).values()}

@@ -58,16 +58,18 @@ def describe_answer_note(
     sender = view.name(post.author)[0]
     reader = _enclosure_reader(side, post)
     if view.me in (reader, post.author):
-        waits_for = "your other computer" if post.author == view.me else sender
-        notice = f"The note arrives when {waits_for} is online"
+        sending_computer = "your other computer" if post.author == view.me else sender
+        notice = f"The note arrives when {sending_computer} is online"
         return AnswerNote(WAITING, notice=notice, for_readers=post.comment.for_readers)
     recipient = _recipient_name(view, side, post)
-    holders = (
+    reader_names = (
         [recipient, sender]
         if answer.carrier
         else list(dict.fromkeys((recipient, _display_name(view, reader))))
     )
-    notice = f"{answer.speaker or sender} sent {recipient} a note. Only {' and '.join(holders)} can read it"
+    notice = (
+        f"{answer.speaker or sender} sent {recipient} a note. Only {' and '.join(reader_names)} can read it"
+    )
     return AnswerNote(PRIVATE, notice=notice, for_readers=post.comment.for_readers)
 
 
@@ -133,14 +135,14 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
         answer = enclosing_comment(db, version.item_id, sender)
     question = current_version(db, answer.item_id) if answer else None
     writer = speaker or _display_name(view, sender)
-    carrier = _display_name(view, sender) if speaker else None
+    forwarder_name = _display_name(view, sender) if speaker else None
     if answer is None or question is None:
-        return NoteOrigin(writer, carrier, kept=is_kept_note(version))
+        return NoteOrigin(writer, forwarder_name, kept=is_kept_note(version))
     other_party = read_other_side(db, view, question.record, first_version_id(answer))
     can_reply = answer.author != view.me and not (speaker and other_party and other_party.problem)
     return NoteOrigin(
         writer,
-        carrier,
+        forwarder_name,
         cid_text(answer.item_id),
         cid_text(first_version_id(answer)),
         kept=is_kept_note(version),

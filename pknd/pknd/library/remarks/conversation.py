@@ -36,7 +36,7 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
     choice = solution_choice_of(side)
     solution = solution_of(side)
     edited_answer = choice.answer if choice and not choice.is_valid else None
-    progress = [
+    forwardings = [
         PassedOn(
             did_key(referral_progress.carrier),
             view.name(referral_progress.carrier)[0],
@@ -46,14 +46,14 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         for referral_progress in forwarding_reports(side)
         if side.owner == view.me and view.search_distances.get(referral_progress.carrier) == 1
     ]
-    referrals = (passage.side for passage in read_referrals(db, side, view.me))
+    referrals = (referral_candidate.side for referral_candidate in read_referrals(db, side, view.me))
     return Conversation(
         question_status_of(side, view).value,
         own=side.owner == view.me and side.referral is None,
         solution=cid_text(solution.comment_id) if solution else None,
         solved_by=_credit_line(view, solution) if solution else None,
         edited_solution=cid_text(edited_answer.comment_id) if edited_answer else None,
-        progress=_unique_by_go_between(progress),
+        progress=_unique_by_go_between(forwardings),
         referrals=tuple(
             cid_text(referral.item) for referral in referrals if referral.version and not referral.has_ended
         ),
@@ -83,9 +83,9 @@ def add_conversation_details(
     for comment in comments:
         comment_id = parse_cid(comment.id)
         if duplicates.get(comment_id) not in comment_ids:
-            contribution = thread.get(duplicates.get(comment_id, comment_id))
+            thread_entry = thread.get(duplicates.get(comment_id, comment_id))
             described.append(
-                _describe_comment(db, view, side, contribution, comment) if contribution else comment
+                _describe_comment(db, view, side, thread_entry, comment) if thread_entry else comment
             )
     return described
 
@@ -123,8 +123,8 @@ def _describe_comment(
         and (other_party.go_between != post.author or post.author == view.me)
     ):
         other_party = None
-    is_offer = post.comment.introduces and not is_sent_onward
-    if is_offer and not is_enclosure_recipient(db, view.me, post.record):
+    offers_introduction = post.comment.introduces and not is_sent_onward
+    if offers_introduction and not is_enclosure_recipient(db, view.me, post.record):
         other_party = None
     can_reply = other_party is not None and not other_party.problem
     note = describe_answer_note(db, view, side, contribution)
@@ -133,7 +133,7 @@ def _describe_comment(
     enclosure = cid_text(invitation.record.item_id) if invitation and has_invitation else None
     # An offer that has arrived needs no go-between any more.
     can_accept = (
-        is_offer
+        offers_introduction
         and other_party is not None
         and other_party.crossing.accepts_onward
         and bool(post.comment.encloses)

@@ -69,19 +69,19 @@ def describe_other_side(
     """
     if side.version is None or side.version.kind != "question":
         return None
-    crossing = find_forwarding_route(side, view, about, comment_id)
-    if crossing is None:
+    route = find_forwarding_route(side, view, about, comment_id)
+    if route is None:
         return None
-    carrier = view.name(crossing.carrier)[0]
-    name = crossing.name or "the answer's writer"
+    go_between_name = view.name(route.carrier)[0]
+    name = route.name or "the answer's writer"
     if referral := side.referral:
         readers = Passing(asker=referral.asker, readers=referral.readers).readers_in_words
     elif side.relays:
-        readers = f"{name} (and {name}'s team, if {carrier} asked a team)"
+        readers = f"{name} (and {name}'s team, if {go_between_name} asked a team)"
     else:
         readers = name
-    problem = _OBSTACLE_MESSAGES[crossing.obstacle].format(carrier=carrier) if crossing.obstacle else ""
-    return OtherSide(crossing, name, readers, problem)
+    problem = _OBSTACLE_MESSAGES[route.obstacle].format(carrier=go_between_name) if route.obstacle else ""
+    return OtherSide(route, name, readers, problem)
 
 
 def read_other_side(
@@ -119,9 +119,9 @@ def onward_notices(
         return ()
     if other_party.go_between == view.me:
         return (f"{other_party.name} does not get it",)
-    friend = view.name(other_party.go_between)[0]
+    go_between_name = view.name(other_party.go_between)[0]
     if not comment.onward and other_party.crossing.obstacle is not ForwardingObstacle.CARRIER_LEFT:
-        return (f"{friend} gets it, and {other_party.name} does not",)
+        return (f"{go_between_name} gets it, and {other_party.name} does not",)
     if other_party.problem:
         return (f"{other_party.name} does not get it: {other_party.problem}",)
-    return (f"{friend}'s computer passes your words on, with your name, to {other_party.readers}",)
+    return (f"{go_between_name}'s computer passes your words on, with your name, to {other_party.readers}",)

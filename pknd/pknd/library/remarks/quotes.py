@@ -159,8 +159,8 @@ def with_quote_state(quote: Quote, matched_text: str | None, item: ItemDetail) -
 
 
 def to_api_quote(quote: model.Quote) -> Quote:
-    twins = quote.twins
-    numbers = () if twins is None else (twins.index, twins.count, twins.likeness)
+    occurrence = quote.twins
+    numbers = () if occurrence is None else (occurrence.index, occurrence.count, occurrence.likeness)
     return Quote(quote.exact, quote.before, quote.after, numbers)
 
 

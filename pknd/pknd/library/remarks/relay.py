@@ -29,7 +29,7 @@ from pknd.storage.store.records.relayed import (
 
 _BATCH_SIZE = 16
 """Number of comments and ratings forwarded in one transaction. Such a transaction takes about 10 ms."""
-_GATHER_SECONDS = 0.05
+_DEBOUNCE_SECONDS = 0.05
 """Delay before forwarding.
 
 The delay lets a burst of records be handled together, and lets the user's own records be sent first.
@@ -60,7 +60,7 @@ class RemarkRelay:
                 if not records:
                     break
                 self._announce(records)
-            await changed.wait(debounce=_GATHER_SECONDS)
+            await changed.wait(debounce=_DEBOUNCE_SECONDS)
 
     def _has_pending_work(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author

@@ -201,10 +201,10 @@ class RemarkService:
                 NextStep(Step.COMMENT, {"item": ref}),
             )
         # A reply is written for the readers of the comment that it answers.
-        is_earlier = (
+        is_reply_within_item = (
             reply_to is not None and current_item_id(db, reply_to.record.item_id) == target.record.item_id
         )
-        self._check_readers(db, ref, reply_to if reply_to and is_earlier else target, request.base)
+        self._check_readers(db, ref, reply_to if reply_to and is_reply_within_item else target, request.base)
         state = state_of(db, target.record.item_id)
         if reply_to is None:
             return state, target, target.record.id
@@ -484,11 +484,11 @@ class RemarkService:
             mentioned, mention_warnings = await self._env.store.read(
                 partial(comment_mentions, view=self._people.view, item=target.record.item_id, text=body.text)
             )
-            quoted_start = quote_prefix(body.quote)
-            body = replace(body, mentions=mentioned, text=quoted_start + body.text)
+            quote_lines = quote_prefix(body.quote)
+            body = replace(body, mentions=mentioned, text=quote_lines + body.text)
             if body.quote is not None:
                 _check_size(body.text, "comment with its quote")
-                hidden = [(offset + len(quoted_start.encode()), data) for offset, data in hidden]
+                hidden = [(offset + len(quote_lines.encode()), data) for offset, data in hidden]
             warnings += mention_warnings
             if body.onward:
                 _check_size(body.text, "answer", MAX_ANSWER_BYTES)

@@ -58,17 +58,17 @@ def build_signature_file(
     check_content_size(versions)
     keys = env.keys
     circle = versions[0].audience
-    marks = [sign_off.record for sign_off in sorted(sign_offs, key=sign_off_sort_key)]
-    signers = [(record.author, record.by) for record in (*versions, *marks)]
+    sign_off_records = [sign_off.record for sign_off in sorted(sign_offs, key=sign_off_sort_key)]
+    signers = [(record.author, record.by) for record in (*versions, *sign_off_records)]
     devices = []
     for author, device in dict.fromkeys([*signers, (keys.author, keys.device)]):
         if (device_proof := device_record(db, author, device)) is None:
             message = f"this machine lacks the record of a machine of {view.name(author)[0]}"
             raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and try again")
         devices.append(device_proof)
-    names = {mark.author: public_name(view, circle, mark.author) for mark in marks}
+    names = {mark.author: public_name(view, circle, mark.author) for mark in sign_off_records}
     lines = proof_lines(
-        [(version, _read_content(db, env, version)) for version in versions], marks, devices, names
+        [(version, _read_content(db, env, version)) for version in versions], sign_off_records, devices, names
     )
     name = public_name(view, circle, keys.author)
     return seal_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())

@@ -99,9 +99,13 @@ def find_text_origins(db: sqlite3.Connection, versions: Collection[Cid]) -> set[
         if (cid := stack.pop()) in visited:
             continue
         visited.add(cid)
-        before_moves = next(iter(folder_moves(db, cid)[-1:]), None)
-        if before_moves is not None and isinstance(body := before_moves.record.body, Item) and body.joined:
-            parent_ids = before_moves.record.replaces
+        version_before_moves = next(iter(folder_moves(db, cid)[-1:]), None)
+        if (
+            version_before_moves is not None
+            and isinstance(body := version_before_moves.record.body, Item)
+            and body.joined
+        ):
+            parent_ids = version_before_moves.record.replaces
             ancestor_ids = {
                 ancestor_id
                 for parent in load_versions(db, parent_ids)
@@ -109,7 +113,7 @@ def find_text_origins(db: sqlite3.Connection, versions: Collection[Cid]) -> set[
             }
             stack += [parent_id for parent_id in parent_ids if parent_id not in ancestor_ids]
         else:
-            origins.add(cid if before_moves is None else before_moves.record.id)
+            origins.add(cid if version_before_moves is None else version_before_moves.record.id)
     return origins
 
 

@@ -56,7 +56,7 @@ def describe_comments(
     """
     if not comments:
         return ()
-    quotes = QuoteFilter(db, files, comments[0].record.item_id)
+    quote_filter = QuoteFilter(db, files, comments[0].record.item_id)
     newest: dict[tuple[AuthorId, Cid], model.Record] = {}
     first_ids: dict[Cid, Cid] = {}
     for stored in comments:
@@ -102,7 +102,7 @@ def describe_comments(
             or (record.audience in view.left_circles and author in view.past_shared_circles),
             mentions=mentions_in(view, record.body.text, record.body.mentions, record.audience),
             mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
-            quote=to_api_quote(quote) if (quote := quotes.visible_quote(record.body)) else None,
+            quote=to_api_quote(quote) if (quote := quote_filter.visible_quote(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in first_ids else False,
             onward=record.body.onward,
             through=supplier_name if copy and copy.covers(record) else None,

@@ -146,14 +146,14 @@ class SignOffLedger:
 
     def members_without_key(self, people: Iterable[AuthorId]) -> set[AuthorId]:
         """Return those of the given members who lack a key to decrypt the item's current text."""
-        scopes = {version.scope for version in load_versions(self.db, self.current_ids)}
-        return {person for person, epochs in self._readable_epochs(people) if not scopes <= epochs}
+        needed_epochs = {version.scope for version in load_versions(self.db, self.current_ids)}
+        return {person for person, epochs in self._readable_epochs(people) if not needed_epochs <= epochs}
 
     def members_shut_out(self, request: SignOffRequest, people: Collection[AuthorId]) -> set[AuthorId]:
         """Return those of the given members who cannot decrypt a read request or the current text."""
-        scopes = {self._stored_by_id[sign_off.record.id].scope for sign_off in request.sign_offs}
+        request_epochs = {self._stored_by_id[sign_off.record.id].scope for sign_off in request.sign_offs}
         without_request = {
-            person for person, epochs in self._readable_epochs(people) if scopes.isdisjoint(epochs)
+            person for person, epochs in self._readable_epochs(people) if request_epochs.isdisjoint(epochs)
         }
         return without_request | self.members_without_key(people)
 
@@ -308,11 +308,11 @@ class SignOffLedger:
         self._stored_by_id |= {verdict.record.id: verdict for verdict in confirmations}
         own_signature = self._pick_signature(sign_off.record for sign_off in self.own_reads)
         if own_signature is None or not own_signature.text.is_current:
-            with_base = [
+            versioned_confirmations = [
                 verdict.record for verdict in confirmations if getattr(verdict.record.body, "base", ())
             ]
             own_signature = self._pick_signature(
-                [*(sign_off.record for sign_off in self.own_reads), *with_base]
+                [*(sign_off.record for sign_off in self.own_reads), *versioned_confirmations]
             )
         is_signed = self.is_admin and not self.requests and bool(self.approvals or self.list_marks(READ))
         return Standing(

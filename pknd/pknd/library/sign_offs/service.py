@@ -558,8 +558,8 @@ def _fulfils_request(ledger: SignOffLedger, base: Collection[Cid], request: Sign
         # The requested version may still arrive, unless it was erased or is part of a history that the user
         # cannot read.
         is_erased = not dropped_versions(db, ledger.state.item).isdisjoint(requested_ids)
-        has_past = ledger.circle is not None and ledger.circle.has_past(ledger.view.me)
-        return is_current and (is_erased or not has_past)
+        can_read_history = ledger.circle is not None and ledger.circle.has_past(ledger.view.me)
+        return is_current and (is_erased or not can_read_history)
     is_later = max(ledger.describe_text(base).numbers, default=0) > max(numbers)
     # A version that is concurrent with the requested one lacks its changes.
     return is_later and (is_current or set(requested_ids).isdisjoint(ledger.state.heads))

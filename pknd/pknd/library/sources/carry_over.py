@@ -52,8 +52,8 @@ def carry_over_metadata(
     `file_version` is the version last published from the file, and `digest` is the file's hash at that time.
     """
     item = file_version.body
-    latest = newest.body
-    if not isinstance(item, Item) or not isinstance(latest, Item):
+    newest_item = newest.body
+    if not isinstance(item, Item) or not isinstance(newest_item, Item):
         return parsed
     old_text = parse_stored_text(db, files, file_version)
     if old_text is None:
@@ -64,21 +64,21 @@ def carry_over_metadata(
         old_file = _reconstruct_old_file(old_text, file_version, item, path, digest) or old_text
         if newest is file_version and _has_same_metadata(old_file, file_version, item):
             return parsed
-    is_retitled = _collapse_whitespace(old_file.title) != latest.title
+    is_retitled = _collapse_whitespace(old_file.title) != newest_item.title
     has_new_own_title = parsed.media_type in _TITLED_MEDIA_TYPES and parsed.title != old_text.title
     # A wiki's page may have its title from its name.
     has_new_own_title = has_new_own_title and bool(parsed.stated_title or parsed.title != old_file.title)
     kind = ItemKind(newest.kind)
-    removed_tags = set(item.tags) - set(latest.tags)
-    added_tags = tuple(tag for tag in latest.tags if tag not in old_file.tags)
+    removed_tags = set(item.tags) - set(newest_item.tags)
+    added_tags = tuple(tag for tag in newest_item.tags if tag not in old_file.tags)
     return replace(
         parsed,
-        title=latest.title if is_retitled and not has_new_own_title else parsed.title,
+        title=newest_item.title if is_retitled and not has_new_own_title else parsed.title,
         is_title_given=False if has_new_own_title else None,
         kind=kind if kind is not old_file.kind and parsed.kind is old_text.kind else parsed.kind,
         tags=tuple(dict.fromkeys((*(tag for tag in parsed.tags if tag not in removed_tags), *added_tags))),
         lang=parsed.lang
-        or (_chosen_language(old_text, latest, default_lang) if old_file.lang is None else None),
+        or (_chosen_language(old_text, newest_item, default_lang) if old_file.lang is None else None),
         dated=newest.dated if parsed.dated is None and newest.dated != old_file.dated else parsed.dated,
     )
 

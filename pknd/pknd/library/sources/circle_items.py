@@ -83,7 +83,7 @@ def find_ended_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tu
         source for source in retracted_sources if isinstance(source, bytes)
     }
     # A placeholder of release 0.4 has no `source`, and neither has that of a page written in pkn.
-    names = {(state.path or TOP, former) for state in states for former in state.name_hashes[1:]}
+    names = {(state.path or TOP, name_hash) for state in states for name_hash in state.name_hashes[1:]}
     return {
         key
         for key, (folder, name) in (files.items() if hashes else ())

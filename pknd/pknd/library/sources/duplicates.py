@@ -57,8 +57,8 @@ class DuplicateItems:
         candidates = await store.read(lambda db: list(self._find_candidates(db)))
         confirmed = []
         paired_items: set[Cid] = set()
-        for done, pair in enumerate(candidates):
-            yield Progress(done, len(candidates), format_path(pair.source.path))
+        for done_count, pair in enumerate(candidates):
+            yield Progress(done_count, len(candidates), format_path(pair.source.path))
             items = {pair.source.item, pair.other.item_id}
             if paired_items.isdisjoint(items) and await asyncio.to_thread(_both_match_file, pair):
                 paired_items |= items
@@ -67,8 +67,8 @@ class DuplicateItems:
         to_retract = [
             pair for pair, reason in zip(confirmed, reasons, strict=True) if request.retract and not reason
         ]
-        for done, pair in enumerate(to_retract):
-            yield Progress(done, len(to_retract), format_path(pair.source.path))
+        for done_count, pair in enumerate(to_retract):
+            yield Progress(done_count, len(to_retract), format_path(pair.source.path))
             await self._retract(pair)
         yield Duplicates(
             tuple(

@@ -45,7 +45,7 @@ class ExistingItemMatcher:
         allows_old_version = cache(lambda item: merges_edits(db, item) or state_of(db, item).is_trashed)
         # The local file may match an old version, if another machine or a colleague has changed the item
         # since.
-        for length, row, item, is_head in db.execute(
+        for content_size, row, item, is_head in db.execute(
             "SELECT payload.size, record.rowid, record.item, record.head"
             " FROM payload JOIN record ON record.rowid = payload.record"
             " WHERE record.author = ? AND record.shown AND record.item NOT IN (SELECT item FROM source)"
@@ -53,7 +53,7 @@ class ExistingItemMatcher:
             (me,),
         ):
             if is_head or self._has_other_devices or allows_old_version(Cid(item)):
-                self._rows_by_size.setdefault(length, []).append(row)
+                self._rows_by_size.setdefault(content_size, []).append(row)
 
     def match_file(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
         """Find a published item that has the same name and content as a file. This call blocks."""
@@ -173,4 +173,4 @@ def has_content(record: Record, parsed: ParsedContent) -> bool:
     item = record.body
     if not isinstance(item, Item) or (payload := item.payload) is None:
         return False
-    return any(is_content_of(parsed, payload, verbatim=traces) for traces in (False, True))
+    return any(is_content_of(parsed, payload, verbatim=keeps_metadata) for keeps_metadata in (False, True))

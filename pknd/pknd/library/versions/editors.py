@@ -91,8 +91,8 @@ def accepting_device(db: sqlite3.Connection, state: ItemState) -> str | None:
 def check_not_ended(state: ItemState) -> None:
     """Raise DomainError if an admin has erased an item, or moved it to other readers."""
     if state.ended:
-        act = "moved it to other readers" if state.ended == ENDED_MOVED else "erased it for good"
-        raise DomainError(ErrorCode.RETRACTED, f"an admin has {act}", "ask an admin of the team")
+        admin_action = "moved it to other readers" if state.ended == ENDED_MOVED else "erased it for good"
+        raise DomainError(ErrorCode.RETRACTED, f"an admin has {admin_action}", "ask an admin of the team")
 
 
 def check_not_late(state: ItemState, version: Record) -> None:

@@ -93,9 +93,9 @@ def merge_version_texts(
     db: sqlite3.Connection, files: BlockFiles, versions: Sequence[StoredRecord]
 ) -> ItemText | None:
     """Merge the texts of some versions of an item. Return None unless all of them can be merged."""
-    wording = plan_version_merge(db, versions)
-    text = read_merged_text(db, files, wording)
-    return text if text is not None and not wording.unmerged and text.ids == wording.merged else None
+    merge_plan = plan_version_merge(db, versions)
+    text = read_merged_text(db, files, merge_plan)
+    return text if text is not None and not merge_plan.unmerged and text.ids == merge_plan.merged else None
 
 
 def plan_version_merge(db: sqlite3.Connection, versions: Sequence[StoredRecord]) -> TextMerge:

@@ -94,9 +94,9 @@ async def _fetch_missing_texts(
     deadline = clock() + timeout_s
 
     def find_missing(db: sqlite3.Connection) -> StoredRecord | None:
-        wording = read_plan(db)
+        merge_plan = read_plan(db)
         candidates = load_versions(
-            db, [cid for cid in (*wording.merged, *wording.awaited) if cid not in tried]
+            db, [cid for cid in (*merge_plan.merged, *merge_plan.awaited) if cid not in tried]
         )
         return next(
             (

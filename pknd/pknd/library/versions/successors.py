@@ -105,10 +105,11 @@ def warn_of_concurrent_versions(
         order_phrase = "" if new_version.id in shown_ids else ", and readers see another one first"
         return (Notice(f"it has {len(state.readable_versions)} current versions now{order_phrase}", step),)
     if text is not None and text.conflicts:
-        places = "one place" if text.conflicts == 1 else f"{text.conflicts} places"
+        conflict_phrase = "one place" if text.conflicts == 1 else f"{text.conflicts} places"
         return (
             Notice(
-                f"it has {len(shown_ids)} current versions now, and shows both wordings in {places}", step
+                f"it has {len(shown_ids)} current versions now, and shows both wordings in {conflict_phrase}",
+                step,
             ),
         )
     return ()

@@ -80,14 +80,14 @@ class HandshakeBudgets:
 
         Call `leave` later for each admitted connection.
         """
-        name = network_of(address)
-        network = self._networks.get(name)
+        network_prefix = network_of(address)
+        network = self._networks.get(network_prefix)
         if network is None:
             burst = max(1.0, self._limits.connections_per_minute * _BURST_SHARE)
             network = _NetworkUsage(TokenBucket(burst, self._limits.connections_per_minute / 60, now))
-            self._networks[name] = network
+            self._networks[network_prefix] = network
             self._evict_idle_networks()
-        self._networks.move_to_end(name)
+        self._networks.move_to_end(network_prefix)
         if self.handshakes >= self._limits.max_handshakes:
             return "too many unfinished handshakes"
         if network.handshakes >= self._limits.max_handshakes_per_network:
@@ -150,10 +150,10 @@ class BulkBudget:
         """Free a slot. Pass the same `is_near` as to `enter`."""
         self._upload_count -= 1
         if not is_near:
-            name = network_of(address)
-            self._stranger_uploads[name] -= 1
-            if not self._stranger_uploads[name]:
-                del self._stranger_uploads[name]
+            network_prefix = network_of(address)
+            self._stranger_uploads[network_prefix] -= 1
+            if not self._stranger_uploads[network_prefix]:
+                del self._stranger_uploads[network_prefix]
 
     def charge(self, size: int, *, is_near: bool, now: float) -> float:
         """Count `size` bytes, and return the seconds to wait before sending them."""

@@ -353,11 +353,11 @@ def _peer_certificate(websocket: aiohttp.ClientWebSocketResponse) -> bytes:
 
 
 def _peer_address(websocket: aiohttp.ClientWebSocketResponse) -> str | None:
-    name = websocket.get_extra_info("peername")
-    if not name:
+    socket_address = websocket.get_extra_info("peername")
+    if not socket_address:
         return None
-    scope = name[3] if len(name) > 3 and "%" not in name[0] else 0
-    return f"{name[0]}%{scope}" if scope else str(name[0])
+    scope = socket_address[3] if len(socket_address) > 3 and "%" not in socket_address[0] else 0
+    return f"{socket_address[0]}%{scope}" if scope else str(socket_address[0])
 
 
 def _require_device_key(certificate: bytes) -> bytes:

@@ -157,18 +157,20 @@ class Listener:
 
     def on_accepted(self, transport: asyncio.Transport, route: Route) -> None:
         """Admit or refuse a newly accepted connection, from which nothing has been read yet."""
-        peer = transport.get_extra_info("peername") or ("unknown", 0)
-        address = str(peer[0]).removeprefix("::ffff:")
+        peer_address = transport.get_extra_info("peername") or ("unknown", 0)
+        address = str(peer_address[0]).removeprefix("::ffff:")
         reason = self._handshake_budgets.enter(address, self._clock()) if self._servers else "stopping"
         if reason is not None:
-            log.event("channel.refused", LogLevel.DEBUG, address=address, port=int(peer[1]), reason=reason)
+            log.event(
+                "channel.refused", LogLevel.DEBUG, address=address, port=int(peer_address[1]), reason=reason
+            )
             transport.abort()
             return
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._limits.handshake_seconds
         incoming = IncomingConnection(
             address,
-            int(peer[1]),
+            int(peer_address[1]),
             route,
             deadline,
             lambda incoming: self._handshake_budgets.leave(incoming.address),

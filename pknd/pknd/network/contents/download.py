@@ -240,7 +240,7 @@ class ContentDownload:
             self._schedule.leave(connection)
         self._sources &= connections
         # For a payload of one block, requesting it is cheaper than asking who has it.
-        assumed = self.total_bytes <= BLOCK_BYTES
+        assumes_available = self.total_bytes <= BLOCK_BYTES
         for connection in connections - self._sources:
             base_preference = (
                 _AUTHOR_PREFERENCE if connection.peer.author == self._author else _OTHER_PREFERENCE
@@ -248,7 +248,7 @@ class ContentDownload:
             self._schedule.join(
                 connection,
                 preference=base_preference + min(connection.rtt_ms or 0.0, 5000.0) / 10_000,
-                assumed=assumed,
+                assumed=assumes_available,
             )
             self._sources.add(connection)
 

@@ -416,13 +416,15 @@ class Fetcher:
         """Return the size up to which each author's contents are fetched in the background."""
         view = self._people.view
         size_limits = dict[AuthorId, int]()
-        for has_room, farthest, size in (
+        for has_room, max_distance, size in (
             (await self._retention.has_room(), BACKGROUND_DISTANCE, BACKGROUND_BYTES),
             (await self._retention.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE), 1, DOCUMENT_BYTES),
         ):
             if has_room:
-                near = (author for author, distance in view.distances.items() if distance <= farthest)
-                size_limits |= dict.fromkeys((*near, *view.all_time_colleagues), size)
+                near_authors = (
+                    author for author, distance in view.distances.items() if distance <= max_distance
+                )
+                size_limits |= dict.fromkeys((*near_authors, *view.all_time_colleagues), size)
         return size_limits | {view.me: PAYLOAD_BYTES}
 
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
@@ -501,12 +503,12 @@ class Fetcher:
         """
         devices = {peer.peer.device for peer in peers}
         withheld = self.withheld.demoted_records
-        doubtful = {
+        cids_to_check = {
             content.cid
             for content in contents
             if not content.is_partly_stored and (content.signer not in devices or content.row in withheld)
         }
-        unavailable = await find_unavailable_blocks(peers, doubtful)
+        unavailable = await find_unavailable_blocks(peers, cids_to_check)
         return [content for content in contents if content.cid not in unavailable]
 
     async def _fetch_contents(

@@ -81,10 +81,10 @@ class MissingBlocks:
 
         `offset` is a position in the payload as it is stored.
         """
-        has_moved = offset != self._read_offset
+        has_offset_changed = offset != self._read_offset
         self._read_offset = offset
-        self._needs_refill = self._needs_refill or has_moved
-        return has_moved
+        self._needs_refill = self._needs_refill or has_offset_changed
+        return has_offset_changed
 
     async def refill_window(self, get_received: Callable[[], Collection[Cid]]) -> bool:
         """Fill `window` with the next blocks that are neither stored nor waiting to be written.

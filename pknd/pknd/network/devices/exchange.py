@@ -115,7 +115,7 @@ class StateExchange:
     async def _send_changes(self, connection: Connection) -> None:
         own_device = self._own_devices.setdefault(connection, _OwnDevice())
 
-        def work(db: sqlite3.Connection) -> tuple[set[str], list[bytes]]:
+        def sign_and_collect(db: sqlite3.Connection) -> tuple[set[str], list[bytes]]:
             state = self._own_state(db)
             return (
                 (state.sign_changes(), state.blocks()) if self._is_own_device(db, connection) else (set(), [])
@@ -123,7 +123,7 @@ class StateExchange:
 
         async def sign_state() -> list[bytes]:
             async with self._lock:
-                topics, blocks = await self._env.store.write(work)
+                topics, blocks = await self._env.store.write(sign_and_collect)
             self._queue_topics(topics)
             return blocks
 
@@ -175,14 +175,14 @@ class StateExchange:
         self._env.store.changes.notify(Topic.SYNC)
 
     async def _store_batch(self, connection: Connection, records: Sequence[Record]) -> None:
-        def work(db: sqlite3.Connection) -> set[str]:
+        def apply_batch(db: sqlite3.Connection) -> set[str]:
             if not self._is_own_device(db, connection):
                 return set()
             mark_state_restored(db, now=self._env.now(), by_words=is_recovering(self._env.home / "keys"))
             return self._own_state(db).apply_records(records)
 
         async with self._lock:
-            self._queue_topics(await self._env.store.write(work))
+            self._queue_topics(await self._env.store.write(apply_batch))
 
     def _queue_topics(self, topics: set[str]) -> None:
         if topics:
@@ -190,12 +190,12 @@ class StateExchange:
             self._wakeup.set()
 
     async def _process_changes(self) -> None:
-        def work(db: sqlite3.Connection) -> tuple[set[str], dict[str, str | None]]:
+        def sign_and_find_changes(db: sqlite3.Connection) -> tuple[set[str], dict[str, str | None]]:
             state = self._own_state(db)
             return state.sign_changes(), state.config_changes()
 
         async with self._lock:
-            topics, settings = await self._env.store.write(work)
+            topics, settings = await self._env.store.write(sign_and_find_changes)
             for key, text in settings.items():
                 try:
                     await (self._config.unset(key) if text is None else self._config.set(key, text))

@@ -101,7 +101,7 @@ class DeviceInvitations:
             ) from None
         await self._exchange.begin_sharing()
 
-        def work(db: sqlite3.Connection) -> bytes:
+        def store_device(db: sqlite3.Connection) -> bytes:
             if record is not None:
                 mark_used(db)
                 outcome = ingest(db, record, now=self._env.now())
@@ -110,7 +110,7 @@ class DeviceInvitations:
                 name_if_unnamed(db, consent.device, guest.name)
             return self._build_reply(db, consent.device)
 
-        reply = await self._env.store.write(work)
+        reply = await self._env.store.write(store_device)
         self._author_keys.pop(guest.invitation_number, None)
         if record is not None:
             await self._on_admitted([record])

@@ -113,7 +113,7 @@ class DeviceJoin:
         )
         finish_joining(home.keys, connection.peer.author, records[0].block)
 
-        def work(db: sqlite3.Connection) -> None:
+        def store_admission(db: sqlite3.Connection) -> None:
             for record in records:
                 ingest(db, record, now=max(self.now, record.time))
             if connection.route.relay is not None:
@@ -145,7 +145,7 @@ class DeviceJoin:
 
         store = Store.open(home.folder, now=lambda: self.now)
         try:
-            await store.write(work)
+            await store.write(store_admission)
         finally:
             await store.close()
 
@@ -197,8 +197,8 @@ class DeviceJoin:
         for ever to the first person who signs such a record for it.
         """
         author_key, device_key = (
-            Ed25519Key.from_seed(blake2b(key=seed, person=person, digest_size=SEED_BYTES).digest())
-            for person in (b"pkn guest author", b"pkn guest device")
+            Ed25519Key.from_seed(blake2b(key=seed, person=personalisation, digest_size=SEED_BYTES).digest())
+            for personalisation in (b"pkn guest author", b"pkn guest device")
         )
         author = AuthorId(author_key.public)
         config = ConfigFile(self.home.config, {}).config

@@ -99,9 +99,9 @@ class OwnState:
         values = self._read_values()
         for setting in new_settings:
             # A name that had to change because it was in use here counts as a local change, and is sent back.
-            is_exact = _can_unset(setting) and setting.key in written_keys
-            seen = setting.value if is_exact else values.get(setting.key, UNSET)
-            save_setting(db, StoredSetting(setting, seen, self.env.now()))
+            is_written_as_received = _can_unset(setting) and setting.key in written_keys
+            local_value = setting.value if is_written_as_received else values.get(setting.key, UNSET)
+            save_setting(db, StoredSetting(setting, local_value, self.env.now()))
         return topics | {setting.topic for setting in new_settings}
 
     def blocks(self) -> list[bytes]:
@@ -157,11 +157,11 @@ class OwnState:
         values = self._read_values() if void_settings else {}
         topics = set()
         for setting, _, received in void_settings:
-            value = seen = values.get(setting.key, UNSET)
+            value = local_value = values.get(setting.key, UNSET)
             if setting.topic == CONFIG and received is not None:
                 value = _SAFE_CONFIG.get(setting.name, UNSET)
             topics |= self._sign_setting(
-                setting.key, value, min(setting.record.time, self.env.now()), seen=seen
+                setting.key, value, min(setting.record.time, self.env.now()), seen=local_value
             )
         return topics
 

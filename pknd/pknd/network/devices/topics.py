@@ -190,11 +190,11 @@ def _read_skipped(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
 
 
 def _write_skipped(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    setting = SKIPPED_QUESTION.of(bytes.fromhex(name))
+    skipped_flag = SKIPPED_QUESTION.of(bytes.fromhex(name))
     if value == UNSET:
-        setting.remove(db)
+        skipped_flag.remove(db)
     else:
-        setting.put(db, True)
+        skipped_flag.put(db, True)
 
 
 def _read_leads_default(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -332,7 +332,9 @@ def _save_with_unique_name(db: sqlite3.Connection, watch: SavedWatch) -> None:
             (earlier.name, earlier.made, existing.number),
         )
         return
-    free_name = next(name for n in count(2) if find_watch(db, name := f"{later.name}-{n}") is None)
+    free_name = next(
+        name for suffix_number in count(2) if find_watch(db, name := f"{later.name}-{suffix_number}") is None
+    )
     if later is existing:
         db.execute("UPDATE watch SET name = ? WHERE number = ?", (free_name, existing.number))
     save_watch(db, watch if later is existing else replace(watch, name=free_name))

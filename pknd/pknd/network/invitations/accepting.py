@@ -91,7 +91,7 @@ class JoinService:
             is_offer or await self._env.store.read(lambda db: is_introduction_link(db, self._env, content))
         )
 
-        def work(db: sqlite3.Connection) -> SavedInvitation:
+        def save_pending_invitation(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=False, before=now - REMEMBERED_MS)
             waiting = [
                 invitation.text
@@ -108,7 +108,7 @@ class JoinService:
                 ACCEPTED_OFFER.of(content.pin).put(db, True)
             return save_invitation(db, text, own=False, petname=petname, now=now)
 
-        saved = await self._env.store.write(work)
+        saved = await self._env.store.write(save_pending_invitation)
         await self._env.store.pause.allow(f"invitation {saved.number}")
         attempt = self._joiner.start_attempt(saved)
         with contextlib.suppress(TimeoutError):
@@ -116,13 +116,13 @@ class JoinService:
                 await attempt.try_finished.wait()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(BUSY_INVITER_WAIT_SECONDS):
-                is_asking = attempt.is_trying and attempt.saved.is_secret_sent
-                is_crowded = is_asking or _has_problem(attempt, NoticeCode.CROWDED)
-                while is_crowded and not attempt.is_over:
+                is_awaiting_reply = attempt.is_trying and attempt.saved.is_secret_sent
+                is_inviter_busy = is_awaiting_reply or _has_problem(attempt, NoticeCode.CROWDED)
+                while is_inviter_busy and not attempt.is_over:
                     attempt.try_finished.clear()
                     await attempt.try_finished.wait()
                     # A timeout at a busy inviter looks the same as a machine that is off.
-                    is_crowded = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
+                    is_inviter_busy = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
         is_other_person = all(
             NoticeCode.ANOTHER_PERSON.matches(unreached.problem) for unreached in attempt.problems
         )
@@ -253,8 +253,8 @@ class JoinService:
     async def _describe_join(self, saved: SavedInvitation, attempt: JoinAttempt | None) -> shapes.Joining:
         content = saved.content
         inviter = None if attempt is None else attempt.inviter
-        ended = saved.end_reason if attempt is None else attempt.end_reason
-        state = shapes.JoinState.TRYING if ended is None else shapes.JoinState.ENDED
+        end_reason = saved.end_reason if attempt is None else attempt.end_reason
+        state = shapes.JoinState.TRYING if end_reason is None else shapes.JoinState.ENDED
         view = self._people.view
         circle = None if attempt is None else view.circles.get(attempt.circle or "")
         mailbox_invitations = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
@@ -267,10 +267,10 @@ class JoinService:
             addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
             problems=() if attempt is None else attempt.problems,
             petname=saved.petname,
-            ended=ended,
+            ended=end_reason,
             mailbox=content.mailbox,
             late=saved.text in mailbox_invitations and content.expires <= self._env.now(),
-            knocking=saved.text in mailbox_invitations and inviter is None and ended is None,
+            knocking=saved.text in mailbox_invitations and inviter is None and end_reason is None,
             person=None
             if inviter is None or content.kind is Kind.CIRCLE
             else await self._people.person(did_key(inviter)),

@@ -273,10 +273,10 @@ async def join_if_listed(
     def join(db: sqlite3.Connection) -> AuthorId | NoTeamOfTwo | None:
         me = env.keys.author
         key = invitation_to_link(saved).key
-        if (rival := find_invited_variant(db, me, audience, saved.content, key)) is not None:
+        if (continuation := find_invited_variant(db, me, audience, saved.content, key)) is not None:
             if needs_consent(db, me, audience):
-                raise NeedsConsent(rival)
-            follow_variant(db, audience, rival.root)
+                raise NeedsConsent(continuation)
+            follow_variant(db, audience, continuation.root)
         circle = known_circle(db, audience)
         # Any other host has added the user to a continuation that was not stored.
         if circle is None or me not in circle.people or (host and host not in circle.removers):

@@ -49,7 +49,10 @@ class HiddenModeGate:
         view = self.people.view
         teams = [team for team in view.teams.values() if team.id in view.circles and view.me in team.admins]
         expiry_times = [
-            until for team in teams for until, is_suspended in team.links.values() if not is_suspended
+            expires_at
+            for team in teams
+            for expires_at, is_suspended in team.links.values()
+            if not is_suspended
         ]
         if self.env.now() < max(expiry_times, default=0):
             return True

@@ -48,12 +48,12 @@ class Introducers:
         for connection, report in self.reach.friends.reports():
             if not (report.trusts and self.reach.friends.may_bring_guests(connection, circle)):
                 continue
-            is_outside = is_public(connection.address) or connection.route.tunnel is not None
+            is_on_internet = is_public(connection.address) or connection.route.tunnel is not None
             if (public_address := public_address_of(connection, report)) and not is_too_long(
                 Address(*public_address)
             ):
                 yield Address(*public_address)
-            elif connection.outbound and connection.route.kind is RouteKind.DIALLED and is_outside:
+            elif connection.outbound and connection.route.kind is RouteKind.DIALLED and is_on_internet:
                 dialled = Address(*connection.remote)
                 yield Address(connection.address, dialled.port) if is_too_long(dialled) else dialled
             elif report.listeners and is_public(report.listeners[0][0]):
@@ -129,5 +129,5 @@ async def dial_through(network: Network, address: Address, invitation: Invitatio
         raise ConnectionError("the inviter is offline, or the invitation is no longer open")
     listener = (friend.address, address.port) if friend.remote == remote else remote
     tunnel = friend.route.tunnel
-    pipe = await send_ticket(await (tunnel.open() if tunnel else connect(listener)), ticket)
-    return await network.dial_over(pipe, Route(RouteKind.RELAYED, relay=contact_of(friend.peer)))
+    relayed_socket = await send_ticket(await (tunnel.open() if tunnel else connect(listener)), ticket)
+    return await network.dial_over(relayed_socket, Route(RouteKind.RELAYED, relay=contact_of(friend.peer)))

@@ -127,7 +127,7 @@ class InvitationService:
     ) -> shapes.Invitation:
         now = self._env.now()
         secret = self._env.random_bytes(SECRET_BYTES)
-        pin = b"" if circle is None else pin_of(secret, circle)
+        circle_pin = b"" if circle is None else pin_of(secret, circle)
         team = self._people.view.teams.get(circle or "")
         has_mailbox = bool(team and team.mailbox_hint)
         # Further addresses of the local network give way to those for the internet.
@@ -144,13 +144,13 @@ class InvitationService:
         explicit = (*given_addresses, *public, *await shorten_addresses(public_admins[:1]))
         preferred = fitting_addresses(
             (*explicit, *local_addresses[:1], *self._introducers.public_addresses()),
-            pin=pin,
+            pin=circle_pin,
             mailbox=has_mailbox,
         )
         friends = (
             friend for friend in self._introducers.available_addresses(circle) if friend not in preferred
         )
-        introducers = fitting_introducers(friends, preferred, pin, mailbox=has_mailbox)
+        introducers = fitting_introducers(friends, preferred, circle_pin, mailbox=has_mailbox)
         admins = await self._env.store.read(lambda db: admin_addresses(db, circle or ""))
         content = Invitation(
             kind,
@@ -160,11 +160,11 @@ class InvitationService:
             fitting_addresses(
                 (*preferred, *admins[:_MAX_PREFERRED_ADMINS], *local_addresses, *admins),
                 introducers,
-                pin,
+                circle_pin,
                 mailbox=has_mailbox,
             ),
             introducers,
-            pin,
+            circle_pin,
             has_mailbox,
         )
         if missing := [address for address in given_addresses if address not in content.addresses]:
@@ -176,7 +176,7 @@ class InvitationService:
 
         records: list[Record] = []
 
-        def work(db: sqlite3.Connection) -> SavedInvitation:
+        def store_invitation(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=True, before=now - REMEMBERED_MS)
             if len(saved_invitations(db, own=True)) >= MAX_SAVED_INVITATIONS:
                 raise DomainError(
@@ -193,7 +193,7 @@ class InvitationService:
                 set_invitation_circle(db, saved.number, circle, saved.basis)
             return saved
 
-        invitation = await self._commit_change(work)
+        invitation = await self._commit_change(store_invitation)
         if records:
             await self._people.on_circles_changed(records)
         await self._env.store.pause.allow(f"invitation {invitation.number}")
@@ -214,7 +214,7 @@ class InvitationService:
             DomainError: none of the user's invitations has this number.
         """
 
-        def work(db: sqlite3.Connection) -> SavedInvitation:
+        def revoke_and_remove(db: sqlite3.Connection) -> SavedInvitation:
             saved = find_invitation(db, number)
             if saved is None or not saved.own:
                 raise DomainError(
@@ -227,7 +227,7 @@ class InvitationService:
             remove_invitation(db, number)
             return saved
 
-        return await self._commit_change(work)
+        return await self._commit_change(revoke_and_remove)
 
     async def _commit_change(
         self, work: Callable[[sqlite3.Connection], SavedInvitation]

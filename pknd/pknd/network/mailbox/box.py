@@ -217,20 +217,22 @@ class Mailbox:
         """Whether logins must pause after failures, so that the server does not lock the account."""
         saved = self.saved
         now = self._env.now()
-        unproven = [box.saved for box in self._same_account_boxes if not box.status.is_login_good]
-        counted = unproven if saved in unproven else [saved]
+        unproven_logins = [box.saved for box in self._same_account_boxes if not box.status.is_login_good]
+        counted_mailboxes = unproven_logins if saved in unproven_logins else [saved]
         # The places take turns, since the server may refuse one folder only.
         active = [
-            other for other in counted if not other.left_at and other.failure in ("", PlaceFailure.LOGIN)
+            other
+            for other in counted_mailboxes
+            if not other.left_at and other.failure in ("", PlaceFailure.LOGIN)
         ]
         if any(other.refusals < saved.refusals for other in active) and is_within(
             saved.refused_at, 2 * _LOGIN_BACKOFF_MS, now
         ):
             return True
         must_wait = (saved.left_at and saved.refusals) or any(
-            is_within(other.refused_at, _LOGIN_BACKOFF_MS, now) for other in counted
+            is_within(other.refused_at, _LOGIN_BACKOFF_MS, now) for other in counted_mailboxes
         )
-        return sum(other.refusals for other in counted) >= _MAX_FAILED_LOGINS and bool(must_wait)
+        return sum(other.refusals for other in counted_mailboxes) >= _MAX_FAILED_LOGINS and bool(must_wait)
 
     async def load(self) -> None:
         """Read the stored status and the login. This must happen before any mailbox runs a round."""
@@ -514,7 +516,7 @@ class Mailbox:
             await self.clear_posted_marks()
 
     async def _run_round(self, stamp: object) -> bool:
-        (storage, rounds), began = await self._open(), self._env.now()
+        (storage, rounds), started_at = await self._open(), self._env.now()
         last_idle = self._last_idle_round
         self._last_idle_round = (None, 0)
         await self._refresh_listing()
@@ -522,7 +524,7 @@ class Mailbox:
         if (
             not storage.catalogue.changed
             and stamp == last_idle[0]
-            and is_within(last_idle[1], HOUR_MS, began)
+            and is_within(last_idle[1], HOUR_MS, started_at)
         ):
             self._last_idle_round = last_idle
             return True
@@ -540,12 +542,12 @@ class Mailbox:
         if self.team is None or self.team.mailbox_hint is None:
             return True
         teams = self.teams
-        await rounds.run(teams, self.saved, began=began, is_former_place=self.is_former_place)
+        await rounds.run(teams, self.saved, began=started_at, is_former_place=self.is_former_place)
         if not teams[0].mailbox_hint:
             return False
         has_retries = any(entry.failed and entry.status is not FileStatus.RUINED for entry in storage.entries)
         if not (rounds.next_work_at or storage.catalogue.changed or has_retries):
-            self._last_idle_round = stamp, began
+            self._last_idle_round = stamp, started_at
         return True
 
     async def _log_in_and_list(self, storage: MailboxStorage) -> list[CatalogueEntry]:

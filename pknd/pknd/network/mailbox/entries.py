@@ -57,7 +57,7 @@ def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
         lock,
         cover,
         message,
-        (epoch, without_payload, with_payload, gone, erased, parts),
+        (epoch, without_payload, with_payload, named_erasures, erased, erased_parts),
     ) = cbor2.loads(data)
     if cover:
         secret, author, device, time, heads, replaces, digest = cover
@@ -73,9 +73,9 @@ def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
             epoch,
             frozenset(without_payload + with_payload),
             frozenset(with_payload),
-            gone,
+            named_erasures,
             erased,
-            tuple(parts),
+            tuple(erased_parts),
         ),
         **dict(zip(_PLAIN_FIELDS, plain_values, strict=True)),
     )

@@ -102,7 +102,9 @@ class LetterReader:
             storage.entries, teams, self._env.now()
         )
 
-        def read(envelope: SealedFile, entry: CatalogueEntry) -> tuple[CatalogueEntry, OpenedLetter | None]:
+        def decrypt_letter(
+            envelope: SealedFile, entry: CatalogueEntry
+        ) -> tuple[CatalogueEntry, OpenedLetter | None]:
             slot = envelope.open_slot(filter(None, (keys.device_key, keys.author_key)))
             if (secret := slot.secret if slot else envelope.lock.find_cover_secret(secrets)) is None:
                 return entry, None
@@ -122,7 +124,7 @@ class LetterReader:
             if (
                 bytes_left > 0
                 and entry.name not in self._opened_letters
-                and (result := await storage.open(entry, read))
+                and (result := await storage.open(entry, decrypt_letter))
             ):
                 self._opened_letters[entry.name] = replace(result[1], entry=result[0])
                 bytes_left -= entry.size
@@ -132,13 +134,13 @@ class LetterReader:
         """Verify and store one circle's letters. Return the time until which the round must wait, or 0."""
         store = self._env.store
         people = self._deps.people
-        stored_team, outer_team = await store.read(lambda db: (team_of(db, circle), known_circle(db, team)))
+        stored_team, mailbox_team = await store.read(lambda db: (team_of(db, circle), known_circle(db, team)))
         if circle != team and not (stored_team and stored_team.followed_team_id == team):
             # Only a member brings a new section.
             letters = [
                 opened
                 for opened in letters
-                if not stored_team and outer_team and opened.cover.author in outer_team.people
+                if not stored_team and mailbox_team and opened.cover.author in mailbox_team.people
             ]
         by_root = defaultdict(list)
         for opened in letters:

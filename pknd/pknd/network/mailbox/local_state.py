@@ -54,7 +54,7 @@ def read_membership(
         "SELECT count(*), max(rowid) FROM record WHERE kind IN ('device', 'retraction', 'drop', 'departure')"
     ).fetchone()
     # The basis changes each day, since a record may have been dated ahead, or have found no room.
-    facts = repr((record_stamp, now // DAY_MS, sorted(deps.people.view.blocked))).encode()
+    hashed_facts = repr((record_stamp, now // DAY_MS, sorted(deps.people.view.blocked))).encode()
     return MailboxLocalState(
         team,
         me,
@@ -62,7 +62,7 @@ def read_membership(
         now,
         removed_devices=removed_devices(db),
         due_for_removal=read_stale_members(db, team),
-        state_hash=derive_key(facts, *sorted(team.log.heads), *sorted(team.epochs)),
+        state_hash=derive_key(hashed_facts, *sorted(team.log.heads), *sorted(team.epochs)),
         is_participating=is_participant(db, me, team),
     )
 

@@ -85,7 +85,7 @@ async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, c
         if entry.kind is FileKind.LETTER and entry.cover and entry.cover.author == me
     ]
 
-    def work(db: sqlite3.Connection) -> None:
+    def enter_team(db: sqlite3.Connection) -> None:
         if circle in circle_choices(db):
             return
         team = team_of(db, circle)
@@ -98,7 +98,7 @@ async def enter_named_team(deps: MailboxDependencies, storage: MailboxStorage, c
         if team and me in team.people:
             set_circle_choice(db, circle, is_in=True)
 
-    await deps.env.store.write(work)
+    await deps.env.store.write(enter_team)
     await deps.people.on_circles_changed(())
 
 
@@ -170,15 +170,15 @@ async def answer_requests(
     def admit(db: sqlite3.Connection, cover: Cover, request: Knock) -> MembershipDecision:
         guest = cover.author
         team = team_of(db, local_state.team.id) or local_state.team
-        may_wait = is_recently_expired(team, cover.secret, env.now())
-        if may_wait and guest in team.people:
+        has_just_expired = is_recently_expired(team, cover.secret, env.now())
+        if has_just_expired and guest in team.people:
             decision: MembershipDecision = JoinState.ADMITTED, None
-        elif may_wait and guest not in decisions and not needs_admin_to_rejoin(team, guest):
+        elif has_just_expired and guest not in decisions and not needs_admin_to_rejoin(team, guest):
             decision = JoinState.NOT_NOW, None
         else:
-            is_excused = may_wait and decisions.get(guest, True)
+            allows_expired_link = has_just_expired and decisions.get(guest, True)
             decision = admit_guest(
-                db, env, team.id, cover.secret, guest, request.name, allow_expired=is_excused
+                db, env, team.id, cover.secret, guest, request.name, allow_expired=allows_expired_link
             )
         if decision[0] is JoinState.ADMITTED:
             ingest(db, decode_record(request.device_record), now=env.now())

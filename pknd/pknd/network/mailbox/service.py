@@ -98,16 +98,18 @@ class MailboxService:
     async def state(self, box: Mailbox) -> MailboxState:
         guests = {guest.id: guest for place in self.places_of(box) for guest in place.guests.values()}
         listed_guests = tuple(guests.values())[:MAX_LISTED]
-        work = [contribution for place in self.places_of(box) for contribution in await place.unread_work()]
+        unread_contributions = [
+            contribution for place in self.places_of(box) for contribution in await place.unread_work()
+        ]
         undecided = [
             *dict.fromkeys(
                 f"{contribution.name}'s work" + f' on "{contribution.title}"' * bool(contribution.title)
-                for contribution in work
+                for contribution in unread_contributions
             ),
             *(f"the request of “{guest.name}” to join" for guest in listed_guests),
         ]
-        if more := undecided[MAX_LISTED:]:
-            undecided[MAX_LISTED:] = [count(len(more), "other")]
+        if unlisted := undecided[MAX_LISTED:]:
+            undecided[MAX_LISTED:] = [count(len(unlisted), "other")]
         return replace(
             await box.state(),
             guests=listed_guests,
@@ -125,9 +127,9 @@ class MailboxService:
             for person, guest in box.guests.items()
             if decision.guest == guest.id or decision.guest.casefold() == guest.name.casefold()
         ]
-        if (number := len({person for _, person in matches})) != 1:
+        if (match_count := len({person for _, person in matches})) != 1:
             raise conflict_error(
-                f'{number or "no"} requests to join match "{decision.guest}"',
+                f'{match_count or "no"} requests to join match "{decision.guest}"',
                 "give the id that the mailbox shows",
             )
         for box, person in matches:
@@ -191,10 +193,10 @@ class MailboxService:
                 )
             if circle is not None and (current_hint or me in circle.admins) and not yes:
                 self._check_not_other_teams(box, circle)
-            moves = bool(current_hint) and self._is_move(
+            is_move = bool(current_hint) and self._is_move(
                 box, is_new_hint=hint not in (None, current_hint), yes=yes
             )
-            moves |= current_hint == "" and not _has_team_files(box)
+            is_move |= current_hint == "" and not _has_team_files(box)
             if circle and current_hint and hint in (None, current_hint) and self._is_admins_new_place(box):
                 # A later letter in the old place would confirm it to the members.
                 for old in self.places_of(box):
@@ -207,7 +209,7 @@ class MailboxService:
                     admins = self._people.view.join_names(circle.admins, " or ") or "an admin"
                     raise conflict_error(f"{circle.name} has no mailbox", f"ask {admins} to set one up first")
                 await self._write_mailbox_change(
-                    circle, hint or _default_hint(box.saved.address), moves=moves
+                    circle, hint or _default_hint(box.saved.address), moves=is_move
                 )
             if team := box.team:
                 box.saved = replace(box.saved, move=team.last_mailbox_move, confirmed=team.mailbox_update)
@@ -259,16 +261,16 @@ class MailboxService:
         is_in_use = old is not None and not old.is_former_place
         if old and is_in_use and old.saved.address == address:
             return is_new_hint and self._left_behind_address(box) is not None
-        is_ours = _has_team_files(box)
-        is_doubtful = is_place_abandoned(team, box.entries, None)
+        has_own_team_files = _has_team_files(box)
+        seems_abandoned = is_place_abandoned(team, box.entries, None)
         if is_new_hint:
-            return is_in_use or is_doubtful or not is_ours
+            return is_in_use or seems_abandoned or not has_own_team_files
         if has_move_notice(team, box.entries) and not members_who_followed(team, box.entries):
             raise conflict_error(
                 f'the mailbox of {team.name} has moved away from "{address}"',
                 f"name its new place: {team.mailbox_hint}",
             )
-        if (is_doubtful or (old and not is_ours)) and not yes:
+        if (seems_abandoned or (old and not has_own_team_files)) and not yes:
             raise confirmation_error(
                 f'"{address}" may not be the place where the members of {team.name} look now',
                 "let it finish syncing; an admin moves the mailbox by giving a new hint too",
@@ -333,7 +335,7 @@ class MailboxService:
                 await place.create()
                 await box.probe_and_read_letters()
                 yield box
-                outdated = {other.login for other in self.places_of(box)} - {login}
+                outdated_logins = {other.login for other in self.places_of(box)} - {login}
                 for old in self.places_of(box):
                     await (
                         old.retire()
@@ -351,7 +353,7 @@ class MailboxService:
                 is_same_user = (
                     login and other.login and (other.server, other.login.user) == (box.server, login.user)
                 )
-                is_stale = other.login in outdated or other.saved.failure == PlaceFailure.LOGIN
+                is_stale = other.login in outdated_logins or other.saved.failure == PlaceFailure.LOGIN
                 if (
                     login
                     and is_same_user
@@ -407,11 +409,11 @@ class MailboxService:
         """
         move = [acts.SetMailbox(hint, moves=True)] if moves else []
 
-        def work(db: sqlite3.Connection) -> list[Record]:
+        def write_change(db: sqlite3.Connection) -> list[Record]:
             membership(reload_circle(db, circle)).as_team(db, self._env)
             return TeamWriter(db, self._env, circle.id).finish(*move, acts.SetMailbox(hint))
 
-        await self._people.on_circles_changed(await self._env.store.write(work))
+        await self._people.on_circles_changed(await self._env.store.write(write_change))
 
     def _find_known_circle(self, ref: str) -> AnyCircle | None:
         view = self._people.view

@@ -163,7 +163,7 @@ class MailboxStorage:
         If an entry is returned, the caller must put it into the catalogue.
         """
 
-        def work(data: bytes) -> tuple[CatalogueEntry, T | None]:
+        def verify_and_decrypt(data: bytes) -> tuple[CatalogueEntry, T | None]:
             if make_file_name(entry.kind, data) != entry.name:
                 log.event("mailbox.damaged_file", LogLevel.WARNING, file=entry.name)
                 return entry.as_damaged(self._env.now()), None
@@ -173,7 +173,7 @@ class MailboxStorage:
         if (data := await self.fetch(entry)) is None:
             return None
         try:
-            updated_entry, opened = await asyncio.to_thread(work, data)
+            updated_entry, opened = await asyncio.to_thread(verify_and_decrypt, data)
         except BadFile as error:
             self.mark_invalid(entry, error)
             return None
@@ -231,11 +231,11 @@ class MailboxStorage:
         The caller must complete the entry and put it into the catalogue.
         """
 
-        def work() -> tuple[str, bytes]:
+        def seal_and_name() -> tuple[str, bytes]:
             data = seal(self.signer, self._env.random_bytes(KEY_BYTES))
             return make_file_name(kind, data), data
 
-        name, data = await asyncio.to_thread(work)
+        name, data = await asyncio.to_thread(seal_and_name)
         if len(data) > MAX_FILE_BYTES:
             raise DomainError(
                 ErrorCode.TOO_MANY, f"a {kind} of this team is too large", "use an always-on member"

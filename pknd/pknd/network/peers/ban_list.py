@@ -63,7 +63,7 @@ class BanList:
     async def _store_violation(self, peer: PeerAuthenticated, reason: str) -> None:
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> int:
+        def store_ban(db: sqlite3.Connection) -> int:
             return record_violation(
                 db,
                 peer.device,
@@ -73,7 +73,7 @@ class BanList:
                 forgiven_after_ms=FORGIVEN_AFTER_MS,
             )
 
-        until = self._banned_until[peer.device] = await self._env.store.write(work)
+        until = self._banned_until[peer.device] = await self._env.store.write(store_ban)
         log.event(
             "peer.violation",
             LogLevel.WARNING,

@@ -148,11 +148,11 @@ class DialPlan:
         if target.instance != name:
             target.forget_announcement()
         target.instance, target.announced_at, target.is_blocked = name, now, target.is_unanswered
-        if is_news := has_returned or not known_addresses.issuperset(addresses):
+        if has_new_information := has_returned or not known_addresses.issuperset(addresses):
             self._reset_backoff(target, now)
         elif target.outcome is DialOutcome.FAILED:
             target.due_at = min(target.due_at, target.dialled_at + DUPLICATE_BACKOFF_SECONDS)
-        return is_news
+        return has_new_information
 
     def _reset_backoff(self, target: Target, now: float) -> None:
         target.failures = 0

@@ -440,8 +440,10 @@ def read_announcement(
         if _is_diallable(address, loopback_only=loopback_only)
     ]
     # Containers' bridges lie in other subnets, or have the same address on both machines.
-    foreign = [address for address in usable if all(address != str(subnet.ip) for subnet in subnets)]
-    usable = usable if all(map(is_ipv6, foreign)) else foreign
+    non_own_addresses = [
+        address for address in usable if all(address != str(subnet.ip) for subnet in subnets)
+    ]
+    usable = usable if all(map(is_ipv6, non_own_addresses)) else non_own_addresses
 
     def rank(address: str) -> tuple[bool, bool, bool, str]:
         is_in_own_subnet = any(ipaddress.ip_address(address) in subnet.network for subnet in subnets)

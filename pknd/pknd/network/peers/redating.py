@@ -93,7 +93,7 @@ class DateRepairer:
         witnesses = self._clocks.agreeing_devices()
         now = env.now() - clock_offset_ms
 
-        def work(db: sqlite3.Connection) -> list[Alert]:
+        def build_alerts(db: sqlite3.Connection) -> list[Alert]:
             items = future_dated_items(db, env, now)
             names = [_KIND_LABELS[kind] for kind in future_dated_kinds(db, env, now) if kind in _KIND_LABELS]
             names += (_describe_item(db, item) for item in items[:_MAX_NAMED_ITEMS])
@@ -115,7 +115,7 @@ class DateRepairer:
                 )
             ]
 
-        return self._clocks.alerts() + await env.store.read(work)
+        return self._clocks.alerts() + await env.store.read(build_alerts)
 
     def _old_release_alerts(self, db: sqlite3.Connection, latest_allowed: int) -> list[Alert]:
         """Build an alert about people whose older pkn ignores a future-dated change of the user's devices.

@@ -291,12 +291,12 @@ class PeerDirectory:
         self._dialer.add_entries(actual_device, [AddressEntry(address, INVITATION)], Found.INTRODUCED.value)
         books = {peer: to_saved_book(self._dialer.address_book(peer)) for peer in (device, actual_device)}
 
-        def work(db: sqlite3.Connection) -> None:
+        def save_address_books(db: sqlite3.Connection) -> None:
             add_address(db, actual_device, author, join_address(*address), Found.INTRODUCED)
             for peer, book in books.items():
                 save_address_book(db, peer, book)
 
-        await self._env.store.write(work)
+        await self._env.store.write(save_address_books)
 
     async def load_saved_peers(self) -> None:
         """Give the dialer the devices that were saved in earlier runs.
@@ -348,19 +348,19 @@ class PeerDirectory:
             self._dialer.address_book(peer.device).record_success(listener, now)
         book = to_saved_book(self._dialer.address_book(peer.device))
 
-        def work(db: sqlite3.Connection) -> None:
+        def save_connection(db: sqlite3.Connection) -> None:
             record_connection(
                 db, peer.device, peer.author, address=address, found_via=found_by, version=peer.agent, now=now
             )
             save_address_book(db, peer.device, book)
 
-        await self._env.store.write(work)
+        await self._env.store.write(save_connection)
 
     async def on_disconnected(self, connection: Connection) -> None:
         """Store the time, round-trip time and traffic of a connection that has ended."""
         now = self._env.now()
 
-        def work(db: sqlite3.Connection) -> None:
+        def save_disconnection(db: sqlite3.Connection) -> None:
             record_disconnection(
                 db,
                 connection.peer.device,
@@ -370,7 +370,7 @@ class PeerDirectory:
                 bytes_out=connection.bytes_out,
             )
 
-        await self._env.store.write(work)
+        await self._env.store.write(save_disconnection)
 
     async def _parse_expected_peer(self, peer_id: str | None) -> tuple[DeviceId | None, AuthorId | None]:
         if peer_id is None:
@@ -486,15 +486,19 @@ class PeerDirectory:
             return "this computer hides from strangers, so meet people by an invitation"
         if announcement is Announcement.OFF:
             if addresses and all(is_loopback(parse_address(address)[0]) for address in addresses):
-                dial = NextStep(Step.CONNECT, {"port": "PORT"})
-                return Notice("mDNS is off, and by the setting listen only this machine can reach you", dial)
+                local_connect_step = NextStep(Step.CONNECT, {"port": "PORT"})
+                return Notice(
+                    "mDNS is off, and by the setting listen only this machine can reach you",
+                    local_connect_step,
+                )
             return Notice("mDNS is off", NextStep(Step.CONNECT_FROM_THERE, {"port": port}))
-        connect = NextStep(Step.CONNECT, {"port": str(DEFAULT_PORT)})
+        connect_step = NextStep(Step.CONNECT, {"port": str(DEFAULT_PORT)})
         if announcement is Announcement.SEEN:
             return Notice(
-                "no other device was found on this network yet; a guest Wi-Fi may keep them apart", connect
+                "no other device was found on this network yet; a guest Wi-Fi may keep them apart",
+                connect_step,
             )
-        return Notice("this network may block multicast", connect)
+        return Notice("this network may block multicast", connect_step)
 
 
 def to_saved_book(book: AddressBook) -> SavedAddressBook:

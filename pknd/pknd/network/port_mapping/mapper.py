@@ -226,10 +226,12 @@ class PortMapper:
 async def expects_others(env: Environment, people: CurrentView) -> bool:
     """Tell whether the user has a trusted person, a circle, another machine or an open invitation."""
 
-    def work(db: sqlite3.Connection) -> bool:
+    def has_other_device_or_invitation(db: sqlite3.Connection) -> bool:
         return len(devices_of(db, env.keys.author)) > 1 or any(
             invitation.joined_at is None and invitation.content.expires > env.now()
             for invitation in saved_invitations(db, own=True)
         )
 
-    return bool(people.view.trusted or people.view.circles) or await env.store.read(work)
+    return bool(people.view.trusted or people.view.circles) or await env.store.read(
+        has_other_device_or_invitation
+    )

@@ -51,7 +51,7 @@ class ColleagueAddresses:
         self._accepted_by_sender: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
         self._dial_queue: list[tuple[m.Contact, m.Endpoint]] = []
         self._delay_started_at: float | None = None
-        self._listing_consents: dict[Connection, bool] = {}
+        self._sharing_consents: dict[Connection, bool] = {}
         self._reports: dict[Connection, m.Present] = {}
 
     def dial_saved_colleagues(self) -> None:
@@ -79,14 +79,14 @@ class ColleagueAddresses:
         The message may concern a new member of whom this machine has not heard yet.
         """
         if isinstance(message, m.Seek):
-            self._listing_consents[connection] = message.listed
+            self._sharing_consents[connection] = message.listed
         else:
             self._reports[connection] = message
 
     def on_disconnected(self, connection: Connection) -> None:
         """Act on the last messages of a connection that has ended."""
-        if connection in self._listing_consents:
-            self._update_listing(connection, has_consented=self._listing_consents.pop(connection))
+        if connection in self._sharing_consents:
+            self._update_shareable_address(connection, has_consented=self._sharing_consents.pop(connection))
         self._accept_addresses(connection, self._reports.pop(connection, m.Present()))
 
     def process_messages(self) -> None:
@@ -97,10 +97,10 @@ class ColleagueAddresses:
         """
         for connection, report in self._reports.items():
             self._accept_addresses(connection, report)
-        for connection, has_consented in self._listing_consents.items():
-            self._update_listing(connection, has_consented=has_consented)
+        for connection, has_consented in self._sharing_consents.items():
+            self._update_shareable_address(connection, has_consented=has_consented)
 
-    def _update_listing(self, connection: Connection, *, has_consented: bool) -> None:
+    def _update_shareable_address(self, connection: Connection, *, has_consented: bool) -> None:
         listener = (
             connection.address,
             (connection.remote[1] if connection.outbound else connection.peer.port) or 0,
@@ -115,20 +115,20 @@ class ColleagueAddresses:
 
         Return the seconds until the next colleague is due, or None if no more need dialling.
         """
-        connected = {connection.peer.device for connection in self._listing_consents}
+        connected = {connection.peer.device for connection in self._sharing_consents}
         self._dial_queue = [
             colleague for colleague in self._dial_queue if colleague[0].device not in connected
         ]
         if (
             not self._dial_queue
-            or sum(map(self.may_share_with, self._listing_consents)) >= _ENOUGH_COLLEAGUES
+            or sum(map(self.may_share_with, self._sharing_consents)) >= _ENOUGH_COLLEAGUES
         ):
             self._delay_started_at = None
             return None
         member_count = max(
             (
                 len(people)
-                for connection in self._listing_consents
+                for connection in self._sharing_consents
                 for people in self._shared_circles(connection)
             ),
             default=1,
@@ -146,7 +146,7 @@ class ColleagueAddresses:
 
         Each connection gets a different selection, so that no member is dialled by all.
         """
-        if not self._listing_consents.get(connection):
+        if not self._sharing_consents.get(connection):
             return ()
         colleagues = self._filter_shareable(connection, tuple(self._memory.shareable_addresses.items()))
         colleagues.sort(key=lambda colleague: lookup_hash(colleague[0].author, connection.peer.transcript))

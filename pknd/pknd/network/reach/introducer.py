@@ -68,7 +68,7 @@ class Introducer:
         self._addresses = addresses
         self._requests = requests
         self._tasks = tasks
-        self._served_cache: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
+        self._eligible_people_cache: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
         self._seek_requests: dict[Connection, _SeekRequest] = {}
         self._pair_limit = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
 
@@ -89,7 +89,7 @@ class Introducer:
         contacts = tuple(
             contact_of(other.peer) for other in self._seek_requests if self._may_meet(connection, other)
         )
-        is_served = self._is_served(connection)
+        is_served = self._is_eligible_for_help(connection)
         if not (is_served or contacts):
             return m.Present()
         # A peer on the local network is behind the same router as this machine.
@@ -141,13 +141,13 @@ class Introducer:
         handle: bytes | None,
         granted_ticket: asyncio.Future[bytes],
     ) -> None:
-        served_ends = [end for end in (connection, other) if self._is_served(end)]
+        served_ends = [end for end in (connection, other) if self._is_eligible_for_help(end)]
         if not served_ends:
             raise Declined
 
         def is_allowed() -> bool:
             blocked = self._people.view.blocked
-            return all(map(self._is_served, served_ends)) and blocked.isdisjoint(
+            return all(map(self._is_eligible_for_help, served_ends)) and blocked.isdisjoint(
                 (connection.peer.author, other.peer.author)
             )
 
@@ -167,23 +167,25 @@ class Introducer:
         for other, seek in self._seek_requests.items():
             if other.peer.device == request.device and self._may_meet(connection, other):
                 return other, None
-            if request.proof is not None and other is not connection and self._is_served(other):
+            if request.proof is not None and other is not connection and self._is_eligible_for_help(other):
                 for handle in seek.handles:
                     if compare_digest(handle_proof(handle, connection.peer.transcript), request.proof):
                         return other, handle
         raise Declined
 
-    def _is_served(self, connection: Connection) -> bool:
+    def _is_eligible_for_help(self, connection: Connection) -> bool:
         """Tell whether this machine introduces and relays for a peer: the user, a friend or a colleague."""
         if (connection.peer.author, connection.peer.device) in self._people.view.removed_devices:
             return False
         view = self._people.view
-        if self._served_cache[0] is not view:
-            self._served_cache = view, view.trusted.union({view.me}, *view.colleagues.values())
-        return self._config.config.reach != "off" and connection.peer.author in self._served_cache[1]
+        if self._eligible_people_cache[0] is not view:
+            self._eligible_people_cache = view, view.trusted.union({view.me}, *view.colleagues.values())
+        return self._config.config.reach != "off" and connection.peer.author in self._eligible_people_cache[1]
 
     def _may_meet(self, connection: Connection, other: Connection) -> bool:
-        if connection is other or not (self._is_served(connection) or self._is_served(other)):
+        if connection is other or not (
+            self._is_eligible_for_help(connection) or self._is_eligible_for_help(other)
+        ):
             return False
         return self._asks_for(connection, other) and self._asks_for(other, connection)
 
@@ -191,5 +193,5 @@ class Introducer:
         seek = self._seek_requests.get(connection)
         if seek is None:
             return False
-        wanted_hashes = seek.people if self._is_served(other) else seek.guests
+        wanted_hashes = seek.people if self._is_eligible_for_help(other) else seek.guests
         return lookup_hash(other.peer.author, connection.peer.transcript) in wanted_hashes

@@ -83,11 +83,11 @@ class MeetingScheduler:
     def start_due_meetings(self) -> float | None:
         """Start the attempts that are due, and return the seconds until the next one."""
         now = self.env.monotonic()
-        present = self.friends.present_contacts()
+        introducers_by_contact = self.friends.present_contacts()
         connections = self.network.connections
         wanted = self.friends.wanted_people()
         connected = [connection for connection in connections.values() if connection.peer.author in wanted]
-        contacts = present.keys() | {
+        contacts = introducers_by_contact.keys() | {
             contact_of(connection.peer) for connection in connected if connection.is_relayed
         }
         self._plans = {
@@ -102,7 +102,7 @@ class MeetingScheduler:
         for contact in contacts:
             first_due_at = now + self._initial_delay(contact.device)
             plan = self._plans.setdefault(contact, _MeetingPlan(first_due_at))
-            introducers = present.get(contact, [])
+            introducers = introducers_by_contact.get(contact, [])
             if set(introducers) - set(plan.introducers):
                 plan.due_at = min(plan.due_at, first_due_at)
             plan.introducers = introducers
@@ -209,14 +209,14 @@ class MeetingScheduler:
         If the direct connection succeeds later, it replaces the relayed connection.
         """
         started_at = self.env.monotonic()
-        pipe_is_due = asyncio.Event()
+        relay_is_due = asyncio.Event()
         punching = not self.memory.is_unpunchable(contact.device)
-        call = self.tasks.begin(
-            self.direct_connector.call(friend, contact, punching=punching, on_slow=pipe_is_due.set)
+        direct_call_task = self.tasks.begin(
+            self.direct_connector.call(friend, contact, punching=punching, on_slow=relay_is_due.set)
         )
-        call.add_done_callback(lambda _: pipe_is_due.set())
+        direct_call_task.add_done_callback(lambda _: relay_is_due.set())
         if punching:
-            await pipe_is_due.wait()
+            await relay_is_due.wait()
         try:
             connection = self.network.connections.get(contact.device)
             connection = connection or await self.socket_opener.connect_relayed(friend, contact)
@@ -225,7 +225,7 @@ class MeetingScheduler:
                 "reach.met", device=contact.device.hex()[:16], way=connection.route.kind.value, ms=took_ms
             )
         finally:
-            await asyncio.wait((call,))
+            await asyncio.wait((direct_call_task,))
 
     async def _upgrade_to_direct(self, connection: Connection, *, punching: bool) -> None:
         self.tasks.begin(self.dialer.dial_now(connection.peer.device))

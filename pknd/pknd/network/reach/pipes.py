@@ -120,13 +120,13 @@ class Pipes:
         """Copy bytes both ways between two sockets, until one closes or the daily limit is reached."""
         async with asyncio.timeout(IDLE_TIMEOUT_SECONDS) as idle_timer, asyncio.TaskGroup() as group:
             directions = ((first, second), (second, first))
-            copies = [
+            copy_tasks = [
                 group.create_task(self._copy(pipe.payer, *direction, idle_timer)) for direction in directions
             ]
-            await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
-            await asyncio.wait(copies, timeout=_CLOSING_SECONDS)
-            for copy in copies:
-                copy.cancel()
+            await asyncio.wait(copy_tasks, return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(copy_tasks, timeout=_CLOSING_SECONDS)
+            for copy_task in copy_tasks:
+                copy_task.cancel()
 
     async def _copy(
         self, payer: AuthorId, source: socket.socket, sink: socket.socket, idle_timer: asyncio.Timeout

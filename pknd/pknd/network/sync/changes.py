@@ -103,14 +103,14 @@ class ChangeExchange:
         view = self._people.view
         former_teams = [team for team in view.teams.values() if view.me not in team.people]
 
-        def work(db: sqlite3.Connection) -> dict[str, tuple[bool, set[AuthorId]]]:
+        def read_disputes(db: sqlite3.Connection) -> dict[str, tuple[bool, set[AuthorId]]]:
             # A stranger could invent a circle, and have this machine dial its people.
             known_circles = recorded_circles(db, view.me)
             return {
                 team.id: people_to_notify(db, env, team) for team in former_teams if team.id in known_circles
             }
 
-        disputes = await env.store.read(work) if former_teams else {}
+        disputes = await env.store.read(read_disputes) if former_teams else {}
         disputed = frozenset(circle for circle, (is_disputed, _) in disputes.items() if is_disputed)
         self.uninformed_members = (
             frozenset(person for _, people in disputes.values() for person in people) - view.blocked
@@ -253,7 +253,7 @@ class ChangeExchange:
                     sent_offers, resync_at = {}, self._env.monotonic() + _RESYNC_SECONDS
                 timeout = _RESYNC_SECONDS
                 for circle, team in self._people.view.teams.items():
-                    offer = self._describe_offer(team, connection.peer.author)
+                    offer = self._summarise_available_changes(team, connection.peer.author)
                     if offer is not None and offer != sent_offers.get(circle):
                         # A peer that refuses may take the same changes from a witness later.
                         if (reply := await self._notify_peer(connection, circle)) and not reply.refused:
@@ -262,7 +262,7 @@ class ChangeExchange:
                             timeout, backoff = backoff, min(2 * backoff, _RESYNC_SECONDS)
                 await wakeup.wait(timeout, debounce=_GATHER_SECONDS)
 
-    def _describe_offer(self, team: Team, person: AuthorId) -> object:
+    def _summarise_available_changes(self, team: Team, person: AuthorId) -> object:
         """Summarise which of a team's changes and keys `person` may get. Return None if they may get none.
 
         The caller compares this value with the previous value, to tell when to notify the person again.

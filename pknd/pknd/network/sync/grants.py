@@ -99,14 +99,14 @@ class GrantExchange:
         if not blocks:
             return []
 
-        def with_removals(db: sqlite3.Connection) -> list[bytes]:
+        def prepend_device_removals(db: sqlite3.Connection) -> list[bytes]:
             # Asked last: a key that was read above may have arrived together with the removal.
             if removed_at(db, author, connection.peer.device) is not None:
                 return []
             # A member who got a new key before the removal would forward it to the thief.
             return [*removal_notices(db, affected_people), *blocks]
 
-        return await self._env.store.read(with_removals)
+        return await self._env.store.read(prepend_device_removals)
 
     async def _read_key_grants(
         self, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
@@ -153,7 +153,7 @@ class GrantExchange:
         now = self._env.now()
         device_key = self._env.keys.device_key
 
-        def work(db: sqlite3.Connection) -> bool:
+        def decrypt_stored_grants(db: sqlite3.Connection) -> bool:
             has_news = False
             # The store has checked that each was signed by a device of this author.
             rows = db.execute(
@@ -167,7 +167,7 @@ class GrantExchange:
                         has_news |= _add_keys(db, record, open_grant(record, device_key), now=now)
             return has_news
 
-        return await self._env.store.write(work)
+        return await self._env.store.write(decrypt_stored_grants)
 
     async def _store_grants(self, blocks: Sequence[bytes], connection: Connection) -> bool:
         # An earlier release repeats all keys until each is proven.
@@ -202,7 +202,7 @@ class GrantExchange:
         known_people = self._people.view.trust_network | {connection.peer.author}
         blocked = self._people.view.blocked
 
-        def work(db: sqlite3.Connection) -> bool:
+        def store_received(db: sqlite3.Connection) -> bool:
             cap_check = CapCheck(db, self._caps)
             # A grant that forwards another owner's key is not stored.
             admitted = [
@@ -226,7 +226,7 @@ class GrantExchange:
                 has_news |= _add_keys(db, record, keys, now=now)
             return has_news
 
-        has_news = await self._env.store.write(work)
+        has_news = await self._env.store.write(store_received)
         if has_news:
             await self._people.refresh()
         return has_news

@@ -193,11 +193,11 @@ class Intake:
 
     async def _store_arrivals(self, arrivals: Sequence[IncomingRecord], result: IngestResult) -> None:
         now = self._env.now()
-        near = self._near()
+        trust_network = self._near()
 
-        def work(db: sqlite3.Connection) -> None:
+        def store_batch(db: sqlite3.Connection) -> None:
             admitted = self._filter_by_caps(db, arrivals, result)
-            outcomes = ingest_many(db, admitted, now=now, near=near)
+            outcomes = ingest_many(db, admitted, now=now, near=trust_network)
             for arrival, outcome in zip(admitted, outcomes, strict=True):
                 if outcome.status is IngestStatus.ADDED:
                     result.added.append(arrival.record)
@@ -232,7 +232,7 @@ class Intake:
             if any(record.author in lead_quota.leads for record in result.added):
                 result.people_changed |= lead_quota.enforce(db)
 
-        await self._env.store.write(work, large=len(arrivals) > MAX_FETCHED_RECORDS)
+        await self._env.store.write(store_batch, large=len(arrivals) > MAX_FETCHED_RECORDS)
 
     def _filter_by_caps(
         self, db: sqlite3.Connection, arrivals: Sequence[IncomingRecord], result: IngestResult

@@ -48,14 +48,14 @@ def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRe
     """
     version = feed.version_of(db)
     table: dict[Key, tuple[int, bytes]] = {}
-    uneven_authors: set[AuthorId] = set()
+    authors_with_expired_or_future: set[AuthorId] = set()
     refused: dict[AuthorId, list[RowName]] = {}
     for name in query.refused:
         refused.setdefault(name.author, []).append(name)
     unfiltered_authors: dict[AuthorId, bytes] = {}
     for author, floor in query.authors.items():
         if has_expired_or_future(db, author, query.at):
-            uneven_authors.add(author)
+            authors_with_expired_or_future.add(author)
         elif floor is None and author not in refused:
             unfiltered_authors[author] = query.pair.hash(author)
             continue
@@ -70,7 +70,7 @@ def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRe
                 table[(row.scope, author_hash, row.period)] = (total.count, total.digest())
     for scope, author, period, count, value in _stored_sums(db, unfiltered_authors, query):
         table[(scope, unfiltered_authors[author], period)] = (count, sha256(value).digest())
-    return RowsRead(table, version, frozenset(uneven_authors))
+    return RowsRead(table, version, frozenset(authors_with_expired_or_future))
 
 
 def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> dict[Key, list[Cid]]:
@@ -101,7 +101,7 @@ def read_records(
         match for author, short_ids in request.named for match in resolve_short_ids(db, author, short_ids)
     ]
     sealed_ids = [cid for cid, wire_record in requested if wire_record and wire_record.scope]
-    withheld = _recognised_to_withhold(db, sealed_ids, peer, request.scopes - request.bare_scopes)
+    withheld = _find_withheld_recognised_text(db, sealed_ids, peer, request.scopes - request.bare_scopes)
     for index, (cid, wire_record) in enumerate(requested):
         block = None if cid in withheld else _sendable_block(db, cid, wire_record, request.scopes)
         reply_blocks = [] if block is None else [*(_device_blocks(db, cid) if request.devices else ()), block]
@@ -155,7 +155,7 @@ def _subtract_refused(
     return total
 
 
-def _recognised_to_withhold(
+def _find_withheld_recognised_text(
     db: sqlite3.Connection, sealed_ids: Sequence[Cid], peer: AuthorId, proven_tags: Collection[bytes]
 ) -> set[Cid]:
     """Find those of `sealed_ids` that hold recognised text and must not be sent to the peer yet.

@@ -44,7 +44,7 @@ _ROSTER_TIMEOUT_S = 5.0
 """Time that `join` waits for the new member list after an admin has agreed."""
 _HANDOVER_TIMEOUT_S = 15
 """Time that a leaving admin waits for members to copy the items that only this machine has."""
-_UNCONFIRMED_REQUEST = CircleRequest()
+_DEFAULT_REQUEST = CircleRequest()
 
 
 class ParticipationCommands(CircleCommands):
@@ -94,7 +94,7 @@ class ParticipationCommands(CircleCommands):
             await self.describe_latest(old), *warnings, *_exclusion_warnings(excluded, "add them")
         )
 
-    async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED_REQUEST) -> Circle:
+    async def leave(self, ref: str, request: CircleRequest = _DEFAULT_REQUEST) -> Circle:
         """Leave a circle, or decline a member's offer to become the circle's new admin."""
         store = self._env.store
         view = self._people.view
@@ -105,7 +105,7 @@ class ParticipationCommands(CircleCommands):
         circle = find_circle(view, ref)
         await self._prepare_to_leave(circle, yes=request.yes)
         await store.write(lambda db: membership(circle).record_leaving(db, view.me))
-        is_connected = not (circle.admins - {view.me}).isdisjoint(self._people.online())
+        is_admin_connected = not (circle.admins - {view.me}).isdisjoint(self._people.online())
         # The new view ends the connections to the members.
         state = await self._notify_admins(circle, Seat(circle.id))
         if is_refused := state is JoinState.UNKNOWN and view.me in circle.admins:
@@ -122,7 +122,7 @@ class ParticipationCommands(CircleCommands):
         if state is JoinState.NOT_NOW:
             warnings.append(
                 "an admin is connected, but has not confirmed it; this computer goes on asking"
-                if is_connected
+                if is_admin_connected
                 else "no admin is connected; you leave its list when this computer reaches one"
             )
         warnings.append(
@@ -130,7 +130,7 @@ class ParticipationCommands(CircleCommands):
         )
         return with_warnings(await self.describe_latest(circle), *warnings)
 
-    async def join(self, ref: str, request: CircleRequest = _UNCONFIRMED_REQUEST) -> Circle:
+    async def join(self, ref: str, request: CircleRequest = _DEFAULT_REQUEST) -> Circle:
         """Join a circle, ask an admin to rejoin it, or accept another member's takeover of it."""
         store = self._env.store
         view = self._people.view

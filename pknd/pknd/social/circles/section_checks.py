@@ -158,10 +158,10 @@ def describe_other_memberships(
 
 def sort_sections_after_teams(circles: Collection[AnyCircle]) -> list[AnyCircle]:
     """Sort circles so that each section follows its team. Keep the order otherwise."""
-    positions = {circle.id: sort_key for sort_key, circle in enumerate(circles)}
+    position_by_id = {circle.id: sort_key for sort_key, circle in enumerate(circles)}
 
     def sort_key(circle: AnyCircle) -> tuple[int, bool]:
         team = followed_team(circle) or ""
-        return positions.get(team, positions[circle.id]), team in positions
+        return position_by_id.get(team, position_by_id[circle.id]), team in position_by_id
 
     return sorted(circles, key=sort_key)

@@ -124,8 +124,8 @@ class TeamMembership:
         refuse_if_any(view, set(people).difference(team.people, team.former), f"not in {team.name}")
         admins = team.admins.intersection(people)
         others = team.people.difference(people, [view.me])
-        is_current = is_recent(db, last_sync_time(db, team.id), env.now(), _RECENT_SYNC_MS)
-        if admins and others and not (request.yes or is_current):
+        is_recently_synced = is_recent(db, last_sync_time(db, team.id), env.now(), _RECENT_SYNC_MS)
+        if admins and others and not (request.yes or is_recently_synced):
             raise confirmation_error(
                 f"no member of {team.name} is connected,"
                 f" so people whom {view.join_names(admins)} added lately would be out too;"
@@ -247,8 +247,8 @@ class TeamMembership:
         """Tell whether the user has chosen to leave the circle, but still has to tell an admin."""
         log = self.team.log
         resigned_seats = (LEFT_TEAM_SEATS.of(self.team.id).get(db) or "").split()
-        was_out = log.removals(me) or any(act.person == me for _, act in log.acts(Former))
-        return any(seat.id.hex() in resigned_seats or not was_out for seat, _ in log.seats(me))
+        was_removed_before = log.removals(me) or any(act.person == me for _, act in log.acts(Former))
+        return any(seat.id.hex() in resigned_seats or not was_removed_before for seat, _ in log.seats(me))
 
     def is_joinable(self, db: Connection, me: AuthorId) -> bool:
         """Tell whether to list the circle among those that the user can join."""

@@ -53,10 +53,10 @@ def is_out_of_sync(db: sqlite3.Connection, env: Environment, team: Team) -> bool
 
 def may_auto_update(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
     """Tell whether this machine may change a team automatically, without a command from the user."""
-    is_out = (
+    is_user_or_device_removed = (
         env.keys.author not in team.people or removed_at(db, env.keys.author, env.keys.device) is not None
     )
-    return not (is_out or env.store.pause.is_active or is_out_of_sync(db, env, team))
+    return not (is_user_or_device_removed or env.store.pause.is_active or is_out_of_sync(db, env, team))
 
 
 def save_device_loss(

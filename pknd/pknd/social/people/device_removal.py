@@ -108,7 +108,7 @@ class DeviceRemoval:
                 # Peers leave out what they have refused for as long as the connection lasts.
                 self._peer_sync.reconnect()
             trusted = sorted(self._people.view.name(person)[0] for person in self._people.view.trusted)
-        recovered = await env.store.read(recovery_progress) is not None
+        is_recovered_identity = await env.store.read(recovery_progress) is not None
         return RemovedDevice(
             id=target.id,
             name=target.name,
@@ -119,7 +119,9 @@ class DeviceRemoval:
             last_deleted=tuple(plan.deleted.last),
             dry_run=request.dry_run,
             trusted=tuple(trusted),
-            warnings=(*_plan_warnings(plan, recovered=recovered), *loss_warnings) if request.dry_run else (),
+            warnings=(*_plan_warnings(plan, recovered=is_recovered_identity), *loss_warnings)
+            if request.dry_run
+            else (),
         )
 
     def _loss_warnings(self, db: sqlite3.Connection, device: DeviceId, cutoff: Cutoff) -> Iterator[str]:

@@ -90,17 +90,17 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
     well_dated_rosters = [roster for roster in own_rosters.values() if roster.time <= latest]
     writer = CopyWriter(db, env)
     copy_ids = dict[Cid, Cid]()
-    dates = _TimeCorrector(max([now, *(roster.time for roster in well_dated_rosters)]), latest)
+    time_corrector = _TimeCorrector(max([now, *(roster.time for roster in well_dated_rosters)]), latest)
     for original in originals:
         old, extra = original.record, dict(original.record.extra)
         if (roster := own_rosters.get(old.id)) is not None:
-            corrected = ROSTER_CORRECTED_AT.of(roster.circle)
-            corrected.put(db, max(old.time, corrected.get(db) or 0))
+            corrected_at_setting = ROSTER_CORRECTED_AT.of(roster.circle)
+            corrected_at_setting.put(db, max(old.time, corrected_at_setting.get(db) or 0))
             extra[ROSTER_FIELD] = _reseal_roster(
                 db,
                 env,
                 roster,
-                dates.correct_membership(
+                time_corrector.correct_membership(
                     roster, _previous_roster_time(db, original, roster, well_dated_rosters)
                 ),
             )
@@ -108,7 +108,7 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
             extra["floor"] = now
         replaces = (*(copy_ids.get(cid, cid) for cid in old.replaces), old.id)[-REPLACES:]
         copy_ids[old.id] = writer.write(
-            replace(old, extra=extra, replaces=replaces), original, dates.correct_time(old.time)
+            replace(old, extra=extra, replaces=replaces), original, time_corrector.correct_time(old.time)
         ).id
     remove_records(db, [original.rowid for original in originals])
     for circle in owned_roster_circles(db, keys.author).values():
@@ -201,5 +201,5 @@ def _failed_removals(db: sqlite3.Connection, circle: NamedCircle, after_row: int
         " ORDER BY rowid",
         (DEPARTURE, circle.owner, circle.id, after_row),
     )
-    last_keys = {decode_stored(block).extra.get("person"): tag for tag, block in rows}
-    return circle.members & {person for person, tag in last_keys.items() if tag not in circle.epochs}
+    last_tag_by_person = {decode_stored(block).extra.get("person"): tag for tag, block in rows}
+    return circle.members & {person for person, tag in last_tag_by_person.items() if tag not in circle.epochs}

@@ -41,12 +41,12 @@ def key_holders(db: sqlite3.Connection, only_person: AuthorId | None = None) -> 
     """
     all_rosters = rosters(db)
     circles = rostered_circles(db)
-    spans: dict[tuple[str, int, int], set[AuthorId]] = defaultdict(set)
+    people_by_epoch_range: dict[tuple[str, int, int], set[AuthorId]] = defaultdict(set)
     for roster in all_rosters:
         for person, first in {**roster.members, roster.owner: 0}.items():
-            spans[roster.circle, max(first, roster.start), roster.number].add(person)
+            people_by_epoch_range[roster.circle, max(first, roster.start), roster.number].add(person)
     holders: dict[bytes, set[AuthorId]] = defaultdict(set)
-    for (circle, first, last), people in spans.items():
+    for (circle, first, last), people in people_by_epoch_range.items():
         for tag, number in circles[circle].epochs.items():
             if first <= number <= last:
                 holders[tag] |= people
@@ -99,10 +99,12 @@ def _ever_trusted_people(
     devices = {
         device for tag in {*tags, *(tag for (tag,) in later_tags)} for device in granted_devices(db, tag)
     }
-    changed = {author for (author,) in db.execute("SELECT author FROM person WHERE since >= ?", (since,))}
-    return {author for device in devices if (author := author_of(db, device))} | changed & acquaintances(
-        db, me
-    )
+    trust_changed_people = {
+        author for (author,) in db.execute("SELECT author FROM person WHERE since >= ?", (since,))
+    }
+    return {
+        author for device in devices if (author := author_of(db, device))
+    } | trust_changed_people & acquaintances(db, me)
 
 
 def _key_first_uses(db: sqlite3.Connection, item: Cid, audience: str | None) -> dict[bytes, int]:

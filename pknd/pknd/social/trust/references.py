@@ -27,7 +27,7 @@ _MIN_KEY_CHARS = 8
 _SELF_NAMES = ("me", "self")
 # A typed key has 8 characters or more. A person's name with a number at its end is no key.
 _BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
-_DEVICE_KEY = re.compile(r"[0-9a-f]{12,64}")
+_DEVICE_KEY_PATTERN = re.compile(r"[0-9a-f]{12,64}")
 """Pattern for a device's key, or for a prefix at least as long as the one that `pkn peers` shows.
 
 A shorter prefix is refused, because an attacker could generate a key that matches it.
@@ -60,7 +60,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
     prefix = text.removeprefix("did:key:").removeprefix(_KEY_PREFIX)
     if len(prefix) >= _MIN_KEY_CHARS:
         matching_keys = [key for key in sorted(people_by_key) if _key_starts_with(key, prefix)]
-        if _DEVICE_KEY.fullmatch(text):
+        if _DEVICE_KEY_PATTERN.fullmatch(text):
             matching_keys = sorted({*matching_keys, *map(did_key, authors_by_device_prefix(db, text))})
         if len(matching_keys) == 1:
             return people_by_key[matching_keys[0]]

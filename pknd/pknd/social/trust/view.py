@@ -327,26 +327,30 @@ def read_view(
     blocked = {author for author, opinion in stored_opinions.items() if opinion.trust == Trust.BLOCKED}
     claims = read_claims(db, earlier.claims if earlier else {}, now=now)
     vouches = {author: claimed.vouched for author, claimed in claims.items() if claimed.vouched}
-    reusable = None
+    reusable_view = None
     if earlier and earlier.trusted == trusted and earlier.blocked == blocked and earlier.max_disk == max_disk:
         vouchers = (author for author, distance in earlier.distances.items() if 0 < distance < HORIZON)
-        reusable = (
+        reusable_view = (
             earlier
             if all(vouches.get(author) == earlier.vouches.get(author) for author in vouchers)
             else None
         )
-    trust_distances = reusable.distances if reusable else distances(me, trusted, blocked, vouches)
+    trust_distances = reusable_view.distances if reusable_view else distances(me, trusted, blocked, vouches)
     all_circles = known_circles(db)
     stale_members = _find_stale_members(all_circles)
     own_circles, joinable = _own_and_joinable_circles(
         db,
         me,
-        {name: circle for name, circle in all_circles.items() if me not in stale_members.get(name, ())},
+        {
+            circle_id: circle
+            for circle_id, circle in all_circles.items()
+            if me not in stale_members.get(circle_id, ())
+        },
     )
     left_circles = {
-        name: all_circles[name]
-        for name in recorded_circles(db, me)
-        if name in all_circles and name not in own_circles
+        circle_id: all_circles[circle_id]
+        for circle_id in recorded_circles(db, me)
+        if circle_id in all_circles and circle_id not in own_circles
     }
     return PeopleView(
         me=me,
@@ -356,12 +360,12 @@ def read_view(
         names={author: claimed.name for author, claimed in claims.items() if claimed.name is not None},
         distances=trust_distances,
         vouches=vouches,
-        quotas=reusable.quotas
-        if reusable
+        quotas=reusable_view.quotas
+        if reusable_view
         else author_quotas(me, trusted, blocked, vouches, max_disk=max_disk),
-        weights=reusable.weights if reusable else weights(me, trusted, blocked, vouches),
+        weights=reusable_view.weights if reusable_view else weights(me, trusted, blocked, vouches),
         doubted_authors=all_doubted_authors(db),
-        introducers=reusable.introducers if reusable else introducers(trust_distances, vouches),
+        introducers=reusable_view.introducers if reusable_view else introducers(trust_distances, vouches),
         circles=own_circles,
         joinable_circles=joinable,
         teams=dict(sorted(teams(db).items(), key=lambda pair: pair[1].followed_team_id is not None)),
@@ -430,8 +434,8 @@ def _past_shared_circles(
 
 def _find_stale_members(circles: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:
     return {
-        name: people
-        for name, circle in circles.items()
+        circle_id: people
+        for circle_id, circle in circles.items()
         if (people := people_due_for_removal(circle, circles.get(followed_team(circle) or "")))
     }
 
@@ -443,10 +447,10 @@ def _own_and_joinable_circles(
     own_circles: dict[str, AnyCircle] = {}
     joinable: dict[str, AnyCircle] = {}
     choices = circle_choices(db)
-    for name, circle in all_circles.items():
+    for circle_id, circle in all_circles.items():
         if me in circle.people:
-            (own_circles if is_participant(db, me, circle) else joinable)[name] = circle
-        elif choices.get(name) is False:
+            (own_circles if is_participant(db, me, circle) else joinable)[circle_id] = circle
+        elif choices.get(circle_id) is False:
             # The user has left. An admin may add them again.
-            joinable[name] = circle
+            joinable[circle_id] = circle
     return own_circles, joinable

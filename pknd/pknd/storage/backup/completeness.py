@@ -41,8 +41,8 @@ def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback
             header = read_header(file)
     except BackupDamaged:
         return False
-    is_of_lost_time = rollback is not None and rollback.as_of < header.time < rollback.time <= now
-    return header.author != author or is_of_lost_time
+    is_from_undone_period = rollback is not None and rollback.as_of < header.time < rollback.time <= now
+    return header.author != author or is_from_undone_period
 
 
 def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[str]) -> None:

@@ -31,7 +31,7 @@ OnChange = Callable[[Config], Awaitable[None]]
 class ConfigFile:
     """The settings of a home. The command line overrides the file, and the file overrides the defaults.
 
-    This class implements the control API's `ConfigService`.
+    The control API's routes for settings call this class.
     """
 
     def __init__(self, path: Path, command_line: Mapping[str, str]) -> None:

@@ -191,11 +191,11 @@ def _parse_public_address(text: str) -> str:
     parts = urlsplit(f"//{text.strip()}")
     host = parts.hostname or ""
     port = DEFAULT_PORT if parts.port is None else parts.port
-    fits = len(host) <= _MAX_HOST_CHARS
+    is_short_enough = len(host) <= _MAX_HOST_CHARS
     if (
         parts.netloc != text.strip()
         or "@" in text
-        or not (fits and may_dial_public_address(host, port, peer_host="::1"))
+        or not (is_short_enough and may_dial_public_address(host, port, peer_host="::1"))
     ):
         raise ValueError
     address = str(ListenAddress(host, port))

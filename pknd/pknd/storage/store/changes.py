@@ -224,9 +224,9 @@ class ChangeNotifier:
         The service that fetches contents empties this queue.
         """
         connection.execute("CREATE TEMP TABLE missed (record INTEGER)")
-        for number, write in enumerate(_MISSING_CONTENT_EVENTS):
+        for number, event in enumerate(_MISSING_CONTENT_EVENTS):
             connection.execute(
-                f"CREATE TEMP TRIGGER missed_{number} AFTER {write}"  # noqa: S608
+                f"CREATE TEMP TRIGGER missed_{number} AFTER {event}"  # noqa: S608
                 " BEGIN INSERT INTO missed VALUES (new.rowid); END"
             )
         self.conversation_items: deque[bytes] = deque(maxlen=MAX_CONVERSATION_ITEMS)
@@ -235,17 +235,17 @@ class ChangeNotifier:
         The relay, the service that forwards questions and their answers, empties this queue.
         """
         connection.execute("CREATE TEMP TABLE touched (item BLOB)")
-        for number, (write, item) in enumerate(_CONVERSATION_EVENTS.items()):
+        for number, (event, item) in enumerate(_CONVERSATION_EVENTS.items()):
             connection.execute(
-                f"CREATE TEMP TRIGGER touched_{number} AFTER {write}"  # noqa: S608
+                f"CREATE TEMP TRIGGER touched_{number} AFTER {event}"  # noqa: S608
                 f" BEGIN INSERT INTO touched VALUES ({item}); END"
             )
         connection.execute("CREATE TEMP TABLE topic (number INTEGER PRIMARY KEY, is_changed)")
-        for topic, writes in _TRIGGERS.items():
+        for topic, events in _TRIGGERS.items():
             connection.execute("INSERT INTO topic VALUES (?, 0)", (topic,))
-            for number, write in enumerate(writes):
+            for number, event in enumerate(events):
                 connection.execute(
-                    f"CREATE TEMP TRIGGER topic_{topic}_{number} AFTER {write} BEGIN"  # noqa: S608
+                    f"CREATE TEMP TRIGGER topic_{topic}_{number} AFTER {event} BEGIN"  # noqa: S608
                     f" UPDATE topic SET is_changed = 1 WHERE number = {topic} AND NOT is_changed; END"
                 )
 

@@ -75,10 +75,10 @@ class BundleImport:
         contents = AwaitedContents(self._env)
         refused: Counter[str] = Counter()
         packer = self._env.keys.author
-        new = 0
-        known = 0
-        complete = 0
-        left_out = 0
+        new_count = 0
+        known_count = 0
+        complete_count = 0
+        left_out_count = 0
         file = await asyncio.to_thread(path.open, "rb")
         try:
             size = (await asyncio.to_thread(path.stat)).st_size
@@ -96,28 +96,28 @@ class BundleImport:
                     is_first = False
                 if batch.records:
                     for result, record_count in await self._ingest_with_retry(batch.records, packer):
-                        new += len(result.added)
-                        known += len(result.known)
+                        new_count += len(result.added)
+                        known_count += len(result.known)
                         _count_refused(refused, result, record_count)
                         await contents.expect([*(record.id for record in result.added), *result.known])
                 if batch.contents:
                     rows, without_room = await contents.store_blocks(
                         batch.contents, has_room=await self._has_room()
                     )
-                    complete += len(rows)
-                    left_out += without_room
+                    complete_count += len(rows)
+                    left_out_count += without_room
                 yield Progress(reader.offset, size, path.name)
         finally:
             await asyncio.to_thread(file.close)
         yield ImportedBundle(
             str(path),
             self._people.view.name(packer)[0],
-            new,
-            known,
-            complete,
+            new_count,
+            known_count,
+            complete_count,
             {reason: count for reason, count in refused.items() if count},
             damage,
-            left_out,
+            left_out_count,
         )
 
     async def _ingest_with_retry(

@@ -269,9 +269,9 @@ class ExportFolder:
         """
         try:
             (self.root / _TEMP_FILE_NAME).unlink(missing_ok=True)
-            present = {path.casefold() for path in self._current_files}
+            folded_current_paths = {path.casefold() for path in self._current_files}
             for path in self._previous_files:
-                if path not in self._current_files and path.casefold() not in present:
+                if path not in self._current_files and path.casefold() not in folded_current_paths:
                     self._remove_stale_file(path)
             self._write_manifests()
         except OSError as error:
@@ -337,7 +337,7 @@ class ExportFolder:
 
     def _crosses_symlink(self, path: str) -> bool:
         parts = path.split("/")[:-1]
-        return any(self.root.joinpath(*parts[: at + 1]).is_symlink() for at in range(len(parts)))
+        return any(self.root.joinpath(*parts[: index + 1]).is_symlink() for index in range(len(parts)))
 
 
 @asynccontextmanager

@@ -74,12 +74,12 @@ class TeamExport:
             await asyncio.to_thread(self._write_indexes, folder, layouts)
             async for progress in steps:
                 yield progress
-        left_out = [
+        omitted_section_notes = [
             FileNote(section.name, "this section is left out, since you did not name it")
             for section in self._view.sections_of(team.id)
             if section not in sections
         ]
-        yield folder.summary(len(items), fetcher.missing.values(), [*left_out, *fetcher.notes])
+        yield folder.summary(len(items), fetcher.missing.values(), [*omitted_section_notes, *fetcher.notes])
 
     def _open_folder(self, path: Path, team: AnyCircle) -> ExportFolder:
         """Open the output folder, which must be empty or hold an earlier export of this team.

@@ -235,7 +235,7 @@ def _plan_download(
     downloads = downloads_of(db, entry)
     feed = None if feed_info is None else feed_by_number(db, feed_info[0])
     # A feed of the internet must not send the daemon into the user's network.
-    place = (
+    feed_network = (
         NetworkScope.INTERNET
         if feed is None
         else scope_of_host(parse_web_address(feed.url).host or "", intranet)
@@ -262,7 +262,7 @@ def _plan_download(
         title,
         enclosure,
         transcript_addresses(db, entry.item_id),
-        place,
+        feed_network,
         feed.url if feed else None,
         existing_download,
         transcript,

@@ -123,13 +123,22 @@ def plan_entries(
                 )
             )
             continue
-        if previous is None and (copy := find_orphaned_item(db, listed_entry)):
+        if previous is None and (orphaned_item := find_orphaned_item(db, listed_entry)):
             # A version without expiry may be the user's edit.
-            version = copy.id if copy.expires else copy.item_id
+            version = orphaned_item.id if orphaned_item.expires else orphaned_item.item_id
             duplicates.append(
-                StoredEntry(feed.number, guid, address, digest, copy.item_id, version, now, copy.expires)
+                StoredEntry(
+                    feed.number,
+                    guid,
+                    address,
+                    digest,
+                    orphaned_item.item_id,
+                    version,
+                    now,
+                    orphaned_item.expires,
+                )
             )
-            enclosures.append((copy.item_id, listed_entry.entry.enclosures))
+            enclosures.append((orphaned_item.item_id, listed_entry.entry.enclosures))
             continue
         if previous is not None and previous.digest != digest and is_unchanged(db, listed_entry, previous):
             digest = previous.digest
@@ -141,22 +150,24 @@ def plan_entries(
         elif (
             _needs_new_version(previous, digest, now=now, retention_ms=retention_ms)
             and _is_untouched(db, previous)
-            and (base := get_record(db, previous.record))
+            and (previous_version := get_record(db, previous.record))
         ):
             state = state_of(db, previous.item)
             draft = draft_next_version(
                 state,
-                base.record,
+                previous_version.record,
                 listed_entry.parsed,
                 find_replaced_ids(db, {previous.record, *state.heads}),
             )
             draft = replace(draft, expires=None if previous.expires is None else stored.expires)
         else:
             continue
-        files = tuple((part.url, part.media_type, part.size) for part in listed_entry.entry.enclosures)
+        enclosure_fields = tuple(
+            (part.url, part.media_type, part.size) for part in listed_entry.entry.enclosures
+        )
         draft = replace(
             draft.with_fields(feed=title),
-            feed_entry=FeedEntryInfo(feed.first_url, guid, address, digest, files),
+            feed_entry=FeedEntryInfo(feed.first_url, guid, address, digest, enclosure_fields),
         )
         to_write.append(PlannedEntry(draft, stored, listed_entry.entry.enclosures))
     renamed = tuple(

@@ -48,7 +48,7 @@ FEED_LIMITS = FetchLimits(max_bytes=32 * 1024 * 1024, seconds=60)
 """Limits for fetching a feed. They are generous, since a daily podcast lists thousands of episodes."""
 _MAX_PARALLEL_HOSTS = 4
 _DUE_CHECK_INTERVAL_S = 60.0
-_CATCH_UP_TIMEOUT_S = 20.0
+_DEVICE_SYNC_TIMEOUT_S = 20.0
 _MOVE_RETRY_MS = 24 * HOUR_MS
 """Time between attempts to switch a feed to the new address that it announces.
 
@@ -117,7 +117,7 @@ class FeedRefresher:
             if due_feeds:
                 if await self._env.store.read(has_met_other_device):
                     # Another device may have the new entries already.
-                    await wait_for_sync(_CATCH_UP_TIMEOUT_S)
+                    await wait_for_sync(_DEVICE_SYNC_TIMEOUT_S)
                 await self.refresh_feeds(due_feeds)
             await wakeup.wait(_DUE_CHECK_INTERVAL_S)
 
@@ -362,11 +362,11 @@ def _loses_access(old: str, new: str) -> bool:
 
     Such a URL counts as a loss of access, even if the feed there lists all episodes.
     """
-    before = parse_web_address(old)
-    after = parse_web_address(new)
-    values = (value or key for key, value in before.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
-    tokens = (before.user, before.password, *values)
-    new_parts = (after.user, after.password, *chain(*after.query.items()), *after.parts)
+    old_url = parse_web_address(old)
+    new_url = parse_web_address(new)
+    values = (value or key for key, value in old_url.query.items() if key not in _PUBLIC_QUERY_PARAMETERS)
+    tokens = (old_url.user, old_url.password, *values)
+    new_parts = (new_url.user, new_url.password, *chain(*new_url.query.items()), *new_url.parts)
     return not set(filter(None, tokens)).issubset(new_parts)
 
 

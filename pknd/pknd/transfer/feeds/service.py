@@ -389,8 +389,8 @@ def _find_feed(db: sqlite3.Connection, ref: str) -> StoredFeed:
 def _usable_tags(tags: Sequence[str]) -> tuple[str, ...]:
     """Turn an OPML file's folder names into tags: without invisible characters, and cut to length."""
     visible = ("".join(char for char in tag if char.isprintable() or char in "\u200c\u200d") for tag in tags)
-    cut = (tag.encode()[:TAG_BYTES].decode(errors="ignore") for tag in visible)
-    return clean_tags(tag for tag in cut if tag.strip("# "))
+    truncated = (tag.encode()[:TAG_BYTES].decode(errors="ignore") for tag in visible)
+    return clean_tags(tag for tag in truncated if tag.strip("# "))
 
 
 def _display_name(feed: StoredFeed) -> str:

@@ -76,7 +76,7 @@ IDLE_SCAN_SHARE, BUSY_SCAN_SHARE = 1 / 200, 1 / 50
 
 The first applies while nothing changes, and the second while files change constantly.
 """
-_MAX_NOTES = 200
+_MAX_FILE_NOTES = 200
 _ERASED_WORDS_NOTICE = Notice(
     f"its change was not published: {ERASED_NOTICE}; {CHECK_FILE_HINT}", code=ERASED_NOTICE.code
 )
@@ -110,7 +110,7 @@ class FolderFollower:
         """Whether the unavailable folder seems to have been renamed, rather than unplugged."""
         self.missing = MissingFiles()
         self.skipped_files: list[FoundFile] = []
-        self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_NOTES)
+        self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
         self.newly_ignored: set[Path] = set()
         """Files and folders that are ignored now, but that releases up to 0.6 imported."""
         self.reported_paths: tuple[Path, ...] = ()
@@ -160,13 +160,13 @@ class FolderFollower:
 
     async def list_kept_back(self) -> list[FileNote]:
         """List the files and folders that wait for the user's approval."""
-        kept = dict(self._kept_back_files)
+        kept_back = dict(self._kept_back_files)
 
         def find_republished(db: sqlite3.Connection) -> list[str]:
-            return [path for path, file in kept.items() if source_at(db, Path(path)) != file.source]
+            return [path for path, file in kept_back.items() if source_at(db, Path(path)) != file.source]
 
         # A command that names the file changes nothing in the folder.
-        for path in await self._env.store.read(find_republished) if kept else ():
+        for path in await self._env.store.read(find_republished) if kept_back else ():
             self._kept_back_files.pop(path, None)
             self._wakeup.set()
         files = [
@@ -231,10 +231,10 @@ class FolderFollower:
                 for path in paths
             }
 
-        kept = await self._env.store.read(read) if paths else {}
+        kept_back = await self._env.store.read(read) if paths else {}
         self._kept_back_files = {
             path: file for path, file in self._kept_back_files.items() if path not in stamps
-        } | kept
+        } | kept_back
 
     def _kept_back_as_found(self) -> list[FoundFile]:
         """Convert the files that wait for approval to `FoundFile` objects, marked as skipped."""
@@ -384,7 +384,9 @@ class FolderFollower:
         self._scanned_at = self._env.monotonic()
         if scan_result is None:
             self.is_moved = not is_denied and await run_in_own_thread(partial(_is_moved, self.folder))
-            self._mark_away(_DENIED_NOTICE if is_denied else "the folder is missing or empty; its pages stay")
+            self._mark_unavailable(
+                _DENIED_NOTICE if is_denied else "the folder is missing or empty; its pages stay"
+            )
             return
         await self._left_out_recorder.record_skipped(
             scan_result.skipped_files, has_events=self.state != SCANNED
@@ -438,9 +440,9 @@ class FolderFollower:
         A file that waits for approval is skipped until it changes. A file whose import failed is skipped
         until it changes, or until its retry delay has passed.
         """
-        if (kept := self._kept_back_files.get(path)) is not None and kept.stamp == self._last_scan.stamps.get(
-            path
-        ):
+        if (
+            kept_back := self._kept_back_files.get(path)
+        ) is not None and kept_back.stamp == self._last_scan.stamps.get(path):
             return False
         failed = self._failed.get(path)
         if failed is None or failed[0] != self._last_scan.stamps.get(path):
@@ -574,7 +576,7 @@ class FolderFollower:
             self._known_stamps -= stale
             await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale))
 
-    def _mark_away(self, reason: str) -> None:
+    def _mark_unavailable(self, reason: str) -> None:
         if self.state != AWAY:
             self.away_since = self._env.now()
             log.event("folder.away", path=self.folder.path)

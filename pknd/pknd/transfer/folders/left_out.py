@@ -141,12 +141,12 @@ class LeftOutRecorder:
 def _rows_for_copies(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
     """Build database rows for the files that match a kept-back file by path, inode or content."""
     rows = []
-    for marks in filter(None, map(hash_file, paths if has_kept_back_files(db) else ())):
-        matched = find_kept_back_rows(db, marks, is_new=False)
-        same_path_rows = [row for row in matched if row.place == marks.path_hash]
+    for hashes in filter(None, map(hash_file, paths if has_kept_back_files(db) else ())):
+        matched = find_kept_back_rows(db, hashes, is_new=False)
+        same_path_rows = [row for row in matched if row.place == hashes.path_hash]
         if any(row.reason == Reason.NARROWER for row in same_path_rows):
             continue
-        if (row := build_lasting_row(marks, matched)) is not None:
+        if (row := build_lasting_row(hashes, matched)) is not None:
             # An audience that the user has added since counts as approval, which the import has to see.
             rows.append(row._replace(names_readers=any(cause.names_readers for cause in matched)))
     return rows

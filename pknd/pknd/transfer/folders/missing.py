@@ -99,8 +99,8 @@ def check_missing_files(
         doubted = doubted | detected.doubted
     elif (renamed, doubted) == (previous.renamed, previous.doubted):
         return previous
-    everything = set(map(Path, scan_result.stamps)) | {file.path for file in scan_result.skipped_files}
-    gone, _ = find_missing_files(env, [folder.path], everything, set(renamed.values()))
+    existing_paths = set(map(Path, scan_result.stamps)) | {file.path for file in scan_result.skipped_files}
+    gone, _ = find_missing_files(env, [folder.path], existing_paths, set(renamed.values()))
     return MissingFiles(
         paths,
         renamed,
@@ -218,7 +218,7 @@ def _match_renamed_files(
     body_lines = {
         path: _body_lines(text) for path, text in old_texts.items() if own_phrases[path] and path not in gone
     }
-    guarded_phrases = {
+    other_audience_phrases = {
         path: own_phrases[path] or (set() if path in gone else _collect_phrases(text))
         for path, text in old_texts.items()
         if audience_of_source(db, unmatched[path]) != default_audience
@@ -228,9 +228,9 @@ def _match_renamed_files(
         candidates = [old_path for old_path in body_lines if body_lines[old_path] <= new_lines]
         best = max(candidates, key=lambda old_path: len(body_lines[old_path]), default=None)
         if (
-            guarded_phrases
-            and best not in guarded_phrases
-            and _is_similar_to_any(_collect_phrases(parsed.text or ""), guarded_phrases.values())
+            other_audience_phrases
+            and best not in other_audience_phrases
+            and _is_similar_to_any(_collect_phrases(parsed.text or ""), other_audience_phrases.values())
         ):
             doubted.add(path)
         elif best is not None:

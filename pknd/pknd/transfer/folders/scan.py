@@ -58,9 +58,11 @@ class FolderScan:
         self.folders.add(folder)
 
     def kept_back_reason(self, folder: str) -> str | None:
-        if not self.kept_back_marks or (marks := hash_file(folder)) is None:
+        if not self.kept_back_marks or (hashes := hash_file(folder)) is None:
             return None
-        if self.kept_back_marks.isdisjoint((marks.path_hash, marks.identity)) or self.may_enter(Path(folder)):
+        if self.kept_back_marks.isdisjoint((hashes.path_hash, hashes.identity)) or self.may_enter(
+            Path(folder)
+        ):
             return None
         return "this whole folder was left out before"
 
@@ -96,7 +98,10 @@ def scan_folder(
     if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
         return None
     kept_back_marks = {
-        mark for row in store.read_blocking(kept_back_trees) for mark in (row.place, row.identity) if mark
+        folder_hash
+        for row in store.read_blocking(kept_back_trees)
+        for folder_hash in (row.place, row.identity)
+        if folder_hash
     }
 
     def may_enter(tree: Path) -> bool:

@@ -72,14 +72,14 @@ class FollowedFolderService:
         for folder in await self._env.store.read(followed_folders):
             self._start_follower(FolderFollower(self._env, self._importer, folder))
         people_changed = self._env.store.changes.wakeup(Topic.PEOPLE)
-        waiting = set(self._importer.people.stale_members)
+        blocked_sections = set(self._importer.people.stale_members)
         try:
             while True:
                 await people_changed.wait()
                 # A section takes no files while it waits for a removal.
-                waiting_before = waiting
-                waiting = set(self._importer.people.stale_members)
-                for follower in self._followers.values() if waiting_before - waiting else ():
+                blocked_before = blocked_sections
+                blocked_sections = set(self._importer.people.stale_members)
+                for follower in self._followers.values() if blocked_before - blocked_sections else ():
                     follower.retry_failed()
         finally:
             for path in list(self._tasks):
@@ -171,9 +171,9 @@ class FollowedFolderService:
                     f"a followed folder waits for {format_path(cause.filename or path)}, which cannot be read"
                 )
                 alerts.append(Alert("folder-unread", text, listing))
-            if kept := await follower.list_kept_back():
-                more = f" and {len(kept) - 1} more" if len(kept) > 1 else ""
-                text = f"a followed folder keeps back {kept[0].path}{more} until you say yes"
+            if kept_back := await follower.list_kept_back():
+                more = f" and {len(kept_back) - 1} more" if len(kept_back) > 1 else ""
+                text = f"a followed folder keeps back {kept_back[0].path}{more} until you say yes"
                 alerts.append(Alert("folder-kept-back", text, listing))
             if conflicted := [
                 file.path for file in follower.failed_files if NoticeCode.MERGE_CONFLICT.matches(file.error)
@@ -274,8 +274,8 @@ class FollowedFolderService:
     def _start_follower(self, follower: FolderFollower) -> None:
         folder = follower.folder
         self._followers[folder.path] = follower
-        work = run_with_restarts(f"folder {format_path(folder.path)}", follower.run)
-        self._tasks[folder.path] = asyncio.ensure_future(work)
+        follow_coroutine = run_with_restarts(f"folder {format_path(folder.path)}", follower.run)
+        self._tasks[folder.path] = asyncio.ensure_future(follow_coroutine)
 
     async def _stop_follower(self, path: Path) -> None:
         self._followers.pop(path, None)
@@ -296,10 +296,10 @@ class FollowedFolderService:
 
         def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
             # The trash changes no file, so the follower does not notice it.
-            live = tuple(file for file in gone if not state_of(db, parse_cid(file.id)).is_trashed)
+            untrashed = tuple(file for file in gone if not state_of(db, parse_cid(file.id)).is_trashed)
             left = tuple(find_still_shared(db, follower.reported_paths, people))
             summary = with_overshared_items(
-                db, replace(empty_summary, gone=live, left=left), [str(folder.path)], people
+                db, replace(empty_summary, gone=untrashed, left=left), [str(folder.path)], people
             )
             return len(source_paths_below(db, folder.path)), summary
 

@@ -100,9 +100,9 @@ class _QueuedWorker:
 def _split_into_chunks(wordings: Sequence[AnalysisInput]) -> Iterator[list[AnalysisInput]]:
     chunk: list[AnalysisInput] = []
     chars = 0
-    for wording in wordings:
-        chunk.append(wording)
-        chars += len(wording.text or "")
+    for analysis_input in wordings:
+        chunk.append(analysis_input)
+        chars += len(analysis_input.text or "")
         if len(chunk) >= _CHUNK_ITEMS or chars >= _CHUNK_CHARS:
             yield chunk
             chunk = []

@@ -45,16 +45,16 @@ def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -
     for scanned in new_files:
         path = scan.path(scanned.number)
         is_in_old_root = any(
-            place.is_relative_to(root) for root in old_roots for place in (path, scanned.file.path)
+            known_path.is_relative_to(root) for root in old_roots for known_path in (path, scanned.file.path)
         )
         is_old = is_in_old_root or (lossy_rollback is not None and _is_older(path, lossy_rollback.time))
         scanned.is_doubted = is_old or is_maybe_retracted(db, scanned.file)
-    lasting = [scanned.file for scanned in new_files if scanned.is_doubted]
+    files_to_remember = [scanned.file for scanned in new_files if scanned.is_doubted]
     # Until the review, lost retractions may be on their way from peers. A follower waits for it anyway.
     if rollback is not None and not scan.keeps_audience and not rollback.reviewed:
         for scanned in new_files:
             scanned.is_doubted = scanned.is_doubted or _is_older(scan.path(scanned.number), rollback.time)
-    return lasting
+    return files_to_remember
 
 
 def _may_have_lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:

@@ -43,8 +43,10 @@ class SelectedFiles:
 
 def walk_request(request: ImportRequest) -> Iterator[FoundFile]:
     """Walk the files and folders that a request names; blocking."""
-    also = frozenset(map(Path, request.also))
-    return walk([Path(path) for path in request.paths], include_all=request.everything, included_paths=also)
+    forced_paths = frozenset(map(Path, request.also))
+    return walk(
+        [Path(path) for path in request.paths], include_all=request.everything, included_paths=forced_paths
+    )
 
 
 def ignored_files(found_files: Iterable[FoundFile]) -> tuple[IgnoredFile, ...]:

@@ -229,12 +229,16 @@ class FolderPlanner:
         if (export := _outermost_root(folder, self._exports)) is not None:
             return None if before_import else export
         request = self._request
-        is_restated = not self._scan.keeps_audience and any(
+        has_explicit_settings = not self._scan.keeps_audience and any(
             (request.audience, self._requested_folder, request.folder_names)
         )
         for path in reversed((folder, *folder.parents)):
             stored_root = self._stored_root(path)
-            if path in self._named_folders and (stored_root is None or is_restated) and not before_import:
+            if (
+                path in self._named_folders
+                and (stored_root is None or has_explicit_settings)
+                and not before_import
+            ):
                 return path
             if (
                 stored_root is not None
@@ -284,22 +288,28 @@ class FolderPlanner:
 
         One earlier file directly in the folder proves nothing, since that file may have been published alone.
         """
-        earlier = [
+        earlier_placements = [
             (folder, self._current_folder(plan.source.item))
             for (folder, _), group in groups.items()
             for plan in group.values()
             if plan.source is not None
         ]
-        if self._scan.keeps_audience or [folder for folder, path in earlier if path is None] not in (
+        if self._scan.keeps_audience or [
+            folder for folder, path in earlier_placements if path is None
+        ] not in (
             [],
             [root],
         ):
             return True
         # A refusal on another machine shows only in the items.
-        inner = {
-            (folder, path) for folder, path in earlier if folder != root and not self._stored_root(folder)
+        subfolder_placements = {
+            (folder, path)
+            for folder, path in earlier_placements
+            if folder != root and not self._stored_root(folder)
         }
-        return bool(inner) and all(_strip_folders(path, [folder.name]) is None for folder, path in inner)
+        return bool(subfolder_placements) and all(
+            _strip_folders(path, [folder.name]) is None for folder, path in subfolder_placements
+        )
 
     def _infer_destination(self, root: Path, groups: _PlanGroups) -> str:
         """Infer an imported folder's destination in the tree from where most of its files' items lie.

@@ -31,7 +31,7 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
 
     Call it after the import's files are stored. It does not undo a move that a person has made.
     """
-    filing = FolderChanges()
+    folder_changes = FolderChanges()
     claimed_folders = set[tuple[str, str]]()
     for name, state in _pages_beside_folders(db, scan):
         if state.path is None or reason_not_movable(state, people):
@@ -61,10 +61,10 @@ def plan_front_pages(db: sqlite3.Connection, scan: ImportScan, people: PeopleVie
         if state.position.rank != FRONT_PAGE_RANK and folder in folder_history(db, state.item):
             continue
         claimed_folders.add((tree, folder))
-        filing.items[state.item] = Placement(path=folder, rank=FRONT_PAGE_RANK)
+        folder_changes.items[state.item] = Placement(path=folder, rank=FRONT_PAGE_RANK)
         if rank and not folder_setting_of(db, tree, folder).rank:
-            filing.set_folder(tree, folder, rank=rank)
-    return filing
+            folder_changes.set_folder(tree, folder, rank=rank)
+    return folder_changes
 
 
 def _pages_beside_folders(db: sqlite3.Connection, scan: ImportScan) -> Iterator[tuple[str, ItemState]]:

@@ -353,12 +353,12 @@ class Importer:
                 written.notes += [_missing_links_note(path, error) for path, error in step.failed]
                 yield Progress(step.checked, len(to_relink), "links")
             replaced = {} if written.is_volume_full else replaced
-            pairs = [
+            redirects = [
                 (import_plan.to_write[number], old_version)
                 for number, old_version in replaced.items()
                 if number in written.stored
             ]
-            async for progress in publish_redirects(self._env.store, self._publisher, pairs):
+            async for progress in publish_redirects(self._env.store, self._publisher, redirects):
                 yield progress
             outline_roots = (
                 []
@@ -375,8 +375,8 @@ class Importer:
                 makes_folders=makes_folders,
                 batch_id=writer.batch_id,
             )
-            wikis = restore_wikis(self._env, self._publisher, converted, writer.batch_id)
-            for phase in (ordering, wikis) if outline_roots else ():
+            wiki_restoration = restore_wikis(self._env, self._publisher, converted, writer.batch_id)
+            for phase in (ordering, wiki_restoration) if outline_roots else ():
                 async with aclosing(phase):
                     async for event in phase:
                         if isinstance(event, Progress):
@@ -505,8 +505,8 @@ class Importer:
                 elif not scanned.is_kept_back:
                     plan_and_add(db, scanned)
             # A file finds its item by the folder that it would get as a new one.
-            placer = FolderPlanner(db, scan, request, people, self._env.now())
-            import_plan.folder_plan = placer.plan(
+            folder_planner = FolderPlanner(db, scan, request, people, self._env.now())
+            import_plan.folder_plan = folder_planner.plan(
                 {
                     number: plan
                     for number, plan in (import_plan.to_write | import_plan.unchanged).items()
@@ -592,7 +592,7 @@ class Importer:
             for plan in import_plan.unchanged.values()
             if plan.moved_from is not None
         ]
-        described = [
+        files_with_new_details = [
             plan.file
             for plan in import_plan.unchanged.values()
             if plan.source is not None
@@ -609,9 +609,9 @@ class Importer:
             put_sources(db, matched)
             for old, new in moved:
                 move_source(db, old, new)
-            update_source_details(db, described)
+            update_source_details(db, files_with_new_details)
 
-        if moved or described or matched:
+        if moved or files_with_new_details or matched:
             await self._env.store.write(update_sources)
 
 
@@ -633,8 +633,8 @@ def _with_canonical_paths(request: ImportRequest) -> ImportRequest:
     paths = dict.fromkeys(
         map(str, collapse_export_paths([canonical_path(Path(path)) for path in request.paths]))
     )
-    also = tuple(str(canonical_path(Path(path))) for path in request.also)
-    return replace(request, paths=tuple(paths), also=also)
+    forced_paths = tuple(str(canonical_path(Path(path))) for path in request.also)
+    return replace(request, paths=tuple(paths), also=forced_paths)
 
 
 def _repeats_caution(note: FileNote, cautions: Sequence[FileNote]) -> bool:

@@ -78,7 +78,7 @@ def match_existing_items(
         matched = match_files(db, circle, files)
         matches += matched.items()
         if not again:
-            unmatched = {number: place for number, place in files.items() if number not in matched}
+            unmatched = {number: location for number, location in files.items() if number not in matched}
             result.blocked |= dict.fromkeys(
                 _find_renamed(scan, unmatched, erased_names(db, circle)), ENDED_TITLE_NOTICE
             )
@@ -86,9 +86,9 @@ def match_existing_items(
     is_copy = _is_newer_copy(db, scan, plans, matches)
     sources = {}
     for number, item in matches:
-        place = scan.files[number].file.path
+        location = scan.files[number].file.path
         if item in claimed_items or any(
-            are_distinct_entries(item_path, place) for item_path in paths_of(db, {item})[item]
+            are_distinct_entries(item_path, location) for item_path in paths_of(db, {item})[item]
         ):
             continue
         # The writer reads a bad file again, and reports it.
@@ -183,12 +183,12 @@ def _is_upload(scan: ImportScan) -> bool:
 def _is_newer_upload(scan: ImportScan, plans: Mapping[int, FilePlan], sources: Mapping[int, Source]) -> bool:
     """Tell whether an upload is a newer copy of an imported wiki, judging by the versions' contents."""
     texts = {number for number in plans if not scan.files[number].is_attachment} or set(plans)
-    equalities = [
+    unchanged_flags = [
         source.digest == scan.files[number].file.digest
         for number, source in sources.items()
         if number in texts
     ]
-    return len(equalities) > max(1, len(texts) / 2) and 2 * sum(equalities) >= len(equalities)
+    return len(unchanged_flags) > max(1, len(texts) / 2) and 2 * sum(unchanged_flags) >= len(unchanged_flags)
 
 
 def _title_of(db: sqlite3.Connection, item: Cid) -> str | None:

@@ -36,13 +36,13 @@ from pknd.transfer.importing.file_selection import SelectedFiles
 from pknd.transfer.importing.kept_back_rows import MAX_FOLDER_ENTRIES
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
-_NARROWER_TWIN_MESSAGE = "it has the text or the name of a note for fewer readers"
+_COPY_OF_NARROWER_NOTE_MESSAGE = "it has the text or the name of a note for fewer readers"
 REASON_MESSAGES: dict[str, str] = {
     Reason.IGNORED: "it was ignored before, or is a copy of an ignored file",
     Reason.TEMPLATE: "it was ignored before, or is a copy of an ignored file",
     Reason.SECRET: "it was left out before for a key or password",
-    Reason.NARROWER: _NARROWER_TWIN_MESSAGE,
-    Reason.TWIN: _NARROWER_TWIN_MESSAGE,
+    Reason.NARROWER: _COPY_OF_NARROWER_NOTE_MESSAGE,
+    Reason.TWIN: _COPY_OF_NARROWER_NOTE_MESSAGE,
 }
 _ITEM_REASONS = (Reason.NARROWER, Reason.TWIN)
 

@@ -71,8 +71,10 @@ def single_files_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPa
         RememberedPath(str(file.path), _keep_back_reason(file), read_content=index < MAX_SINGLE_FILES_READ)
         for index, file in enumerate(files[:MAX_SINGLE_FILES])
     ]
-    crowded = {file.path.parent for file in files[MAX_SINGLE_FILES:]}
-    return entries + [RememberedPath(str(folder), Reason.IGNORED, Extent.FOLDER) for folder in crowded]
+    overflow_folders = {file.path.parent for file in files[MAX_SINGLE_FILES:]}
+    return entries + [
+        RememberedPath(str(folder), Reason.IGNORED, Extent.FOLDER) for folder in overflow_folders
+    ]
 
 
 def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
@@ -87,10 +89,10 @@ def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
             listings.append(listing)
         else:
             entries.append(root)
-    room = MAX_FOLDER_ENTRIES
+    remaining_entries = MAX_FOLDER_ENTRIES
     for listing in sorted(listings, key=lambda listing: (not listing.has_notes, len(listing.entries))):
-        if len(listing.entries) <= room:
-            room -= len(listing.entries)
+        if len(listing.entries) <= remaining_entries:
+            remaining_entries -= len(listing.entries)
             entries += listing.entries
         else:
             entries.append(listing.root)
@@ -163,12 +165,12 @@ def _list_folder(root: RememberedPath) -> _Listing | None:
             continue
         listing.entries.append(folder._replace(extent=Extent.FOLDER))
         for entry in entries:
-            mark = system.entry_mark(entry)
-            if entry.name in NEVER_IMPORTED_NAMES or mark == "link":
+            entry_kind = system.entry_mark(entry)
+            if entry.name in NEVER_IMPORTED_NAMES or entry_kind == "link":
                 continue
             reason = Reason.TEMPLATE if _is_template(entry.name) else folder.reason
             if not entry.is_dir(follow_symlinks=False):
-                listing.entries.append(RememberedPath(entry.path, reason, read_content=mark != "cloud"))
+                listing.entries.append(RememberedPath(entry.path, reason, read_content=entry_kind != "cloud"))
                 listing.has_notes = listing.has_notes or _is_note(entry.name)
             elif find_secret_by_folder_name(entry.name) or folder_clutter_reason(entry.name, names):
                 listing.entries.append(RememberedPath(entry.path, reason, Extent.TREE))

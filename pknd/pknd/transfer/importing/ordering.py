@@ -163,8 +163,8 @@ async def apply_navigations(
     for planner in planners:
         if (planned := await store.read(planner)) is None:
             continue
-        filing, applied, keys = planned
-        async with aclosing(apply_filing(store, publisher, filing, batch_id)) as steps:
+        folder_changes, applied, keys = planned
+        async with aclosing(apply_filing(store, publisher, folder_changes, batch_id)) as steps:
             async for step in steps:
                 yield step
         for key in keys:
@@ -201,7 +201,7 @@ class _OutlinePlanner:
         self._db = db
         self._people = people
         self._now = now
-        self._filing = FolderChanges()
+        self._folder_changes = FolderChanges()
         self._front_page = cache(self._find_front_page)
 
     def plan(
@@ -235,8 +235,8 @@ class _OutlinePlanner:
                     and not setting.title
                     and not (self._hides_labels and setting.title_time >= 0)
                 ):
-                    self._filing.set_folder(tree, path, title=title)
-        return self._filing
+                    self._folder_changes.set_folder(tree, path, title=title)
+        return self._folder_changes
 
     def plan_sections(self, chapters: Sequence[OutlineEntry], new_items: Container[Cid]) -> dict[Cid, str]:
         folder_by_item: dict[Cid, str] = {}
@@ -298,7 +298,7 @@ class _OutlinePlanner:
         order = successors.get(None, []) + [
             child_key for key in staying for child_key in (key, *successors.get(key, ()))
         ]
-        self._filing.set_ranks(tree, parent, compute_ranks(order, ranks, moved, self._may_rank) or {})
+        self._folder_changes.set_ranks(tree, parent, compute_ranks(order, ranks, moved, self._may_rank) or {})
 
     def _may_rank(self, key: EntryKey) -> bool:
         return isinstance(key, str) or reason_not_movable(state_of(self._db, key), self._people) is None

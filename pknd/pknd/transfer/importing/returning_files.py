@@ -74,10 +74,10 @@ class ReimportedFile:
         item = item_id_in_link(f"pkn:{self.item}")
         state = state_of(db, item) if item else None
         if state is None or state.circle != self.team or state.ended or not state.heads:
-            is_own_item = self.again or (stored_source is not None and stored_source.item != item)
+            is_separate_item = self.again or (stored_source is not None and stored_source.item != item)
             return (
                 None
-                if is_own_item
+                if is_separate_item
                 else TeamPageMatch(skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING)
             )
         stored_source = stored_source if stored_source and stored_source.item == item else None

@@ -196,7 +196,7 @@ class ImportScan:
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
     _claimed_paths: set[Path] = field(default_factory=set)
-    _vacated: set[Path] = field(default_factory=set)
+    _vacated_paths: set[Path] = field(default_factory=set)
     """The old paths of the texts that have moved to other files, and have taken their items along."""
     _conflicted: set[Path] = field(default_factory=set)
     _awaiting_merge: dict[int, Path] = field(default_factory=dict)
@@ -241,20 +241,20 @@ class ImportScan:
         if not (known_moves or any(self.files[numbers[path]].stored_source for path in changed)):
             return
         self.moves = find_moves(db, files, changed)
-        self._vacated = set(self.moves.values())
+        self._vacated_paths = set(self.moves.values())
         for path, old_path in known_moves.items():
-            if path in changed and path not in self.moves and old_path not in self._vacated:
+            if path in changed and path not in self.moves and old_path not in self._vacated_paths:
                 self.moves[path] = old_path
-                self._vacated.add(old_path)
+                self._vacated_paths.add(old_path)
         to_reread = {}
         for path, number in numbers.items():
             source = self.files[number].source
-            if path in self.moves or (source is not None and source.path in self._vacated):
+            if path in self.moves or (source is not None and source.path in self._vacated_paths):
                 to_reread[path] = number
                 self.postpone(number)
                 self.items.pop(number, None)
                 self._hidden_hrefs.pop(number, None)
-        self._claimed_paths |= self._vacated
+        self._claimed_paths |= self._vacated_paths
         self._read_files(db, files, to_reread, to_reread)
 
     def is_on_disk(self, file: ScannedFile) -> bool:
@@ -420,7 +420,7 @@ class ImportScan:
     def _find_source(self, db: sqlite3.Connection, file: SourceFile) -> Source | None:
         if file.path in self.moves:
             return source_at(db, self.moves[file.path])
-        if file.path in self._vacated:
+        if file.path in self._vacated_paths:
             return find_moved_source(db, file, self._claimed_paths)
         return self._find_renamed_source(db, file.path) or find_source(db, file, self._claimed_paths)
 
@@ -507,14 +507,14 @@ class ImportScan:
             self._add_outside_audience(file.number, PRIVATE)
         self._narrow_attachments()
         for file in attachments:
-            unlimited = replace(file.rules, embedding_audiences=None)
-            audience = unlimited.decide(file.old_audience)[0]
+            unrestricted_rules = replace(file.rules, embedding_audiences=None)
+            audience = unrestricted_rules.decide(file.old_audience)[0]
             path = self.path(file.number)
             if audience == file.rules.decide(file.old_audience)[0]:
                 # The assumed note alone must not turn the file into an attachment.
-                file.rules = file.rules if file.number in self.linked else unlimited
+                file.rules = file.rules if file.number in self.linked else unrestricted_rules
             elif audience == file.old_audience and file.source and file.source.digest == file.file.digest:
-                file.rules = unlimited
+                file.rules = unrestricted_rules
             elif self._read_errors:
                 self.failed.append(describe_failure(path, unreadable_error(path, self._read_errors[0])))
                 self.postpone(file.number)

@@ -55,16 +55,16 @@ async def restore_wikis(
         pages = await env.store.read(
             partial(_find_imported_pages, converted=converted, export=export, index=index)
         )
-        filing = await env.store.read(partial(_plan_tree, index=index, pages=pages))
-        async with aclosing(apply_filing(env.store, publisher, filing, batch_id)) as steps:
+        folder_changes = await env.store.read(partial(_plan_tree, index=index, pages=pages))
+        async with aclosing(apply_filing(env.store, publisher, folder_changes, batch_id)) as steps:
             async for step in steps:
                 yield step
         new_ids = {file.item: cid_text(state.item) for file, state in pages}
-        discussed = [page for page in pages if page[0].comments]
-        for done, (file, state) in enumerate(discussed, 1):
+        commented_pages = [page for page in pages if page[0].comments]
+        for done, (file, state) in enumerate(commented_pages, 1):
             for problem in await _write_comments(env, publisher, file, state, new_ids):
                 yield FileNote(file.fields.title, problem)
-            yield Progress(done, len(discussed), "comments")
+            yield Progress(done, len(commented_pages), "comments")
 
 
 def _find_imported_pages(
@@ -82,30 +82,30 @@ def _find_imported_pages(
 
 
 def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> FolderChanges:
-    filing = FolderChanges()
+    folder_changes = FolderChanges()
     for file, state in pages:
         tree = state.circle or OWN_TREE
         for mark_folder, is_marked in ((PINS_FOLDER, file.pinned), (TEMPLATES_FOLDER, file.template)):
             mark = f"{mark_folder}/{cid_text(state.item)}"
             if is_marked and state.circle and folder_setting_of(db, tree, mark).title_time < 0:
-                filing.set_folder(tree, mark, title="pinned")
+                folder_changes.set_folder(tree, mark, title="pinned")
         # The wiki may lie below a folder now. A page may have moved, or the user has shared no folder names.
         old_folder = (file.folder or TOP).rstrip("/")
         new_folder = (state.path or TOP).rstrip("/")
         if file.attached or not new_folder.endswith(old_folder):
             continue
         if file.rank and not state.position.rank and state.path:
-            filing.items[state.item] = Placement(path=state.path, rank=file.rank)
+            folder_changes.items[state.item] = Placement(path=state.path, rank=file.rank)
         for path in index.folders.keys() & trail(old_folder or TOP)[1:]:
             folder, setting = (
                 index.folders[path],
                 folder_setting_of(db, tree, new_path := new_folder.removesuffix(old_folder) + path),
             )
             if folder.title and setting.title_time < 0:
-                filing.set_folder(tree, new_path, title=folder.title)
+                folder_changes.set_folder(tree, new_path, title=folder.title)
             if folder.rank and setting.rank_time < 0:
-                filing.set_folder(tree, new_path, rank=folder.rank)
-    return filing
+                folder_changes.set_folder(tree, new_path, rank=folder.rank)
+    return folder_changes
 
 
 async def _write_comments(

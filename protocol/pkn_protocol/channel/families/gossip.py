@@ -10,7 +10,7 @@ from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 
-_HEAD_BYTES = 2 + HASH_BYTES
+_PART_HEADER_BYTES = 2 + HASH_BYTES
 _MAX_IDS_PER_PART = 255
 _MAX_PARTS = m.MAX_ANNOUNCED_AUTHORS + m.MAX_ANNOUNCED_IDS // _MAX_IDS_PER_PART
 """The most parts in an encoded `Announce`. A part has up to 255 short ids of one author.
@@ -28,16 +28,16 @@ def _read_short_ids(data: bytes) -> tuple[ShortId, ...]:
 def _read_announced(data: bytes) -> Iterator[m.Announced]:
     offset = 0
     while offset < len(data):
-        head = data[offset : offset + _HEAD_BYTES]
-        end = offset + _HEAD_BYTES + head[0] * SHORT_BYTES
-        if len(head) < _HEAD_BYTES or end > len(data) or not head[0]:
+        header = data[offset : offset + _PART_HEADER_BYTES]
+        end = offset + _PART_HEADER_BYTES + header[0] * SHORT_BYTES
+        if len(header) < _PART_HEADER_BYTES or end > len(data) or not header[0]:
             raise BadField("d: a part is cut off, or empty")
-        yield m.Announced(head[2:], _read_short_ids(data[offset + _HEAD_BYTES : end]), head[1])
+        yield m.Announced(header[2:], _read_short_ids(data[offset + _PART_HEADER_BYTES : end]), header[1])
         offset = end
 
 
 def _read_announce(fields: Fields) -> m.Announce:
-    max_bytes = _MAX_PARTS * _HEAD_BYTES + m.MAX_ANNOUNCED_IDS * SHORT_BYTES
+    max_bytes = _MAX_PARTS * _PART_HEADER_BYTES + m.MAX_ANNOUNCED_IDS * SHORT_BYTES
     lists: list[m.Announced] = []
     for number, part in enumerate(_read_announced(fields.bytes("d", 0, max_bytes)), 1):
         if number > _MAX_PARTS:
@@ -67,9 +67,11 @@ def _read_tree(data: bytes, minimum: m.Tree) -> m.Tree:
 
 
 def _read_graft(fields: Fields) -> m.Graft:
-    head_bytes = 1 + HASH_BYTES
-    data = fields.bytes("d", head_bytes, head_bytes + m.MAX_FETCHED_RECORDS * SHORT_BYTES)
-    return m.Graft(data[1:head_bytes], _read_short_ids(data[head_bytes:]), _read_tree(data, m.Tree.NOBODY))
+    header_bytes = 1 + HASH_BYTES
+    data = fields.bytes("d", header_bytes, header_bytes + m.MAX_FETCHED_RECORDS * SHORT_BYTES)
+    return m.Graft(
+        data[1:header_bytes], _read_short_ids(data[header_bytes:]), _read_tree(data, m.Tree.NOBODY)
+    )
 
 
 def _read_prune(fields: Fields) -> m.Prune:

@@ -22,7 +22,7 @@ async def choose_default_readers(request: web.Request, requested: str = "") -> s
         name: name not in team.read_only for team in teams for name in (team.name, *team.sections)
     }
     default = await face.social.settings.setting("default_audience")
-    is_chosen = default.source is not SettingSource.DEFAULT
+    has_chosen_default = default.source is not SettingSource.DEFAULT
     teams_of_two = face.teams_of_two()
     can_write_to |= dict.fromkeys(teams_of_two, True)
     open_folders = request.app[OPEN_FOLDERS].get(request[COOKIE])
@@ -30,11 +30,11 @@ async def choose_default_readers(request: web.Request, requested: str = "") -> s
     # An address may come from anywhere, so it cannot make a text public.
     if requested == PRIVATE or requested in can_write_to or face.is_contact(requested):
         audience = requested
-    elif not teams or (is_chosen and default.value not in can_write_to):
+    elif not teams or (has_chosen_default and default.value not in can_write_to):
         audience = default.value
     elif last_root is not None and last_root.circle in can_write_to and not requested:
         audience = PRIVATE if last_root.circle in teams_of_two else last_root.circle
-    elif is_chosen or requested or (await face.known_people()).trusted_names:
+    elif has_chosen_default or requested or (await face.known_people()).trusted_names:
         audience = default.value
     else:
         # An invitation link makes nobody trust anybody, so the usual readers would be nobody.

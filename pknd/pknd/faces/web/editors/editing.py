@@ -316,5 +316,5 @@ def _title_after_choice(item: ItemDetail, text: str) -> str:
     The title changes only if the user has resolved a merge conflict in the title heading.
     """
     before = item.text or ""
-    was_disputed = f"# {item.title}" in before.splitlines() and not title_heading(before)
-    return (was_disputed and title_heading(without_comments(text))) or item.title
+    title_had_conflict = f"# {item.title}" in before.splitlines() and not title_heading(before)
+    return (title_had_conflict and title_heading(without_comments(text))) or item.title

@@ -122,10 +122,10 @@ class Uploads:
         await self._tasks.stop(timeout_s=SHUTDOWN_SECONDS)
 
     async def _run_import(self, upload: Upload, request: web.Request) -> None:
-        work = self._face.transfer.work
+        transfer_service = self._face.transfer.work
         import_request = upload.request
         try:
-            async with aclosing(work.import_paths(import_request)) as steps:
+            async with aclosing(transfer_service.import_paths(import_request)) as steps:
                 async for step in steps:
                     if isinstance(step, Progress):
                         upload.progress = step
@@ -138,7 +138,9 @@ class Uploads:
         finally:
             if not import_request.dry_run:
                 await _run_uncancelled(
-                    work.uploads.remove(upload.folder, [Path(path) for path in import_request.paths])
+                    transfer_service.uploads.remove(
+                        upload.folder, [Path(path) for path in import_request.paths]
+                    )
                 )
 
     async def _title_folder_by_name(self, circle: str | None, path: str) -> None:

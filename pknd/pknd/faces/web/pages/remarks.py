@@ -81,9 +81,7 @@ async def _post_comment(request: web.Request) -> web.StreamResponse:
         if error.code != ErrorCode.CONFLICT:
             raise
         # A section may wait for a removal. The text must outlast that.
-        kept_fields = {
-            comment_id: form_field(fields, comment_id) for comment_id in ("edit", "reply_to", "onward")
-        }
+        kept_fields = {name: form_field(fields, name) for name in ("edit", "reply_to", "onward")}
         reason, text = error.line(), form_field(fields, "text")
         # The quote may have been erased, so neither the form nor the reason repeats it.
         if isinstance(error, QuoteMissingError):

@@ -39,7 +39,7 @@ _CHANGED_WARNING = "it changed while you were reading, so nothing is signed yet;
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/items/{item}/signed", _show_record),
+        web.get("/items/{item}/signed", _show_signature_report),
         web.get("/items/{item}/signed/table", _export_table),
         web.get("/items/{item}/signed/proof", _export_proof),
         web.get("/items/{item}/since", _show_changes_since),
@@ -66,7 +66,7 @@ def _today(request: web.Request) -> date:
     return datetime.fromtimestamp(request.app[FACE].now() / 1000).date()
 
 
-async def _show_record(request: web.Request) -> web.StreamResponse:
+async def _show_signature_report(request: web.Request) -> web.StreamResponse:
     """Show who has signed an item, and who still has to."""
     record = await request.app[FACE].library.sign_offs.report(
         request.match_info["item"], _read_request_choice(request)
@@ -184,7 +184,7 @@ async def _ask_to_read(request: web.Request) -> web.StreamResponse:
         written = await face.library.sign_offs.ask_to_read(request.match_info["item"], ask_request)
     except DomainError as error:
         return await _show_ask_form(request, status=422, refusal=error, typed=ask_request)
-    return _redirect_to_record(request, written)
+    return _redirect_to_signature_report(request, written)
 
 
 async def _sign_or_approve(request: web.Request, *, is_approval: bool = False) -> web.StreamResponse:
@@ -220,17 +220,17 @@ async def _remind_readers(request: web.Request) -> web.StreamResponse:
     people = tuple(map(str, fields.getall("person", ())))
     remind_request = RemindRequest(form_field(fields, "request") or None, people, share="share" in fields)
     written = await face.library.sign_offs.remind(request.match_info["item"], remind_request)
-    return _redirect_to_record(request, written, remind_request.request)
+    return _redirect_to_signature_report(request, written, remind_request.request)
 
 
 async def _end_request(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     choice = RequestChoice(form_field(await face.read_form(request), "request") or None)
     written = await face.library.sign_offs.end_request(request.match_info["item"], choice)
-    return _redirect_to_record(request, written, choice.request)
+    return _redirect_to_signature_report(request, written, choice.request)
 
 
-def _redirect_to_record(
+def _redirect_to_signature_report(
     request: web.Request, written: SignOffWritten, request_id: str | None = None
 ) -> web.Response:
     query = f"?request={quote(request_id, safe='')}" if request_id else ""

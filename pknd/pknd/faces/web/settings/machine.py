@@ -40,10 +40,10 @@ def routes() -> list[web.RouteDef]:
         web.post("/machine/login", _set_start_at_login),
         web.post("/machine/nightly", _set_backup_folder),
         web.post("/machine/skip-release", _skip_release),
-        web.post("/machine/defaults", _dismiss_defaults),
+        web.post("/machine/defaults", _dismiss_defaults_notice),
         web.post("/machine/leads", _answer_leads_notice),
-        web.get("/meaning", _show_meaning),
-        web.post("/meaning", _change_meaning),
+        web.get("/meaning", _show_semantic_search),
+        web.post("/meaning", _set_semantic_search),
         web.get("/recognition", _show_recognition),
         web.post("/recognition", _change_recognition),
     ]
@@ -167,7 +167,7 @@ async def _skip_release(request: web.Request) -> web.StreamResponse:
     return redirect_to("/" if form_field(fields, "back") in ("/", "/circle") else "/machine")
 
 
-async def _dismiss_defaults(request: web.Request) -> web.StreamResponse:
+async def _dismiss_defaults_notice(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     await face.services.status.dismiss_defaults()
@@ -188,7 +188,7 @@ async def _answer_leads_notice(request: web.Request) -> web.StreamResponse:
     return redirect_to("/")
 
 
-async def _show_meaning(request: web.Request) -> web.StreamResponse:
+async def _show_semantic_search(request: web.Request) -> web.StreamResponse:
     """Show the page that switches semantic search ("search by meaning") on or off, with its progress."""
     face = request.app[FACE]
     status = await face.services.status.status()
@@ -199,7 +199,7 @@ async def _show_meaning(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _change_meaning(request: web.Request) -> web.StreamResponse:
+async def _set_semantic_search(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     await face.social.settings.set("meaning", form_field(fields, "model"))

@@ -174,16 +174,16 @@ def _scores_by_words(
     docs = np.array([*relevances], np.uint32)
     # A repeated word counts once.
     docs_by_term = dict(zip((term.stems for term in terms), parsed.docs_by_term, strict=True))
-    shared_words = np.sum([are_among(docs, with_term) for with_term in docs_by_term.values()], axis=0)
+    shared_words = np.sum([are_among(docs, term_docs) for term_docs in docs_by_term.values()], axis=0)
     docs = docs[shared_words >= min(MIN_SHARED_WORDS, len(docs_by_term))]
     scores = {}
     for doc, names in index.name_roles(parsed.query.stems, docs.tolist()).items():
-        in_title = sum(
+        title_weight = sum(
             weight
             for term, weight in zip(terms, weights, strict=True)
             if best_name(term.stems, names) not in (None, Name.TAG)
         )
-        scores[doc] = score_by_words(relevances[doc], in_title / sum(weights))
+        scores[doc] = score_by_words(relevances[doc], title_weight / sum(weights))
     return {doc: score for doc, score in scores.items() if score >= WORD_THRESHOLD.score}
 
 

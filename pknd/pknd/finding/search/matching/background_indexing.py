@@ -111,7 +111,7 @@ class TextIndexer:
         self._on_false_sketch = on_false_sketch
         self._env = env
         self._media = media
-        self._slow_docs: set[int] = set()
+        self._docs_to_extract: set[int] = set()
 
     async def run(self) -> None:
         """Index waiting texts and comments for as long as the daemon runs."""
@@ -147,7 +147,7 @@ class TextIndexer:
 
     def _load_pending(self) -> list[PendingDocument]:
         store = self._env.store
-        return store.read_blocking(lambda db: load_pending_documents(db, store.files, self._slow_docs))
+        return store.read_blocking(lambda db: load_pending_documents(db, store.files, self._docs_to_extract))
 
     def _compute_changes(self, documents: Sequence[PendingDocument]) -> list[IndexChange]:
         return compute_changes([self._extract_text(document) for document in documents])

@@ -114,22 +114,22 @@ def merge_comment_matches(
     by_item = _group_by_item(db, scores, item_filter.now, view, rank_weights)
     by_id = {hit.stored.record.id: hit for hit in hits}
     colleagues = view.colleagues
-    reasons = CollisionCheck(query)
+    collision_check = CollisionCheck(query)
     ratings = Ratings(db, view.distances, view.weights, item_filter.now, colleagues)
     for item, best in islice(_best_comment_per_item(by_item, hits), _MAX_ITEMS):
-        head = _visible_head(db, item, item_filter)
-        if head is None or (comment := _load_if_matching(db, best, query)) is None:
+        version = _newest_visible_version(db, item, item_filter)
+        if version is None or (comment := _load_if_matching(db, best, query)) is None:
             continue
         body = cast(Comment, comment.record.body)
-        lang = analysed_as(body_of(head.record))
-        if not reasons.text_has_word(mark_note(text_without_quote(body), body.mark), lang):
+        lang = analysed_as(body_of(version.record))
+        if not collision_check.text_has_word(mark_note(text_without_quote(body), body.mark), lang):
             continue
-        existing_hit = by_id.get(head.record.id)
+        existing_hit = by_id.get(version.record.id)
         if existing_hit is not None:
             if existing_hit.rank.text < best.score:
-                by_id[head.record.id] = replace(existing_hit, rank=existing_hit.rank.with_text(best.score))
-        elif not _is_excluded(db, index, head, query, text_of):
-            hit = LocalHit(head, best.score, True, Rank(best.score, 1.0, 1.0, 1.0))
+                by_id[version.record.id] = replace(existing_hit, rank=existing_hit.rank.with_text(best.score))
+        elif not _is_excluded(db, index, version, query, text_of):
+            hit = LocalHit(version, best.score, True, Rank(best.score, 1.0, 1.0, 1.0))
             rank = rank_hit(
                 db,
                 hit,
@@ -141,8 +141,8 @@ def merge_comment_matches(
                 rank_weights,
                 text_withheld=False,
             )
-            by_id[head.record.id] = replace(
-                hit, rank=OutsiderRanker(db, view, rank_weights).adjust_rank(rank, head)
+            by_id[version.record.id] = replace(
+                hit, rank=OutsiderRanker(db, view, rank_weights).adjust_rank(rank, version)
             )
     return list(by_id.values()), by_item
 
@@ -210,7 +210,9 @@ def _read_comment_rows(
     return (row for row in rows if row[0] in scores)
 
 
-def _visible_head(db: sqlite3.Connection, item: Cid, item_filter: ItemFilter) -> StoredRecord | None:
+def _newest_visible_version(
+    db: sqlite3.Connection, item: Cid, item_filter: ItemFilter
+) -> StoredRecord | None:
     """Return the newest version of an item that may be shown and passes the filter `item_filter`."""
     clause, values = filter_clauses(item_filter)
     row = db.execute(

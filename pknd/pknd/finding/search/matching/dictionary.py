@@ -11,7 +11,7 @@ from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.snowball import stemmer
 
 LANGUAGES = frozenset({"de", "en", "es", "eu", "fr", "it", "lv", "nl", "pt", "ru"})
-_LANGUAGES_WITHOUT_FORMS = frozenset({"es", "ru"})
+_LANGUAGES_WITHOUT_INFLECTIONS = frozenset({"es", "ru"})
 """Languages whose dictionaries lack most inflected forms."""
 
 
@@ -45,4 +45,4 @@ def _lookup_key(word: str, lang: str) -> str:
 
     It is the whole word, or only the word's stem if the dictionary lacks inflected forms.
     """
-    return f'"{stemmer(STEMMERS[lang])(word)}' if lang in _LANGUAGES_WITHOUT_FORMS else f'"{word}"'
+    return f'"{stemmer(STEMMERS[lang])(word)}' if lang in _LANGUAGES_WITHOUT_INFLECTIONS else f'"{word}"'

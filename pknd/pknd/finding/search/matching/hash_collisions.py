@@ -128,8 +128,10 @@ class CollisionCheck:
                 for stem_lang in {lang, "en"}
                 for stem in unhashed_stems(word, stem_lang)
             )
-            pairs = (
+            char_pairs = (
                 word[at : at + 2] for word in filter(UNSPACED.match, words) for at in range(len(word) - 1)
             )
-            self._roots[lang] = words.union(pairs, (stem for stem in stems if len(stem) >= _MIN_ROOT_CHARS))
+            self._roots[lang] = words.union(
+                char_pairs, (stem for stem in stems if len(stem) >= _MIN_ROOT_CHARS)
+            )
         return self._roots[lang]

@@ -46,7 +46,7 @@ _ROW_BATCH_SIZE = 64
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 """Empty default for the `withheld` arguments, which list the items whose authors did not supply the text."""
 _ROUNDING_MARGIN = 1e-9
-_SPARE_PASSERS_BY = 20
+_EXTRA_STRANGER_HITS = 20
 """Number of matches by unknown strangers ("passers-by") that are ranked in addition to the query's limit.
 
 Once there are that many, further matches are ranked only if the user knows their authors.
@@ -162,7 +162,7 @@ def search_index(
     scored: Iterable[tuple[int, float]] | None = None,
     outsiders: OutsiderRanker | None = None,
 ) -> list[LocalHit]:
-    """Search the index, and return the `limit` best ranked hits that pass the filter `wanted`.
+    """Search the index, and return the `limit` best ranked hits that pass the `filters`.
 
     The result is exact, not an approximation. A hit's rank combines its text score, trust, ratings, and its
     age at `wanted.now`. `rank_weights` says how much each of these counts.
@@ -185,7 +185,7 @@ def search_index(
         else Ratings(db, {}, {}, filters.now)
     )
 
-    passers_by: list[LocalHit] = []
+    stranger_hits: list[LocalHit] = []
 
     def rank_factor(row: RecordRow) -> float:
         _, block, received, *_, scope = row
@@ -226,11 +226,11 @@ def search_index(
         hit_rank = outsiders.adjust_rank(hit_rank, hit.stored) if outsiders else hit_rank
         top_hits.add(ranked_hit := LocalHit(hit.stored, hit.text_score, hit.confirmed, hit_rank))
         if outsiders and hit_rank.is_passer_by:
-            passers_by.append(ranked_hit)
-            if len(passers_by) == limit + _SPARE_PASSERS_BY:
+            stranger_hits.append(ranked_hit)
+            if len(stranger_hits) == limit + _EXTRA_STRANGER_HITS:
                 top_hits.narrowed_filter = replace(filters, strangers=outsiders.strangers())
     hits = top_hits.sorted_hits()
-    exact_hit = next((hit for hit in passers_by if has_all_words(hit.stored.record, query)), None)
+    exact_hit = next((hit for hit in stranger_hits if has_all_words(hit.stored.record, query)), None)
     return hits if exact_hit is None or exact_hit in hits else [*hits, exact_hit]
 
 
@@ -388,12 +388,12 @@ def _filter_matches(
             confirmed = True
             if needs_text:
                 texts_read += 1
-                verdict = check_phrases(
+                has_phrases = check_phrases(
                     db, stored, query, text_of if texts_read <= _MAX_TEXTS_READ else no_text
                 )
-                if verdict is False:
+                if has_phrases is False:
                     continue
-                confirmed = verdict is True
+                confirmed = has_phrases is True
             yield LocalHit(stored, score, confirmed, Rank(score, 1.0, 1.0, 1.0))
         if not top_hits.is_score_enough(lowest_score):
             return

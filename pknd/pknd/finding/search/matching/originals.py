@@ -13,7 +13,7 @@ from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.records.links import linked_ids
 
-_MADE_FROM = re.compile(r"(?m)^[*_]Made from \[(.{1,600}?)\]\(")
+_ORIGINAL_FILE_LINE = re.compile(r"(?m)^[*_]Made from \[(.{1,600}?)\]\(")
 
 
 def drop_original_files(
@@ -33,7 +33,7 @@ def drop_original_files(
     originals: set[Cid] = set()
     for hit in hits if file_names else ():
         linked = file_names.keys() & linked_ids(db, hit.stored.record)
-        if linked and (line := _MADE_FROM.search(text_of(db, hit.stored) or "")):
+        if linked and (line := _ORIGINAL_FILE_LINE.search(text_of(db, hit.stored) or "")):
             originals.update(
                 file_id for file_id in linked if file_names[file_id] == line[1].replace("\\", "")
             )

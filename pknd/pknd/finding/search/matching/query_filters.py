@@ -47,8 +47,10 @@ def parse_request(
     except BadQuery as error:
         if isinstance(error, EmptyQuery) and (filter_values := _filters_as_typed(request, typed)):
             message = "there are filters but no words to search for"
-            listing = Step.FILTER_ITEMS
-            raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(listing, filter_values)) from error
+            list_items_step = Step.FILTER_ITEMS
+            raise DomainError(
+                ErrorCode.BAD_QUERY, message, NextStep(list_items_step, filter_values)
+            ) from error
         raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
 
 

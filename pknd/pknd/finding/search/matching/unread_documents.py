@@ -262,17 +262,17 @@ def _compute_change(
         # Only the index knows the words of a removed text. A stored text may still lack its vector.
         return IndexChange(document, text, is_rewrite=document.is_fully_indexed and not document.is_on_disk)
     record = without_sketch(document.record) if document.doubted else document.record
-    before = terms_of(record, sketch=sketch)
-    after = terms_of(record, text)
-    if after.length != before.length or has_page(document.record):
+    old_terms = terms_of(record, sketch=sketch)
+    new_terms = terms_of(record, text)
+    if new_terms.length != old_terms.length or has_page(document.record):
         # Each posting says how long its document is. Only the index knows if a web page's words count.
         return IndexChange(document, text, is_rewrite=True)
-    added = {stem: kind for stem, kind in after.classes.items() if before.classes.get(stem) != kind}
-    dropped = [stem for stem, kind in before.classes.items() if after.classes.get(stem) != kind]
+    added = {stem: kind for stem, kind in new_terms.classes.items() if old_terms.classes.get(stem) != kind}
+    dropped = [stem for stem, kind in old_terms.classes.items() if new_terms.classes.get(stem) != kind]
     return IndexChange(
         document,
         text,
-        added=IndexedTerms(document.doc, added, after.length, document.public),
+        added=IndexedTerms(document.doc, added, new_terms.length, document.public),
         dropped=dropped,
     )
 

@@ -26,13 +26,13 @@ LOAD_TIMEOUT_SECONDS = 10.0
 """Time that a query waits for the model to load: enough for a large model on a slow disk."""
 _ANSWER_TIMEOUT_SECONDS = 3.0
 """Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
-_FAR_BATCH_SIZE = 8
-_MAX_FAR_VECTORS = 2000
+_REMOTE_BATCH_SIZE = 8
+_MAX_REMOTE_VECTORS = 2000
 """Maximum number of cached vectors of remote search results.
 
 They take 3 MB with the models that pkn offers.
 """
-_DECOY_COUNT = 32
+_NONSENSE_TEXT_COUNT = 32
 _UNRELATED_TEXTS = (
     "The soup needs more salt and a little pepper.",
     "Parliament passed the budget after a long debate.",
@@ -55,19 +55,24 @@ class Model:
         self._thread = ThreadPoolExecutor(1, "pkn-embed")
         self._backlog: Future[None] | None = None
         """Future that completes once the worker process has caught up after a query timed out."""
-        self._far_vector_cache = Memo(_MAX_FAR_VECTORS)
+        self._remote_vector_cache = Memo(_MAX_REMOTE_VECTORS)
         self.index: VectorIndex
         self._calibration: Calibration
 
     async def calibrate(self) -> None:
         """Embed nonsense and unrelated texts, to find the similarity that a real match must exceed."""
         results = await self.embed(
-            [["", text] for text in (*map(_make_nonsense_text, range(_DECOY_COUNT)), *_UNRELATED_TEXTS)]
+            [
+                ["", text]
+                for text in (*map(_make_nonsense_text, range(_NONSENSE_TEXT_COUNT)), *_UNRELATED_TEXTS)
+            ]
         )
-        decoys, unrelated = np.split(np.array([embedded.vector for embedded in results]), [_DECOY_COUNT])
-        self.index = VectorIndex(self._fingerprint, decoys.shape[1])
+        nonsense, unrelated = np.split(
+            np.array([embedded.vector for embedded in results]), [_NONSENSE_TEXT_COUNT]
+        )
+        self.index = VectorIndex(self._fingerprint, nonsense.shape[1])
         self._calibration = Calibration(
-            normalise(decoys.mean(axis=0)),
+            normalise(nonsense.mean(axis=0)),
             least_cosine(float((unrelated[1:] * unrelated[:-1]).sum(axis=1).mean())),
             self._embedder.vocabulary_size > _MULTILINGUAL_VOCABULARY,
         )
@@ -85,16 +90,16 @@ class Model:
 
     def has_far_vectors(self, records: Sequence[Record]) -> bool:
         """Tell whether the vectors of all `records` are cached, so that the model has no work to do."""
-        return all(self._far_vector_cache.slot(record.id).value is not None for record in records)
+        return all(self._remote_vector_cache.slot(record.id).value is not None for record in records)
 
     async def embed_far_results(self, records: Sequence[Record]) -> dict[Cid, Floats]:
         """Embed the titles and excerpts of remote search results, without adding them to the index.
 
         Raises TimeoutError in the same cases as `embed_query`.
         """
-        slots = {record.id: self._far_vector_cache.slot(record.id) for record in records}
+        slots = {record.id: self._remote_vector_cache.slot(record.id) for record in records}
         vectors = {cid: slot.value for cid, slot in slots.items() if slot.value is not None}
-        while batch := [record for record in records if record.id not in vectors][:_FAR_BATCH_SIZE]:
+        while batch := [record for record in records if record.id not in vectors][:_REMOTE_BATCH_SIZE]:
             results = await self._embed_with_timeout(
                 [[item.title, item.excerpt] for item in map(body_of, batch)]
             )

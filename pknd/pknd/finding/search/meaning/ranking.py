@@ -70,12 +70,12 @@ class QueryEmbedding:
         self.index = index
         self.is_long = text is None or is_question(text)
         """Whether the query is a question or a whole item, rather than a few keywords."""
-        self._may_be_foreign = calibration.multilingual and text is not None and self.is_long
+        self._may_be_other_language = calibration.multilingual and text is not None and self.is_long
         self._min_cosine = max(calibration.min_cosine, float(vector @ calibration.nonsense_vector))
         self._blend: Blend | None = None
         self._known_word_share = 1.0
         self._cosines: dict[int, float] = {}
-        self._far_cosines: dict[Cid, float] = {}
+        self._remote_cosines: dict[Cid, float] = {}
         self._keyword_scores: dict[tuple[Cid, float], float] = {}
         """The original keyword score of each hit, by (record id, blended score).
 
@@ -114,7 +114,7 @@ class QueryEmbedding:
         )
         hits = [*hits, *(hit for hit in added if hit.confirmed and hit.stored.record.author not in doubted)]
         self._cache_cosines(db, keyword_docs)
-        if self._may_be_foreign:
+        if self._may_be_other_language:
             self._known_word_share = max(1, sum(map(bool, statistics.frequencies))) / len(query.terms)
         coverage = (1 + len(keyword_docs & self._cosines.keys())) / (1 + len(keyword_docs))
         return self._blend_all(db, hits, coverage, float(self._vector @ self.index.mean()))
@@ -133,7 +133,7 @@ class QueryEmbedding:
         cosines = {
             cid: float(vector @ self._vector) for cid, vector in far_vectors.items() if vector is not None
         }
-        self._far_cosines = dict.fromkeys(far_vectors, _MIN_COSINE) | cosines
+        self._remote_cosines = dict.fromkeys(far_vectors, _MIN_COSINE) | cosines
         keyword_hits = [
             hit.with_score(self._keyword_scores.get((hit.stored.record.id, hit.rank.text), hit.rank.text))
             for hit in hits
@@ -256,7 +256,7 @@ class QueryEmbedding:
             hits[position] = replace(hit, rank=hit.rank.with_text(text_score))
 
     def _cosine(self, stored: StoredRecord) -> float | None:
-        return self._cosines.get(stored.rowid, self._far_cosines.get(stored.record.id))
+        return self._cosines.get(stored.rowid, self._remote_cosines.get(stored.record.id))
 
     def _blend_rank(self, db: sqlite3.Connection, stored: StoredRecord, rank: Rank) -> Rank:
         return rank.with_text(self.blend_score(db, stored, rank.text))

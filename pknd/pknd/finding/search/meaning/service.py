@@ -161,8 +161,8 @@ class MeaningSearch:
 
     def _model_for(self, lang: str) -> Model | None:
         model = None if self._session is None else self._session.model
-        is_measured = model is not None and model.is_english and primary(lang) == SUGGESTION_LANGUAGE
-        return model if is_measured else None
+        suits_language = model is not None and model.is_english and primary(lang) == SUGGESTION_LANGUAGE
+        return model if suits_language else None
 
     async def state(self) -> MeaningState:
         setting = self._config.config.meaning

@@ -111,7 +111,10 @@ def _select_for_batch(
         if _needs_full_text(indexed_text, windows.get(number), patterns):
             indexed[number] = indexed_text = indexed_text._replace(text=load_full_text(db, indexed_text.text))
         if span := _choose_span(indexed_text, windows.get(number), patterns):
-            spans[number], parts[number] = span, _cut_part(indexed_text, *span, matches[number][0].tolist())
+            spans[number], parts[number] = (
+                span,
+                _extract_passages(indexed_text, *span, matches[number][0].tolist()),
+            )
     for number, (stored, text) in enumerate(zip(items, texts, strict=True)):
         if number not in indexed and isinstance(item := stored.record.body, Item):
             parts[number] = TextPart(
@@ -218,7 +221,9 @@ def _choose_span(
     return first, after
 
 
-def _cut_part(indexed_text: _IndexedText, first: int, after: int, positions: Sequence[int]) -> TextPart:
+def _extract_passages(
+    indexed_text: _IndexedText, first: int, after: int, positions: Sequence[int]
+) -> TextPart:
     """Return the text of the passages from number `first` to just before number `after`.
 
     The result also lists the tokens in that text that match the query. `positions` says where the query's

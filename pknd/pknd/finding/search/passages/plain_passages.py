@@ -15,7 +15,7 @@ from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 
-_MAX_CHARS_BEFORE_MARK = 120
+_MAX_CHARS_BEFORE_HIGHLIGHT = 120
 """Maximum number of characters in a snippet before its first highlighted word.
 
 More would push that word out of the two lines that the browser shows.
@@ -24,7 +24,7 @@ _EXTRA_CHARS = 480
 """Extra characters read after a passage, since removing markup makes room for more words."""
 
 _NEXT_HEADING = re.compile(r"[.!?]\s*\n(?=#{1,6} )")
-_CUT_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
+_INCOMPLETE_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
 _TAG = re.compile(r"<[^<>]*>")
 
 
@@ -87,13 +87,18 @@ def _highlight_passage(
         )
     start, end = (passage.start + edge for edge in (*passage.marks, (0, 0))[0])
     chars_before_mark = start - passage.start
-    cut = (
-        passage.text.find(" ", chars_before_mark - _MAX_CHARS_BEFORE_MARK // 2, chars_before_mark) + 1
-        if chars_before_mark > _MAX_CHARS_BEFORE_MARK
+    dropped_chars = (
+        passage.text.find(" ", chars_before_mark - _MAX_CHARS_BEFORE_HIGHLIGHT // 2, chars_before_mark) + 1
+        if chars_before_mark > _MAX_CHARS_BEFORE_HIGHLIGHT
         else 0
     )
-    marks = tuple((begin - cut, stop - cut) for begin, stop in passage.marks)
-    return Passage(passage.text[cut:], passage.start + cut, marks, target=words_around(plain, start, end))
+    marks = tuple((begin - dropped_chars, stop - dropped_chars) for begin, stop in passage.marks)
+    return Passage(
+        passage.text[dropped_chars:],
+        passage.start + dropped_chars,
+        marks,
+        target=words_around(plain, start, end),
+    )
 
 
 def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:
@@ -130,7 +135,7 @@ def markup_stripper(item: Item) -> Callable[[str], str]:
 
 
 def _strip_html(text: str) -> str:
-    return unescape(_TAG.sub(" ", _CUT_TAG.sub(" ", text)))
+    return unescape(_TAG.sub(" ", _INCOMPLETE_TAG.sub(" ", text)))
 
 
 _MARKUP_STRIPPERS: dict[str, Callable[[str], str]] = {

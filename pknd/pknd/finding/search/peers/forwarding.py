@@ -54,7 +54,7 @@ class Forwarder:
     async def forward(self, recipients: Sequence[Connection], ask: m.Ask) -> m.Answers:
         """Forward a query to as many `recipients` as its budget allows, and return their best hits."""
         total_budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
-        recipients, is_cut = recipients[: total_budget.nodes], len(recipients) > total_budget.nodes
+        recipients, is_cut_by_budget = recipients[: total_budget.nodes], len(recipients) > total_budget.nodes
         budget = total_budget.divided(len(recipients))
         seen = sorted(
             {*ask.seen, *(seen_hash(recipient.peer.device, ask.query_id) for recipient in recipients)}
@@ -87,7 +87,10 @@ class Forwarder:
         ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
         self._recent_hits.update({hit.id: hit_sources[hit.id] for hit in ordered[: ask.limit]})
         return m.Answers(
-            tuple(ordered[: ask.limit]), len(recipients), partial=not fan_out.is_complete, cut=is_cut
+            tuple(ordered[: ask.limit]),
+            len(recipients),
+            partial=not fan_out.is_complete,
+            cut=is_cut_by_budget,
         )
 
     async def _wait_for_answers(self, fan_out: QueryFanOut, seconds: float) -> None:
@@ -145,10 +148,10 @@ def _score_hits(
     scored_hits = []
     for hit in peer_hits:
         if hit.record.audience is None and hit.record.id not in obsolete_ids:
-            claim = hit.detail
+            detail = hit.detail
             score = (
-                relevance_to_score(claim.relevance, weight)
-                if claim
+                relevance_to_score(detail.relevance, weight)
+                if detail
                 else text_score(hit.record, query, statistics)
             )
             scored_hits += [] if score is None else [(hit, score)]

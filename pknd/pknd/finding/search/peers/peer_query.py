@@ -28,7 +28,7 @@ from pknd.storage.store.records.lookup import ItemFilter, get_record
 from pknd.storage.store.records.removed_devices import is_void
 
 _SEEN_HASH_DOMAIN = b"pkn query seen 1"
-_MAX_MARKS = 32
+_MAX_HIGHLIGHTS = 32
 
 
 @value_class
@@ -171,7 +171,7 @@ def build_answer_hit(
 ) -> m.AnswerHit:
     if passage is None or len(passage.text.encode()) > m.PASSAGE_BYTES:
         passage = Passage("", 0, ())
-    marks = tuple(offset for mark in passage.marks[:_MAX_MARKS] for offset in mark)
+    marks = tuple(offset for mark in passage.marks[:_MAX_HIGHLIGHTS] for offset in mark)
     return m.AnswerHit(cid, int(score * 1000), passage.text, marks, confirmed, detail)
 
 

@@ -31,13 +31,13 @@ _MAX_CONTENT_CHARS = 64 * 1024 * 1024
 _MAX_FIELD_CHARS = 64 * 1024
 _ATTACHMENTS_FOLDER = "attachments"
 _NOTE_LINK = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
-_NEXT_FIELD = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
+_RESUMABLE_TAG = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
 _MAX_XML_ERRORS = 1000
 """Maximum number of XML errors to skip in one file.
 
 Evernote itself writes some notes that are not well-formed.
 """
-_FIELDS = frozenset(
+_TEXT_FIELD_TAGS = frozenset(
     {
         *("title", "created", "tag", "source-url", "mime", "file-name"),
         *("taskStatus", "dueDate", "taskGroupNoteLevelID"),
@@ -137,7 +137,7 @@ def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
     while chunk := file.read(_READ_BYTES):
         data = data[-len(b"<resource>") :] + chunk
         lines += chunk.count(b"\n")
-        if match := _NEXT_FIELD.search(data):
+        if match := _RESUMABLE_TAG.search(data):
             file.seek(match.start() - len(data), os.SEEK_CUR)
             return match[0], lines - data.count(b"\n", match.start())
     return None
@@ -161,7 +161,7 @@ class _NotebookReader:
         self._content = ""
         self._tags: list[str] = []
         self._tasks: list[_Task] = []
-        self._media: dict[str, tuple[str, str]] = {}
+        self._names_and_types_by_digest: dict[str, tuple[str, str]] = {}
         self._attachment: _Attachment | None = None
         self._attachment_paths: dict[str, str] = {}
         """Paths of the attachments written so far, by MD5 digest."""
@@ -205,7 +205,7 @@ class _NotebookReader:
             self._content = ""
             self._tags = []
             self._tasks = []
-            self._media = {}
+            self._names_and_types_by_digest = {}
         elif name == "task":
             self._tasks.append(_Task())
         elif name == "resource":
@@ -217,7 +217,7 @@ class _NotebookReader:
         name = self._open_tags[-1] if self._open_tags else ""
         if name == "data" and self._attachment is not None:
             self._decode_chunk(self._attachment, data)
-        elif name == "content" or name in _FIELDS:
+        elif name == "content" or name in _TEXT_FIELD_TAGS:
             self._char_count += len(data)
             if self._char_count <= (_MAX_CONTENT_CHARS if name == "content" else _MAX_FIELD_CHARS):
                 self._text_chunks.append(data)
@@ -289,7 +289,7 @@ class _NotebookReader:
             self._out.create_file(path, make_import_key(_ATTACHMENTS_FOLDER, digest)).close()
             attachment.path.replace(self._out.folder / path)
             self._attachment_paths[digest] = path
-        self._media[digest] = name, attachment.mime
+        self._names_and_types_by_digest[digest] = name, attachment.mime
         self.close()
 
     def _finish_note(self) -> None:
@@ -298,16 +298,18 @@ class _NotebookReader:
         path = self._out.reserve_path((self._notebook,), note.title, ".md")
         used_ids: set[str] = set()
 
-        def replace(element: Element) -> str | None:
+        def convert_element(element: Element) -> str | None:
             return self._convert_element(element, path, used_ids)
 
-        body = markdown_of_xhtml(self._content, replace) if self._content else ""
+        body = markdown_of_xhtml(self._content, convert_element) if self._content else ""
         expected = displayed_text(
             parsed_html(self._content[max(self._content.find("<en-note"), 0) :]), _is_non_text
         )
         self._out.omissions.add_lost_words(note.title, lost_words(expected, body))
         extra_links = [
-            self._attachment_link(digest, path) for digest in self._media if digest not in used_ids
+            self._attachment_link(digest, path)
+            for digest in self._names_and_types_by_digest
+            if digest not in used_ids
         ]
         tasks = [task.to_markdown() for task in self._tasks if task.title and task.group not in used_ids]
         note.body = "\n\n".join(part for part in (body, "\n".join(tasks), "\n\n".join(extra_links)) if part)
@@ -325,7 +327,11 @@ class _NotebookReader:
         if name == "en-media":
             digest = (element.get("hash") or "").lower()
             used_ids.add(digest)
-            return self._attachment_link(digest, path) if digest in self._media else "*(missing attachment)*"
+            return (
+                self._attachment_link(digest, path)
+                if digest in self._names_and_types_by_digest
+                else "*(missing attachment)*"
+            )
         if name == "en-todo":
             return "[x] " if element.get("checked") == "true" else "[ ] "
         if name == "en-crypt":
@@ -345,7 +351,7 @@ class _NotebookReader:
         return None  # plain HTML
 
     def _attachment_link(self, digest: str, note_path: str) -> str:
-        name, mime = self._media[digest]
+        name, mime = self._names_and_types_by_digest[digest]
         label = re.sub(r"[\[\]]", "", name)
         href = relative_href(self._attachment_paths[digest], note_path)
         return f"{'!' if mime.startswith('image/') else ''}[{label}]({href})"

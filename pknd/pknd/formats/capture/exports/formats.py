@@ -44,8 +44,8 @@ _TRUNCATED_ZIP = re.compile(
 """Regex that finds a file name typical of an export in the raw bytes of a truncated zip."""
 _OPML = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
 _NOTE_FILE = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)
-_TEXT_SIGNS = signs_of(TextPattern)
-_ARCHIVE_SIGNS = signs_of(ArchivePattern)
+_TEXT_PATTERNS = signs_of(TextPattern)
+_ARCHIVE_PATTERNS = signs_of(ArchivePattern)
 
 
 def _reject_damaged_zip(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
@@ -68,7 +68,7 @@ def detect_export_format(path: Path) -> ExportFormat | None:
     head = read_head(path)
     if head.startswith(ZIP_MAGIC):
         return _detect_zip_format(path)
-    for _, sign in _ARCHIVE_SIGNS:
+    for _, sign in _ARCHIVE_PATTERNS:
         if re.match(sign.start, head, re.DOTALL):
             return sign.format if sign.test(path) else None
     return detect_text_export(decode_head(head))[1]
@@ -80,7 +80,7 @@ def detect_text_export(text: str) -> tuple[SourceProgram | None, ExportFormat | 
     Return (program, format). The format is None if pkn cannot import it. Both are None if no program matches.
     """
     matches = (
-        (program, sign.format) for program, sign in _TEXT_SIGNS if re.match(sign.start, text, re.DOTALL)
+        (program, sign.format) for program, sign in _TEXT_PATTERNS if re.match(sign.start, text, re.DOTALL)
     )
     return next(matches, (None, None))
 
@@ -126,11 +126,11 @@ def _detect_by_layout(archive: ZipFile) -> ExportFormat | None:
         if export_paths.isdisjoint(accumulate(f"{part}/" for part in name.split("/", 8)))
     ]
     notes = [name for name in other_names if is_visible(name) and _NOTE_FILE.fullmatch(name)]
-    readable = next((export for export in exports if export.layout.format), None)
-    export_format = readable.layout.format if readable else None
-    if readable and export_format and export_format.is_wiki:
+    readable_export = next((export for export in exports if export.layout.format), None)
+    export_format = readable_export.layout.format if readable_export else None
+    if readable_export and export_format and export_format.is_wiki:
         # Confluence zips a space in one folder, and a note may have been put beside it.
-        has_added_note = readable.folder.count("/") == len(notes) == 1 and "/" not in notes[0]
+        has_added_note = readable_export.folder.count("/") == len(notes) == 1 and "/" not in notes[0]
         if (has_added_note and export_format is CONFLUENCE_HTML) or not notes:
             return export_format
     for _, sign in signs_of(ZipEntryPattern):

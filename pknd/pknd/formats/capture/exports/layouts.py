@@ -28,7 +28,7 @@ _SAMPLED_FILES = 3
 
 Checking all would be slow, since Google Photos writes a JSON file for every picture.
 """
-_SAMPLED_FILES_LATER = 50
+_SAMPLED_FILES_AFTER_MATCH = 50
 """Replacement for `_SAMPLED_FILES` once a folder has matched the first marker file of an export layout.
 
 It can be larger, because few folders get that far.
@@ -36,7 +36,7 @@ It can be larger, because few folders get that far.
 _MAX_WRAPPER_FOLDERS = 3
 _MAX_COUNTED_NAMES = 5000
 _USER_TEXT_SUFFIXES = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
-_VAULT_MARKERS = (".obsidian", MANIFEST_NAME)
+_OWN_NOTES_MARKERS = (".obsidian", MANIFEST_NAME)
 """Names of files and subfolders that show that a folder holds the user's own notes.
 
 Such a folder is not treated as an export, even if its pages once came from one.
@@ -77,7 +77,7 @@ class FileTree:
             return []
         exports = []
         visible = set(filter(is_visible, names))
-        is_vault = any(name in names for name in _VAULT_MARKERS)
+        is_vault = any(name in names for name in _OWN_NOTES_MARKERS)
         for program, layout in _LAYOUTS:
             if layout.page_pattern and is_vault:
                 continue
@@ -157,7 +157,7 @@ class FileTree:
         for pattern, content in layout.markers:
             paths = self._glob(folder, self.list_names(folder) if marker_paths else names, pattern)
             if paths and content:
-                limit = _SAMPLED_FILES_LATER if marker_paths else _SAMPLED_FILES
+                limit = _SAMPLED_FILES_AFTER_MATCH if marker_paths else _SAMPLED_FILES
                 sample = {*paths[:limit], *paths[-limit:]}
                 paths = [path for path in sample if self._may_contain(folder + path, content, errors)]
                 if layout.needs_majority and 2 * len(paths) <= len(sample):
@@ -291,7 +291,7 @@ class ExportFolders:
         return outer if is_part else inner
 
     def _exports_by_name(self, folder: Path) -> dict[str, DetectedExport]:
-        owners: dict[str, DetectedExport] = {}
+        export_by_name: dict[str, DetectedExport] = {}
         try:
             exports = disk_tree(top := f"{folder}/").find_exports_in(top)
         except PermissionError:
@@ -303,5 +303,5 @@ class ExportFolders:
             # An export unpacked in Downloads does not claim a subfolder that the user imports by name.
             paths = (folder, *folder.parents, *(folder / name for name in export.members))
             extra_names = () if self._import_paths.isdisjoint(paths) else export.extra_names
-            owners |= dict.fromkeys((*export.members, *extra_names), export)
-        return owners
+            export_by_name |= dict.fromkeys((*export.members, *extra_names), export)
+        return export_by_name

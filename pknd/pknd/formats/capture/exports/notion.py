@@ -57,7 +57,7 @@ _LONG_TABLES = OmissionKind(
     "long database", "long databases", "shown with the first rows; the CSV file has all"
 )
 _PAGE_SUFFIXES = (".md", ".html")
-_PART_ZIP = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$")
+_NESTED_PART_ZIP = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$")
 
 
 def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
@@ -65,7 +65,7 @@ def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, No
     with ExitStack() as stack:
         archives = [stack.enter_context(open_export(path, out))]
         for number, entry in enumerate(visible_files(archives[0])):
-            if _PART_ZIP.search(entry.filename):
+            if _NESTED_PART_ZIP.search(entry.filename):
                 part_path = out.folder / f".part-{number}"
                 stack.callback(part_path.unlink, missing_ok=True)
                 with part_path.open("xb") as file:
@@ -454,7 +454,7 @@ def _parent_page(path: str) -> str:
 
 
 def _should_import(name: str) -> bool:
-    return PurePosixPath(name).name != "index.html" and not _PART_ZIP.search(name)
+    return PurePosixPath(name).name != "index.html" and not _NESTED_PART_ZIP.search(name)
 
 
 def _title_from_name(name: str) -> str:

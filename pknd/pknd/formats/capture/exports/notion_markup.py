@@ -140,18 +140,18 @@ def convert_callouts(text: str) -> str:
     lines: list[str] = []
     open_callouts = [("", "")]  # For each level, its indentation and the marks that replace it.
     code_lines = _lines_within_code(text)
-    is_first = False
+    is_first_callout_line = False
     for number, raw_line in enumerate(text.split("\n")):
         indent, prefix = open_callouts[-1]
         line = raw_line.removeprefix(indent)
-        if is_first and (icon := _ICON.match(line)):
+        if is_first_callout_line and (icon := _ICON.match(line)):
             lines[-2] = f"{lines[-2]} {icon[1] or ''}".rstrip()
             line = line[icon.end() :]
         stripped = "" if number in code_lines else line.strip()
-        is_first = False
+        is_first_callout_line = False
         if stripped == "<aside>" and len(open_callouts) <= _MAX_CALLOUT_DEPTH:
             extra_indent = line[: line.index("<")]
-            is_first = True
+            is_first_callout_line = True
             open_callouts.append((indent + extra_indent, f"{prefix}{extra_indent}> "))
             lines += (f"{prefix}{extra_indent}> [!note]", f"{prefix}{extra_indent}>")
             continue

@@ -71,12 +71,12 @@ def _csv_header_regex(*names: str) -> str:
     return r"(?i)\A" + "".join(rf'(?=(?:[^\r\n]*[,;\t])?[ "]*{name}[ "]*(?![^,;\t\r\n]))' for name in names)
 
 
-def _csv_bookmarks_sign(program: str, *columns: str) -> TextPattern:
+def _csv_bookmarks_pattern(program: str, *columns: str) -> TextPattern:
     export_format = ExportFormat(f"{program} export", program.lower(), "bookmark", convert_csv_bookmarks)
     return TextPattern(_csv_header_regex("title", "url", *columns), export_format)
 
 
-def _html_bookmarks_sign(
+def _html_bookmarks_pattern(
     program: str, pattern: str, noun: str = "export", start: str = _NETSCAPE_START
 ) -> TextPattern:
     export_format = ExportFormat(f"{program} {noun}", program.lower(), "bookmark", convert_html_bookmarks)
@@ -87,7 +87,7 @@ def _file_layout(name: str, content: str, *members: str, descriptor: str = "") -
     return ExportLayout(((name, content),), members, descriptor=descriptor)
 
 
-def _dump_layout(export_format: ExportFormat, *markers: tuple[str, str]) -> ExportLayout:
+def _confluence_dump_layout(export_format: ExportFormat, *markers: tuple[str, str]) -> ExportLayout:
     members = (_DESCRIPTOR_FILE, r"entities\.xml|\w+\.csv(?:\.gz)?|plugin-data")
     folders = (f"{_ATTACHMENT_FOLDER}|v4", r"config/ehcache\.xml", "whiteboards/data")
     return ExportLayout(
@@ -95,7 +95,7 @@ def _dump_layout(export_format: ExportFormat, *markers: tuple[str, str]) -> Expo
     )
 
 
-def _html_space_layout(page: str, *asset_paths: str) -> ExportLayout:
+def _confluence_html_layout(page: str, *asset_paths: str) -> ExportLayout:
     page_regex = _regex_with_all(
         "id=.main-header", "id=.title-text", r"(?:styles/site\.css|aui-theme-default|by Confluence)"
     )
@@ -164,23 +164,25 @@ _PROGRAMS = (
     ),
     SourceProgram(
         "Confluence",
-        _dump_layout(
+        _confluence_dump_layout(
             _CONFLUENCE_XML, (r"entities\.xml", _entities_xml := rf"\A{XML_PROLOG}<hibernate-generic[\s>]")
         ),
-        _dump_layout(_CONFLUENCE_CSV, (_DESCRIPTOR_FILE, "(?i)^exportFormat=csv")),
-        _dump_layout(
+        _confluence_dump_layout(_CONFLUENCE_CSV, (_DESCRIPTOR_FILE, "(?i)^exportFormat=csv")),
+        _confluence_dump_layout(
             _CONFLUENCE_CSV,
             (
                 r"(?:body)?content\.csv(?:\.gz)?",
                 _content_csv := _csv_header_regex("contentid", "(?:bodytypeid|prevver)"),
             ),
         ),
-        _dump_layout(_CONFLUENCE_CSV, (_DESCRIPTOR_FILE, ""), (r"(?:body)?content\.csv(?:\.gz)?", "")),
-        _dump_layout(_CONFLUENCE_XML, (_DESCRIPTOR_FILE, "^(?:exportType|spaceKey)=")),
-        _dump_layout(_CONFLUENCE_XML, (_ATTACHMENT_FOLDER, ""), (".*", _entities_xml)),
-        _html_space_layout(r"index\.html"),
+        _confluence_dump_layout(
+            _CONFLUENCE_CSV, (_DESCRIPTOR_FILE, ""), (r"(?:body)?content\.csv(?:\.gz)?", "")
+        ),
+        _confluence_dump_layout(_CONFLUENCE_XML, (_DESCRIPTOR_FILE, "^(?:exportType|spaceKey)=")),
+        _confluence_dump_layout(_CONFLUENCE_XML, (_ATTACHMENT_FOLDER, ""), (".*", _entities_xml)),
+        _confluence_html_layout(r"index\.html"),
         # A single page that was saved from Confluence is an ordinary file.
-        *(_html_space_layout(r"(?:.*_)?\d+\.html", path) for path in _CONFLUENCE_ASSETS),
+        *(_confluence_html_layout(r"(?:.*_)?\d+\.html", path) for path in _CONFLUENCE_ASSETS),
         ExportLayout(((r".*\.xml", _entities_xml),), (), _CONFLUENCE_XML),
         # While an export is being unpacked in a followed folder, any part may be the first.
         _file_layout(rf"{_ATTACHMENT_FOLDER}/\d+/\d+", "."),
@@ -198,23 +200,23 @@ _PROGRAMS = (
     ),
     SourceProgram("MediaWiki", TextPattern(XML_PROLOG + r"<mediawiki[\s>]", _MEDIAWIKI)),
     SourceProgram("Evernote", TextPattern(rf"(?i){XML_PROLOG}<en-export[\s>]", _EVERNOTE)),
-    SourceProgram("Shaarli", _html_bookmarks_sign("Shaarli", "<H1>Shaarli export|<TITLE>[^<]*Shaarli")),
+    SourceProgram("Shaarli", _html_bookmarks_pattern("Shaarli", "<H1>Shaarli export|<TITLE>[^<]*Shaarli")),
     SourceProgram(
         "Pinboard",
-        _html_bookmarks_sign("Pinboard", "<TITLE>Pinboard Bookmarks"),
+        _html_bookmarks_pattern("Pinboard", "<TITLE>Pinboard Bookmarks"),
         TextPattern(XML_PROLOG + r"<posts\b[^>]*>\s*<post\s[^>]*\bhref=", _PINBOARD),
         TextPattern(r'\s*\[\s*\{(?=.*?"href"\s*:)(?=.*?"description"\s*:).*?"extended"\s*:', _PINBOARD),
     ),
-    SourceProgram("linkding", _html_bookmarks_sign("linkding", 'PRIVATE="[01]" TOREAD="[01]" TAGS=')),
-    SourceProgram("a browser", _html_bookmarks_sign("Browser", "", "bookmarks")),
+    SourceProgram("linkding", _html_bookmarks_pattern("linkding", 'PRIVATE="[01]" TOREAD="[01]" TAGS=')),
+    SourceProgram("a browser", _html_bookmarks_pattern("Browser", "", "bookmarks")),
     SourceProgram(
         "Pocket",
-        _html_bookmarks_sign("Pocket", "", start=".{0,500}?<title>Pocket Export</title>"),
-        _csv_bookmarks_sign("Pocket", "time_added", "status"),
+        _html_bookmarks_pattern("Pocket", "", start=".{0,500}?<title>Pocket Export</title>"),
+        _csv_bookmarks_pattern("Pocket", "time_added", "status"),
     ),
-    SourceProgram("Instapaper", _csv_bookmarks_sign("Instapaper", "selection", "folder")),
-    SourceProgram("Raindrop", _csv_bookmarks_sign("Raindrop", "excerpt", "cover", "created")),
-    SourceProgram("Readwise", _csv_bookmarks_sign("Readwise", "document tags", "saved date")),
+    SourceProgram("Instapaper", _csv_bookmarks_pattern("Instapaper", "selection", "folder")),
+    SourceProgram("Raindrop", _csv_bookmarks_pattern("Raindrop", "excerpt", "cover", "created")),
+    SourceProgram("Readwise", _csv_bookmarks_pattern("Readwise", "document tags", "saved date")),
     SourceProgram(
         "Simplenote",
         TextPattern(_simplenote_json := _json_regex("activeNotes")),

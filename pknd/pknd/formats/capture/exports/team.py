@@ -33,8 +33,10 @@ def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None
     """
     with open_export(path, out, needed_suffixes=(INDEX_NAME,)) as archive:
         entries = {entry.filename: entry for entry in visible_files(archive)}
-        roots = [name.removesuffix(INDEX_NAME) for name in entries if name.split("/")[-1] == INDEX_NAME]
-        top_folder = min(roots, key=len, default="")
+        index_folders = [
+            name.removesuffix(INDEX_NAME) for name in entries if name.split("/")[-1] == INDEX_NAME
+        ]
+        top_folder = min(index_folders, key=len, default="")
         entry = entries.pop(top_folder + INDEX_NAME, None)
         data = read_entry(archive, entry, out.name, max_bytes=MAX_INDEX_BYTES) if entry else b""
         out.team_index = index = decode_index(data, out.name)
@@ -47,8 +49,8 @@ def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None
             else:
                 manifest = read_manifest(path / top_folder / folder)
             out.manifest |= {
-                folder + name: noted_file
-                for name, noted_file in manifest.files.items()
+                folder + name: manifest_entry
+                for name, manifest_entry in manifest.files.items()
                 if folder + name in index.files
             }
         for name, file in index.files.items():
@@ -61,7 +63,9 @@ def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None
             yield out.note_count
     if any(not name.startswith(top_folder) and name != "MISSING.txt" for name in entries):
         out.private.update(dict.fromkeys(index.files, "the zip has more than the export"))
-    sections = tuple(root for root in roots if root.startswith(top_folder) and root + INDEX_NAME in entries)
+    sections = tuple(
+        root for root in index_folders if root.startswith(top_folder) and root + INDEX_NAME in entries
+    )
     for section in sections:
         out.omissions.add(_SKIPPED_SECTIONS, section.removeprefix(top_folder))
     for name in entries:

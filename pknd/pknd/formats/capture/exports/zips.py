@@ -47,19 +47,19 @@ _ZIP_ERRORS = (
 )
 _DOCUMENT_MARKERS = frozenset({"[Content_Types].xml", "mimetype"})
 """Names of the entries that show that a zip is one document, such as a Word file or an EPUB."""
-_MAIN_PARTS = frozenset(
+_MAIN_CONTENT_ENTRIES = frozenset(
     {"word/document.xml", "xl/workbook.xml", "ppt/presentation.xml", "content.xml", "META-INF/container.xml"}
 )
 """Names of the entries that hold the main content of a zipped document, such as a Word file.
 
 They identify a document that lacks the `_DOCUMENT_MARKERS`, which some small programs omit. They count only
-if the file's suffix is in `_MARKED_SUFFIXES`.
+if the file's suffix is in `_CHECKED_DOCUMENT_SUFFIXES`.
 """
-_MARKED_SUFFIXES = tuple(
+_CHECKED_DOCUMENT_SUFFIXES = tuple(
     suffix for suffix, file_format in DOCUMENT_BY_SUFFIX.items() if file_format.begins.startswith(b"PK")
 )
 """Suffixes of zipped documents, such as `.docx`, for which the zip's entries must confirm the format."""
-_UNMARKED_SUFFIXES = (
+_UNCHECKED_DOCUMENT_SUFFIXES = (
     *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),
     *(".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),
 )
@@ -109,16 +109,18 @@ def _decode_name(entry: zipfile.ZipInfo) -> str:
 def is_zipped_document(path: Path) -> bool:
     """Tell whether a zip file is really one document, such as a Word file. Blocking."""
     name = path.name.lower()
-    if name.endswith((*_UNMARKED_SUFFIXES, ".zip")):
+    if name.endswith((*_UNCHECKED_DOCUMENT_SUFFIXES, ".zip")):
         return not name.endswith(".zip")
     try:
         with open_zip(path, name, checked=False) as archive:
             markers = (
-                _DOCUMENT_MARKERS | _MAIN_PARTS if name.endswith(_MARKED_SUFFIXES) else _DOCUMENT_MARKERS
+                _DOCUMENT_MARKERS | _MAIN_CONTENT_ENTRIES
+                if name.endswith(_CHECKED_DOCUMENT_SUFFIXES)
+                else _DOCUMENT_MARKERS
             )
             return not markers.isdisjoint(archive.namelist())
     except CaptureError:
-        return name.endswith(_MARKED_SUFFIXES)
+        return name.endswith(_CHECKED_DOCUMENT_SUFFIXES)
 
 
 def too_many_entries_error(name: str) -> CaptureError:

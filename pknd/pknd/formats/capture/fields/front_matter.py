@@ -227,10 +227,10 @@ def _parse_json(text: str, head: str) -> tuple[FrontMatter, int]:
         end = find_paragraph_end(lines, begin)
         line_number = find_audience_line(lines, begin, end)
         pairs = _JSON_PAIR.findall("\n".join(lines[begin:end]))
-        readers = determine_audience(
+        stated_audience = determine_audience(
             [Field(normalise_key(name), value.strip(), begin + 1) for name, value in pairs]
         )
-        if line_number is None and readers.audience is not None:
+        if line_number is None and stated_audience.audience is not None:
             line_number = begin + 1
         audience_error = (
             ""

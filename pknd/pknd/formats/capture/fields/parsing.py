@@ -23,7 +23,7 @@ FIELD_KEY = re.compile(
     r"[\s>*+-]*[\"'“”„‘’]?(?P<key>[^\W\d][\w.-]*(?: [\w-]+){0,2})[\"'“”‘’]?\s*[:=：](?P<space>\s|$)?"
 )
 # With libyaml where PyYAML has it: ten times as fast.
-_Loader: type[yaml.SafeLoader] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+_YamlLoader: type[yaml.SafeLoader] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _YAML_NULL_TAG = "tag:yaml.org,2002:null"
 # A line at the left edge that begins a field.
 _FIELD_LINE = re.compile(
@@ -36,7 +36,7 @@ _FIELDS_WITH_HASHTAGS = frozenset({"title", "tags", "tag", "keywords", "aliases"
 _HASHTAG_START = re.compile(r"\s*#[^\s#]")
 # Limits on a value's depth and number of parts. YAML aliases can make any number of both.
 _MAX_LEVELS = 16
-_MAX_PARTS = 2048
+_MAX_FLATTEN_STEPS = 2048
 
 
 class Field(NamedTuple):
@@ -68,7 +68,7 @@ def parse_yaml_fields(block: str, first_line_number: int) -> ParsedFields:
     """
     lines = block.splitlines() if "#" in block else ()
     try:
-        node = _Loader(block).get_single_node()
+        node = _YamlLoader(block).get_single_node()
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         raise FieldSyntaxError from error
     if node is None:
@@ -235,7 +235,7 @@ def _group_lines_by_field(lines: Sequence[str]) -> Iterator[tuple[int, Sequence[
 def flatten_strings(value: Value) -> Iterator[str]:
     """Yield the strings in a value, flattening nested lists."""
     stack: list[Iterator[Value]] = [iter((value,))]
-    for _ in range(_MAX_PARTS):
+    for _ in range(_MAX_FLATTEN_STEPS):
         current = next(stack[-1], _END_SENTINEL)
         if current is _END_SENTINEL:
             stack.pop()

@@ -77,7 +77,7 @@ A folder counts as build output only if one of these files is in its parent fold
 _LOGSEQ_FOLDERS = {"bak": "old versions", "version-files": "old versions", ".recycle": "trash"}
 
 # CACHEDIR.TAG: the Cache Directory Tagging Specification; Cargo, pytest, restic and others write it.
-_MARKER_FILES = {
+_CLUTTER_MARKER_FILES = {
     "CACHEDIR.TAG": "a cache",
     "pyvenv.cfg": "installed packages",
     "conda-meta": "installed packages",
@@ -140,7 +140,7 @@ _BACKUP_NAME = re.compile(
     r"|(?:enregistré|récupéré|récupération) automatique(?:ment)?|recuperado autom[aá]ticamente)\)"
 )
 _TEMPORARY_NAME = re.compile(r"\.(?:tmp|temp|crswap|tmp\.\d[\d.]*|sb-[0-9a-f]{8}-\w{6})$")
-_CONFLICT_MARK = re.compile(
+_CONFLICT_COPY_MARK = re.compile(
     r"""\.sync-conflict-\d{8}-\d{6}                         # Syncthing
     | _conflict-(?:[^/]*-)?\d{8}-\d{6}                      # ownCloud
     | \(sfconflict\ [^()]*\)                                # Seafile
@@ -195,7 +195,7 @@ def folder_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | N
 
 def contents_clutter_reason(names: AbstractSet[str]) -> str | None:
     """Return why a folder with the entries `names` is clutter, such as "a cache", or None if it is not."""
-    return next((reason for marker, reason in _MARKER_FILES.items() if marker in names), None)
+    return next((reason for marker, reason in _CLUTTER_MARKER_FILES.items() if marker in names), None)
 
 
 def is_mac_package(name: str, names: AbstractSet[str]) -> bool:
@@ -238,7 +238,7 @@ def is_transient(name: str) -> bool:
     return file_clutter_reason(name) is not None or _HIDDEN_TEMPORARY_NAME.fullmatch(name) is not None
 
 
-def _is_conflict_remark(remark: str) -> bool:
+def _is_sync_conflict_remark(remark: str) -> bool:
     is_terse = len(remark.split()) <= 4 or "conflicted copy" in remark or re.search(r"\d{4}", remark)
     is_copy = (is_terse and _COPY_WORD.search(remark)) or _CONFLICT_TIME.search(remark)
     return bool(is_copy and _CONFLICT_WORD.search(remark))
@@ -246,8 +246,8 @@ def _is_conflict_remark(remark: str) -> bool:
 
 def _is_conflict_copy(name: str) -> bool:
     """Tell whether a lower-case name is that of a sync tool's conflict copy."""
-    return _CONFLICT_MARK.search(name) is not None or any(
-        _is_conflict_remark(remark)
+    return _CONFLICT_COPY_MARK.search(name) is not None or any(
+        _is_sync_conflict_remark(remark)
         for remark in _BRACKETED_REMARK.findall(unicodedata.normalize("NFKC", name))
         + _BRACKETED_REMARK.findall(name)
     )

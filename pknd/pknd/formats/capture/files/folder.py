@@ -363,17 +363,19 @@ class _FolderWalker:
         """
         if self._is_force_included(entry.path):
             return None
-        mark = system.entry_mark(entry)
+        file_attribute = system.entry_mark(entry)
         # This comes first, since the check for secrets would download the file. Notes are read anyway: they
         # are small, and say who may see a picture.
         if (
-            mark == "cloud"
+            file_attribute == "cloud"
             and entry.path not in self.named_paths
             and not entry.name.lower().endswith(NOTE_SUFFIXES)
         ):
             return _SkipReason(PLACEHOLDER_REASON)
         is_wanted = is_requested or entry.path in self.named_paths
-        reason = None if is_wanted else _skip_reason_by_rules(entry, rules, is_hidden=mark == "hidden")
+        reason = (
+            None if is_wanted else _skip_reason_by_rules(entry, rules, is_hidden=file_attribute == "hidden")
+        )
         try:
             if (secret := find_secret_in_file(entry.path, entry.name)) is not None:
                 return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.FILE)

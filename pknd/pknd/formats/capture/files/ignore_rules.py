@@ -28,7 +28,7 @@ _MAX_IGNORE_FILE_BYTES = 1024 * 1024
 """Limit on an ignore file, far more than people write."""
 _PKNIGNORE = ".pknignore"
 _GITIGNORE = ".gitignore"
-_NAMES_ON_DISK = {name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)}
+_NAMES_WITH_PLACEHOLDERS = {name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)}
 _VARIANT_COUNT = 5
 
 _Matcher = Callable[[str], bool | None]
@@ -59,9 +59,9 @@ class IgnoreRules:
         if ".git" in names:
             # A nested repository does not inherit the outer one's git rules.
             git_files = _read_ignore_file(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
-        if any(name in names for name in _NAMES_ON_DISK[_GITIGNORE]):
+        if any(name in names for name in _NAMES_WITH_PLACEHOLDERS[_GITIGNORE]):
             git_files = _read_ignore_file(folder, _GITIGNORE) + git_files
-        if any(name in names for name in _NAMES_ON_DISK[_PKNIGNORE]):
+        if any(name in names for name in _NAMES_WITH_PLACEHOLDERS[_PKNIGNORE]):
             pkn_files = _read_ignore_file(folder, _PKNIGNORE) + pkn_files
         return IgnoreRules(git_files, pkn_files)
 
@@ -133,7 +133,11 @@ def read_parent_rules(folder: str) -> IgnoreRules:
         try:
             names = [
                 name
-                for name in (".git", *_NAMES_ON_DISK[_GITIGNORE], *_NAMES_ON_DISK[_PKNIGNORE])
+                for name in (
+                    ".git",
+                    *_NAMES_WITH_PLACEHOLDERS[_GITIGNORE],
+                    *_NAMES_WITH_PLACEHOLDERS[_PKNIGNORE],
+                )
                 if file_exists(parent / name)
             ]
         except OSError as error:
@@ -159,7 +163,7 @@ def _read_ignore_file(folder: str, name: str) -> tuple[_IgnoreFile, ...]:
                 data.decode("utf-16", "replace") if is_utf16 else data.decode("utf-8-sig", "surrogateescape")
             )
             return (_parse_ignore_file(folder, name, text),)
-        if name in _NAMES_ON_DISK and not path.exists():
+        if name in _NAMES_WITH_PLACEHOLDERS and not path.exists():
             raise read_error(path, "it is only in the cloud, or a broken link")
     except OSError as error:
         return (_IgnoreFile("", name, {}, error),)

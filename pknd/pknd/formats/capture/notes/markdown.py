@@ -33,18 +33,18 @@ def capture_markdown(
     visible_body = visible_text if body == text else without_comments(body)
     metadata = extract_metadata(front_matter, tags := hashtags(visible_body), possible_hashtags(body))
     readers = metadata.readers
-    visible_front = front_matter
+    visible_front_matter = front_matter
     hidden_links = set[str]()
     if visible_text != text:
         # A hidden comment may narrow the audience, but sets no other metadata.
-        visible_front = replace(read_front_matter(visible_text), body=visible_body)
-        metadata = extract_metadata(visible_front, tags)
+        visible_front_matter = replace(read_front_matter(visible_text), body=visible_body)
+        metadata = extract_metadata(visible_front_matter, tags)
         hidden_links = set(possible_links(comments := "\n".join(comments_in(text))))
-        if "]" in comments or visible_front.entries != front_matter.entries:
+        if "]" in comments or visible_front_matter.entries != front_matter.entries:
             hidden_links.update(
                 _collect_links(front_matter, text)
             )  # A comment may use a link that is defined outside it.
-    links = _collect_links(visible_front, visible_text)
+    links = _collect_links(visible_front_matter, visible_text)
     heading = title_heading(visible_body)
     unsaved_warnings = unsaved_field_warnings(text) if is_typed and body != text else ()
     data = body.encode("utf-8")

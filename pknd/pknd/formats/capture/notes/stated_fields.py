@@ -27,7 +27,7 @@ _DATE_FIELDS = (
     *("dated", "date", "created", "createdat", "createdtime", "creationdate", "datecreated", "createddate"),
     *("publishdate", "publishedat", "published", "pubdate", "hugodate", "hugopublishdate", "revdate"),
 )
-_STRICT_DATE_FIELDS = frozenset({"dated", "date", "created"})
+_DATE_FIELDS_THAT_WARN = frozenset({"dated", "date", "created"})
 _ALIAS_FIELDS = ("aliases", "alias", "roamaliases", "roamalias")
 _LANGUAGE_FIELDS = ("lang", "language", "locale")
 _COMMAS = re.compile("[,;，、；]")
@@ -159,7 +159,7 @@ def _extract_date(fields_by_name: dict[str, list[Field]], warnings: list[str]) -
     for entry, text in _field_strings(fields_by_name, _DATE_FIELDS):
         if (moment := parse_date(text)) is not None:
             return moment
-        if entry.name in _STRICT_DATE_FIELDS and not is_placeholder(text):
+        if entry.name in _DATE_FIELDS_THAT_WARN and not is_placeholder(text):
             date_warnings.append(
                 f'line {entry.line}: "{text[:_MAX_QUOTED_CHARS]}" is not a clear date; write it as 2024-03-05'
             )

@@ -59,7 +59,9 @@ def find_secret_in_content(name: str, head: bytes, read_all: Callable[[], bytes]
     suffix = name.rpartition(".")[2].lower() if "." in name else ""
     # Nearly all files are notes without any mark of a secret, and this is quick.
     is_long_note = (
-        suffix in _PROSE_SUFFIXES and len(head) > _MAX_SEED_CHARS and not head.startswith(_SUSPECT_PREFIXES)
+        suffix in _PROSE_SUFFIXES
+        and len(head) > _MAX_SEED_CHARS
+        and not head.startswith(_POSSIBLE_SECRET_PREFIXES)
     )
     if is_long_note and not any(marker in head for marker in _SECRET_MARKERS):
         return None
@@ -85,7 +87,7 @@ def find_secret_in_content(name: str, head: bytes, read_all: Callable[[], bytes]
 
 
 _UTF16_BOMS = (b"\xff\xfe", b"\xfe\xff")
-_SUSPECT_PREFIXES = (*_UTF16_BOMS, b"http", b"otpauth", b"{", b"[")
+_POSSIBLE_SECRET_PREFIXES = (*_UTF16_BOMS, b"http", b"otpauth", b"{", b"[")
 _SECRET_MARKERS = (b"PRIVATE KEY", b"SECRET-KEY-", b"secret key", b"HTTP Cookie File", b"PuTTY-User-Key")
 # Keys and passwords are often saved as plain text, and `.asc` is also the suffix of PGP keys.
 _PROSE_SUFFIXES = {suffix[1:] for suffix in NOTE_SUFFIXES} - {"txt", "text", "asc", "rest"} | {
@@ -108,7 +110,7 @@ _ARMOURED_BLOCK = re.compile(
     r"-----? ?BEGIN ([A-Z0-9 ]+?) ?-----?(.*?)(?:-----? ?END \1 ?-----?|\Z)",
     re.DOTALL,
 )
-_PREFIXED_KEY = re.compile(
+_KEY_WITH_KNOWN_PREFIX = re.compile(
     r"AGE-SECRET-KEY-[0-9A-Z-]{20,}"
     r"|\b(?:gh[pousr]_|github_pat_|glpat-|xox[abprs]-|pypi-|npm_|hf_|sk-|sk_live_|AKIA|AIza)[\w-]{16,}"
 )
@@ -148,9 +150,9 @@ def _has_private_key(text: str) -> bool:
 
 
 def _has_only_key(text: str) -> bool:
-    if not _has_private_key(text) and not _PREFIXED_KEY.search(text):
+    if not _has_private_key(text) and not _KEY_WITH_KNOWN_PREFIX.search(text):
         return False
-    rest = _PREFIXED_KEY.sub("", _ARMOURED_BLOCK.sub("", text))
+    rest = _KEY_WITH_KNOWN_PREFIX.sub("", _ARMOURED_BLOCK.sub("", text))
     lines = (line for line in rest.splitlines() if not _KEY_METADATA_LINE.fullmatch(line))
     return sum(len(_WORD.findall(line)) for line in lines) < _MIN_PROSE_WORDS
 
@@ -169,7 +171,7 @@ _MAX_SEED_CHARS = 400
 
 def _find_short_secret(text: str) -> str | None:
     """Return the kind of secret if a whole text is just one key, token or wallet seed phrase."""
-    if _BASE64_KEY.fullmatch(text) or _PREFIXED_KEY.fullmatch(text):
+    if _BASE64_KEY.fullmatch(text) or _KEY_WITH_KNOWN_PREFIX.fullmatch(text):
         return "a key"
     lines = text.splitlines()
     for pattern in (_ONE_TIME_PASSWORD, _ADDRESS_WITH_PASSWORD):

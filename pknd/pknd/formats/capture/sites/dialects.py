@@ -150,12 +150,15 @@ def _convert_enclosed_block(opening: str, rest: Sequence[str], level: int) -> st
 
     `opening` is the block's first line. `rest` has all its other lines, including the closing line.
     """
-    if colons := COLON_CALLOUT.fullmatch(opening):
-        if colons[1] == "mermaid":
+    if colon_callout := COLON_CALLOUT.fullmatch(opening):
+        if colon_callout[1] == "mermaid":
             return format_code_block(dedent("\n".join(rest[:-1])), "mermaid")
-        fold_mark = "-" * (colons[1] in ("details", "spoiler"))
+        fold_mark = "-" * (colon_callout[1] in ("details", "spoiler"))
         return _format_callout(
-            colons[1], colons[2] or colons[3] or "", _convert_block_body(rest[:-1], level), fold_mark
+            colon_callout[1],
+            colon_callout[2] or colon_callout[3] or "",
+            _convert_block_body(rest[:-1], level),
+            fold_mark,
         )
     body = _HINT_START.sub(r"\2", opening).strip() + "\n" + _convert_block_body(rest, level)
     return _format_callout(_HINT_START.sub(r"\1", opening) or "info", "", _HINT_END.sub("", body.rstrip()))

@@ -200,30 +200,33 @@ def _detect_wiki(folder: Path, names: AbstractSet[str], *, guess_from_names: boo
     if ".obsidian" in names or "logseq" in names:
         return None
     layout_files = {name.lower(): name for name in names if name.lower() in WIKI_LAYOUT_FILES}
-    remote = _WIKI_REMOTE.search(read_site_file(folder / ".git" / "config")) if ".git" in names else None
+    git_remote = _WIKI_REMOTE.search(read_site_file(folder / ".git" / "config")) if ".git" in names else None
     # A wiki without a sidebar has only its front page, and hyphens for the spaces in its names.
     pages = (
         [name for name in names if name.endswith(".md")] if guess_from_names and "Home.md" in names else []
     )
     has_wiki_names = any(re.match(r"[A-Z]\w*-[^\W\d]", name) for name in pages) and " " not in "".join(pages)
     is_azure = ".order" in names and (".attachments" in names or _is_outermost_order_folder(folder, names))
-    has_signs = (
+    has_wiki_signs = (
         layout_files
-        or remote
+        or git_remote
         or has_wiki_names
         or folder.suffix == ".wiki"
         or names >= {".order", ".attachments"}
     )
-    if not (has_signs or is_azure):
+    if not (has_wiki_signs or is_azure):
         return None
     sidebar = folder / layout_files["_sidebar.md"] if "_sidebar.md" in layout_files else None
-    address = f"https://github.com/{remote[1]}/wiki" if remote else ""
+    address = f"https://github.com/{git_remote[1]}/wiki" if git_remote else ""
     uses_file_name_titles = (
         is_azure or "index.html" not in names
     )  # Docsify has such a sidebar too, and shows no names.
     layout = SiteLayout(Generator.WIKI, folder, folder, sidebar, address)
     return replace(
-        layout, uses_file_name_titles=uses_file_name_titles, is_azure=is_azure, was_plain_folder=not has_signs
+        layout,
+        uses_file_name_titles=uses_file_name_titles,
+        is_azure=is_azure,
+        was_plain_folder=not has_wiki_signs,
     )
 
 

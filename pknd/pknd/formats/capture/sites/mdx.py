@@ -35,7 +35,7 @@ _ATTRIBUTE = re.compile(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BRACES}))?"""
 _TAG = re.compile(
     rf"""<(/?)([A-Za-z][\w.]*)((?:\s(?>[^<>"'{{}}]++|"[^"]*+"|'[^']*+'|{_BRACES}){{0,99}}+)?/?)>"""
 )
-_STRING = re.compile(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
+_STRING_IN_EXPRESSION = re.compile(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
 _TAB_ENTRY = re.compile(r"""\{[^{}]*\}""")
 _EXPRESSION = re.compile(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
 _CONTAINER_COMPONENTS = (
@@ -138,7 +138,7 @@ def _attribute_value(raw_value: str, imports: Mapping[str, str]) -> str:
     inner = raw_value[1:-1].strip()
     if inner.startswith(("[", "{")) or inner.isdigit():
         return inner
-    return match[1] if (match := _STRING.search(raw_value)) else imports.get(inner, "")
+    return match[1] if (match := _STRING_IN_EXPRESSION.search(raw_value)) else imports.get(inner, "")
 
 
 def _format_html_tag(name: str, attributes: Mapping[str, str]) -> str:

@@ -30,7 +30,7 @@ _CODE_ELEMENT_DELIMITERS = re.compile(r"<(?:pre|code)[\s>]"), re.compile(r"</(?:
 _RAW_BLOCK_DELIMITERS = re.compile(r"\{%-?\s*raw\s*-?%\}"), re.compile(r"\{%-?\s*endraw\s*-?%\}")
 _TAG_START = re.compile(r"(?m)^([ \t>]*+)<")
 _SITE_TAG_PREFIXES = ("<", "{%", "{{<", "{{%", "///", ":::")
-_SITE_BLOCK = re.compile(
+_TAG_OR_INDENTED_FENCE = re.compile(
     r"\n(?:[ \t>\ufeff]*+<|\{%|\{\{[<%]|///|:::|(?=[ >]{4}|[ >]*\t)[ \t>*+\d.)-]*+(?:```|~~~|:::|\$\$))"
 )
 """Pattern for lines on which a site generator and pkn's renderer may disagree about what is code.
@@ -146,7 +146,7 @@ def _find_site_code(text: str, *, has_indented_code: bool) -> list[Stretch]:
     Unlike pkn's renderer, a generator reads the text inside HTML and template tags as Markdown, even if that
     text is indented.
     """
-    if has_indented_code and not _SITE_BLOCK.search(f"\n{text}"):
+    if has_indented_code and not _TAG_OR_INDENTED_FENCE.search(f"\n{text}"):
         # The generator and the renderer agree on this text, and the import has already scanned it this way.
         return find_code(text)
     indented_code = []

@@ -40,7 +40,7 @@ _PLACEHOLDER = re.compile(
     r"\{\{(?<![$\\]..)(?!\s*site\.(?:base)?url)[<%-]?\s*/?([^\s{}|(>%]{1,60})[^{}]{0,400}\}\}"
 )
 _SNIPPET_INCLUDE = re.compile(r"""^([ \t]*)-+8<-+ +["']([^"'\n]+)["'][ \t]*$""", re.MULTILINE)
-_SLASH_BLOCK = re.compile(
+_TRIPLE_SLASH_LINE = re.compile(
     r"^([ \t]*)/{3,}(?: *([\w-]+)(?: *\| *(.*))?)?[ \t]*$(?:\n\1 {4}\w+: .*)*", re.MULTILINE
 )
 _KEYBOARD_KEYS = re.compile(r"(?<![\w+])\+\+([a-z0-9-]+(?:\+[a-z0-9-]+)*)\+\+(?![\w+])")
@@ -90,7 +90,7 @@ def convert_mkdocs_extensions(text: str, page: SourcePage) -> str:
     def convert_keys(match: re.Match[str]) -> str:
         return "+".join(f"<kbd>{key.title()}</kbd>" for key in match[1].split("+"))
 
-    return _KEYBOARD_KEYS.sub(convert_keys, _SLASH_BLOCK.sub(convert_block, text))
+    return _KEYBOARD_KEYS.sub(convert_keys, _TRIPLE_SLASH_LINE.sub(convert_block, text))
 
 
 def include_snippets(text: str, page: SourcePage) -> str:

@@ -40,7 +40,7 @@ class Stretch(NamedTuple):
     kind: StretchKind
 
 
-_QUOTE_MARK, _LIST_ITEM_MARK, _ADMONITION_MARK, _DESCRIPTION_MARK, _OTHER_MARK = ">-!: "
+_QUOTE_MARK, _LIST_ITEM_MARK, _ADMONITION_MARK, _DESCRIPTION_MARK, _OTHER_CONTAINER_MARK = ">-!: "
 FENCE = r"`{3,}+(?=[^`]*$)|~{3,}"
 _LIST_NUMBER = r"[0-9]{1,9}[.)]"
 _BLOCK_OPENING = lazy_pattern(
@@ -219,7 +219,7 @@ class _BlockReader:
                 if opening.end() < len(content) or self._line_in_container(line_index + 1):
                     self._push_container(_LIST_ITEM_MARK, indent + max(opening.end(), opening.end(name) + 1))
             elif name == "footnote":
-                self._push_container(_OTHER_MARK, 4)
+                self._push_container(_OTHER_CONTAINER_MARK, 4)
             elif name == "description" and line_index == self._description_line:
                 if self._containers.endswith(_QUOTE_MARK):
                     # The renderer counts these tabs from the margin of the quotation.
@@ -296,7 +296,7 @@ class _BlockReader:
             if (width := len(first_line) - len(first_line.lstrip(" "))) > (
                 indent := len(rest) - len(content)
             ):
-                self._push_container(_OTHER_MARK, min(width, indent + 4))
+                self._push_container(_OTHER_CONTAINER_MARK, min(width, indent + 4))
             return end, StretchKind.HTML
         elif name != "line":
             return None
@@ -322,8 +322,8 @@ class _BlockReader:
         )
 
     def _is_callout_mark(self, content: str) -> bool:
-        if colons := extensions.COLON_CALLOUT.fullmatch(content):
-            return colons[1].lower() in (*extensions.CALLOUT_TONES, "mermaid")
+        if colon_callout := extensions.COLON_CALLOUT.fullmatch(content):
+            return colon_callout[1].lower() in (*extensions.CALLOUT_TONES, "mermaid")
         return content[0] == "{" or (self._open_callouts > 0 and not content.strip(":"))
 
     def _paragraph_end(self, line_index: int) -> int:
@@ -357,20 +357,24 @@ class _BlockReader:
         ):
             return False  # No other block begins with a letter.
         depth, rest = self._match_containers(line_index)
-        exited = self._containers[depth:]
-        if not rest or _ADMONITION_MARK in exited:
+        exited_containers = self._containers[depth:]
+        if not rest or _ADMONITION_MARK in exited_containers:
             return True
-        content = rest.lstrip(" ") if exited and exited[0] != _QUOTE_MARK else self._strip_indent(rest)
-        if (allows_underline and not exited and _HEADING_UNDERLINE.fullmatch(content)) or self._begins_table(
-            line_index, rest
-        ):
+        content = (
+            rest.lstrip(" ")
+            if exited_containers and exited_containers[0] != _QUOTE_MARK
+            else self._strip_indent(rest)
+        )
+        if (
+            allows_underline and not exited_containers and _HEADING_UNDERLINE.fullmatch(content)
+        ) or self._begins_table(line_index, rest):
             return True
         if (opening := _BLOCK_OPENING.match(content)) is None:
             return False
-        if opening.lastgroup == "item" and allows_underline and not exited:
+        if opening.lastgroup == "item" and allows_underline and not exited_containers:
             return opening.end() < len(content) and opening["item"][:-1] in ("", "1")
         return self._interrupts_paragraph(opening) or (
-            opening.lastgroup in ("footnote", "tab") and _QUOTE_MARK not in exited
+            opening.lastgroup in ("footnote", "tab") and _QUOTE_MARK not in exited_containers
         )
 
     def _interrupts_paragraph(self, opening: re.Match[str]) -> bool:

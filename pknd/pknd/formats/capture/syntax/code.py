@@ -41,7 +41,7 @@ _FORMULA = re.compile(
 )
 # Code in HTML, Org, Jekyll and Hugo: a sign to look for first, its beginning and its end.
 _SectionDelimiters = list[tuple[str, re.Pattern[str], re.Pattern[str]]]
-_FOREIGN_CODE_SECTIONS: _SectionDelimiters = [
+_NON_MARKDOWN_CODE_SECTIONS: _SectionDelimiters = [
     ("</", re.compile(r"(?i)<(?:script|style)[\s>]"), re.compile(r"(?i)</(?:script|style)\s*>")),
     ("#+", re.compile(r"(?i)#\+begin_(?:src|example)\b"), re.compile(r"(?i)#\+end_(?:src|example)\b")),
     ("{%", re.compile(r"\{%-?\s*highlight\b"), re.compile(r"\{%-?\s*endhighlight\b")),
@@ -110,7 +110,7 @@ def without_code(text: str, code: Iterable[Stretch] | None = None, *, keep_html_
     """
     text = blank_stretches(with_line_feeds(text), find_code(text) if code is None else code)
     for marker, begin, end in (
-        _FOREIGN_CODE_SECTIONS if keep_html_code else _FOREIGN_CODE_SECTIONS + _HTML_CODE_ELEMENTS
+        _NON_MARKDOWN_CODE_SECTIONS if keep_html_code else _NON_MARKDOWN_CODE_SECTIONS + _HTML_CODE_ELEMENTS
     ):
         if marker in text:
             text = blank_stretches(text, _find_sections(text, begin, end))

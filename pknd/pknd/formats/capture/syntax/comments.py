@@ -94,14 +94,15 @@ def _markdown_comment_spans(text: str) -> list[Span]:
     candidates = _CommentScanner(prose, skip_code=False).find_comments()
     # An unclosed comment in what may be code must not hide the rest of the page.
     closed_spans = (span for span in candidates if rest.endswith(("%%", "-->"), span[0] + 2, span[1]))
-    removed_totals = [0, *accumulate(end - begin for begin, end in spans)]
+    cumulative_removed_chars = [0, *accumulate(end - begin for begin, end in spans)]
     cut_offsets = [
-        begin - removed_before for (begin, _), removed_before in zip(spans, removed_totals, strict=False)
+        begin - removed_before
+        for (begin, _), removed_before in zip(spans, cumulative_removed_chars, strict=False)
     ]
     extra_spans = [
         (
-            begin + removed_totals[bisect_right(cut_offsets, begin)],
-            end + removed_totals[bisect_left(cut_offsets, end)],
+            begin + cumulative_removed_chars[bisect_right(cut_offsets, begin)],
+            end + cumulative_removed_chars[bisect_left(cut_offsets, end)],
         )
         for begin, end in _spans_to_remove(rest, closed_spans)
     ]
@@ -208,10 +209,10 @@ class _CommentScanner:
         size = len(self._text)
         if self._begins_line(begin):
             return min(end + 3, size)
-        is_mention = (
+        only_mentions_syntax = (
             self._next_match_offset(_BLANK_LINE, begin) < self._next_match_offset("<!--", begin + 1) < end
         )
-        return None if end == size or is_mention else end + 3
+        return None if end == size or only_mentions_syntax else end + 3
 
     def _percent_comment_end(self, begin: int) -> int | None:
         text = self._text
@@ -236,10 +237,10 @@ class _CommentScanner:
         marks = self._match_offsets(_PERCENT_DELIMITER)
         is_paired = (len(marks) - bisect_left(marks, content_start)) % 2 or text[end - 1].strip()
         follows_number = text[end - 1].isdigit() and not self._begins_line(begin)
-        is_end = _LINE_END.match(text, end + 2) or (
+        looks_like_end = _LINE_END.match(text, end + 2) or (
             text[end - 1] not in " \n`" and not text[end + 2].isalnum()
         )
-        if is_end and is_paired and not follows_number:
+        if looks_like_end and is_paired and not follows_number:
             return end + 2
         return None
 

@@ -89,32 +89,35 @@ def without_hidden(source: str) -> str:
     visible_parts = []
     offset = 0
     hidden_tag = ""
-    outer, inner = Counter[str](), Counter[str]()  # Open elements outside and inside the `hidden_tag` one.
+    open_outside, open_inside = (
+        Counter[str](),
+        Counter[str](),
+    )  # Open elements outside and inside the `hidden_tag` one.
     for tag in _NAMED_TAG.finditer(source) if _HIDING_HINT.search(source) else ():
         is_end = bool(tag[1])
         name = tag[2].lower()
-        if hidden_tag and is_end and inner[name]:
-            inner[name] -= 1
-        elif hidden_tag and is_end and (name == hidden_tag or outer[name]):
+        if hidden_tag and is_end and open_inside[name]:
+            open_inside[name] -= 1
+        elif hidden_tag and is_end and (name == hidden_tag or open_outside[name]):
             offset = tag.end() if name == hidden_tag else tag.start()
             hidden_tag = ""
-            outer[name] -= offset == tag.start()
+            open_outside[name] -= offset == tag.start()
         elif (
             hidden_tag
             and name in _IMPLICITLY_ENDED_BY.get(hidden_tag, ())
-            and not any(inner[container] for container in _CONTAINER_ELEMENTS)
+            and not any(open_inside[container] for container in _CONTAINER_ELEMENTS)
         ):
             offset = tag.start()
             hidden_tag = ""
         elif hidden_tag:
-            inner[name] += not is_end
+            open_inside[name] += not is_end
         else:
-            outer[name] = max(outer[name] + (-1 if is_end else 1), 0)
+            open_outside[name] = max(open_outside[name] + (-1 if is_end else 1), 0)
         if not hidden_tag and not is_end and _is_hidden(name, tag[3]):
             visible_parts.append(source[offset : tag.start()])
-            outer[name] = max(outer[name] - 1, 0)
+            open_outside[name] = max(open_outside[name] - 1, 0)
             offset = tag.end()
-            inner = Counter()
+            open_inside = Counter()
             hidden_tag = "" if name in _VOID_ELEMENTS or tag[3].endswith("/>") else name
     return "".join(visible_parts) + ("" if hidden_tag else source[offset:])
 

@@ -171,12 +171,12 @@ class _DocumentConverter(MarkdownConverter):
 
     def _convert_table(self, element: Element, level: int) -> list[Block]:
         rows = rows_of(element)
-        is_data = "confluenceTable" in (element.get("class") or "") or any(
+        is_data_table = "confluenceTable" in (element.get("class") or "") or any(
             tag_name(cell) == "th" for row in rows for cell in row
         )
-        is_layout = element.get("role") == "presentation" or max(map(len, rows), default=0) < 2
+        is_layout_table = element.get("role") == "presentation" or max(map(len, rows), default=0) < 2
         # A single cell is a frame, and its lists and tasks work better without it.
-        if sum(map(len, rows)) < 2 or (is_layout and not is_data):
+        if sum(map(len, rows)) < 2 or (is_layout_table and not is_data_table):
             return self._convert_layout_table(element, rows, level)
         caption = [
             block

@@ -65,7 +65,7 @@ _TEMPLATE_OPENERS = ("{{", "{%")
 # The fields at the beginning of a text, and pictures and documents that they name.
 _MAX_FRONT_MATTER_CHARS = 64 * 1024
 _FRONT_MATTER = re.compile(r"\ufeff?\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
-_FILE_FIELD = re.compile(
+_FIELD_NAMING_FILE = re.compile(
     r"""^[ \t]*(?:-[ \t]+)?(?:[\w-]+[ \t]*[:=][ \t]*|(?<=- ))["']?([^"'\s\[\]{}][^"'\n\[\]{}]{0,400}"""
     r"""\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|mov|webm|docx?|xlsx?|csv))["']?[ \t]*$""",
     re.IGNORECASE | re.MULTILINE,
@@ -142,7 +142,7 @@ def _is_target_intact(link: FoundLink, body: str) -> bool:
 
 def _distinct_targets(body: str, links: Iterable[FoundLink]) -> tuple[str, ...]:
     front_matter = _FRONT_MATTER.match(with_line_feeds(body[:_MAX_FRONT_MATTER_CHARS]))
-    targets = _FILE_FIELD.findall(front_matter[2]) if front_matter else []
+    targets = _FIELD_NAMING_FILE.findall(front_matter[2]) if front_matter else []
     targets += [_resolve_template(link.target) for link in sorted(links, key=lambda link: link[:2])]
     # Targets that are still template tags are left out, since only the template knows their value.
     return tuple(
@@ -154,7 +154,7 @@ def _visible_links(body: str) -> Iterator[FoundLink]:
     stretches = find_non_prose(body)
     ignored = (stretch for stretch in stretches if stretch.kind in (*CODE_KINDS, StretchKind.LITERAL))
     with_html = without_code(body, ignored, keep_html_code=True)
-    yield from _other_links(with_html)
+    yield from _non_markdown_links(with_html)
     prose = blank_stretches(
         with_html,
         (stretch for stretch in stretches if stretch.kind in (StretchKind.HTML, StretchKind.DEFINITION)),
@@ -222,7 +222,7 @@ def _may_have_links(body: str) -> bool:
 def _all_links(body: str) -> Iterator[FoundLink]:
     yield from _markdown_links(body)
     yield from map(_link_from_definition, _LINK_DEFINITION.finditer(body) if "]:" in body else ())
-    yield from _other_links(body)
+    yield from _non_markdown_links(body)
 
 
 def _link_from_definition(match: re.Match[str]) -> FoundLink:
@@ -244,7 +244,7 @@ def _markdown_links(body: str) -> Iterator[FoundLink]:
             yield FoundLink(match.start(), f"[[{match[1].strip()}]]", *match.span(1), LinkForm.WIKI)
 
 
-def _other_links(body: str) -> Iterator[FoundLink]:
+def _non_markdown_links(body: str) -> Iterator[FoundLink]:
     if "pkn:" in body:
         for match in _PKN_LINK.finditer(body):
             yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)

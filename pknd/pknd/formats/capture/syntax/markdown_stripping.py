@@ -103,13 +103,13 @@ The substitutes are Unicode noncharacters.
 _MASK_TABLE = str.maketrans(_SYNTAX_CHARS, _MASK_CHARS)
 _ANY_SYNTAX = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
 """Quick test for any Markdown syntax. Most titles and passages have none."""
-_LITERAL = re.compile(
+_LITERAL_TEXT = re.compile(
     r"\\(?P<escaped>[!-/:-@\[-`{}~])|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)"
 )
 _LITERAL_MARKS = ("\\", "<code>", "&")
-_DELIMITER = "\0"
+_PLACEHOLDER_DELIMITER = "\0"
 """Delimiter of the numbered placeholder that protects code while syntax is stripped."""
-_PLACEHOLDER = re.compile(f"{_DELIMITER}([0-9]+){_DELIMITER}")
+_PLACEHOLDER = re.compile(f"{_PLACEHOLDER_DELIMITER}([0-9]+){_PLACEHOLDER_DELIMITER}")
 _TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
 
 _BLOCK_SYNTAX_HINT = re.compile(r"\n(?![^\W\d_]|`[^`]|\[)|[\r|]|\]:")
@@ -218,14 +218,14 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
 
     def protect(literal: str) -> str:
         literals[number := str(len(literals))] = literal
-        return f"{_DELIMITER}{number}{_DELIMITER}"
+        return f"{_PLACEHOLDER_DELIMITER}{number}{_PLACEHOLDER_DELIMITER}"
 
     def protect_match(match: re.Match[str]) -> str:
         return protect(
             match["escaped"] or restore_literals(unescape(match["element"] or match["entity"] or ""))
         )
 
-    text = without_conflict_marks(text.replace(_DELIMITER, ""))
+    text = without_conflict_marks(text.replace(_PLACEHOLDER_DELIMITER, ""))
     if "`" in text or "~~~" in text:
         parts = []
         offset = 0
@@ -240,7 +240,7 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
             offset = end
         text = "".join([*parts, text[offset:]])
     if any(hint in text for hint in _LITERAL_MARKS):
-        text = _LITERAL.sub(protect_match, text)
+        text = _LITERAL_TEXT.sub(protect_match, text)
     for hint, pattern, replacement in rules:
         if hint in text:
             text = pattern.sub(replacement, text)

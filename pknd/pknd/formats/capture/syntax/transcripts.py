@@ -52,7 +52,7 @@ _TAG = re.compile(
     r"</?(?:[biucv]|ruby|rt|lang|font|span|\d[\d:.]{4,20})(?:[ .][^<>]{0,200})?>|\{\\[^{}]{0,99}\}"
 )
 _LINE_BREAK = re.compile(r"<br ?/?>|\\N")
-_SPEAKER_NAME = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
+_STRICT_SPEAKER_LABEL = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
 _SPEAKER_LABEL = re.compile(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
 """Lenient pattern for a speaker's name before a colon at the start of a line.
 
@@ -157,8 +157,8 @@ def _parse_cues(source: str) -> Iterator[tuple[int, int, list[str]]]:
                 if not cue_lines[n - 1] and _NON_CUE_BLOCK.match(cue_lines[n])
             )
             cue_lines = cue_lines[: next(block_starts, len(cue_lines))]
-        h, m, s, end_h, end_m, end_s = (int(part or 0) for part in timing.groups())
-        yield 3600 * h + 60 * m + s, 3600 * end_h + 60 * end_m + end_s, cue_lines
+        start_h, start_m, start_s, end_h, end_m, end_s = (int(part or 0) for part in timing.groups())
+        yield 3600 * start_h + 60 * start_m + start_s, 3600 * end_h + 60 * end_m + end_s, cue_lines
 
 
 def _spoken_lines(source: str) -> Iterator[list[Paragraph]]:
@@ -206,7 +206,9 @@ def _assign_speakers(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
     }
     if len(labels) < max(_MIN_LABELLED_SHARE * len(cues), 2):
         labels = {}
-    matches = [None if line.speaker else labels.get(line) or _SPEAKER_NAME.match(line.text) for line in lines]
+    matches = [
+        None if line.speaker else labels.get(line) or _STRICT_SPEAKER_LABEL.match(line.text) for line in lines
+    ]
     counts = Counter(match[1] for match in matches if match)
     has_names = any(matches[:1]) or max(counts.values(), default=0) > 1
     for line, match in zip(lines, matches, strict=True):

@@ -9,7 +9,7 @@ from pknd.formats.capture.traces.changes import BadFormat, Change, ReadAt, zero_
 from pknd.formats.capture.traces.pictures import JPEG_SIGNATURE, jpeg_changes
 
 _BYTE_ORDERS = {b"II": "<", b"MM": ">"}
-_MAGIC = frozenset({42, 0x4F52, 0x5352, 0x55})
+_MAGIC_NUMBERS = frozenset({42, 0x4F52, 0x5352, 0x55})
 """Magic numbers of TIFF (also used by DNG, NEF, ARW and CR2), Olympus ORF and Panasonic RW2."""
 _GPS_TAG = 0x8825
 _METADATA_TAGS = frozenset({0x02BC, 0x83BB, 0x8649, 0xC68C})
@@ -20,7 +20,7 @@ file that a DNG may embed.
 """
 _PREVIEW_TAG = 0x002E
 """Tag in which Panasonic's cameras put a whole JPEG, with Exif of its own."""
-_TYPE_BYTES = (0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8, 4)
+_BYTES_BY_VALUE_TYPE = (0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8, 4)
 _MAX_TAG_TABLES = 16
 _MAX_ENTRIES = 4096
 
@@ -30,7 +30,7 @@ def is_tiff(head: bytes) -> bool:
     return (
         byte_order is not None
         and len(head) >= 4
-        and struct.unpack_from(f"{byte_order}H", head, 2)[0] in _MAGIC
+        and struct.unpack_from(f"{byte_order}H", head, 2)[0] in _MAGIC_NUMBERS
     )
 
 
@@ -79,7 +79,7 @@ def _preview_changes(read: ReadAt, begin: int, end: int) -> list[Change]:
 
 
 def _value_length(kind: int, count: int) -> int:
-    return count * (_TYPE_BYTES[kind] if kind < len(_TYPE_BYTES) else 1)
+    return count * (_BYTES_BY_VALUE_TYPE[kind] if kind < len(_BYTES_BY_VALUE_TYPE) else 1)
 
 
 def _read_tag_table(

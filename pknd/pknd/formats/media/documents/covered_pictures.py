@@ -32,8 +32,8 @@ def word_covered_pictures(root: Element) -> list[int]:
         name = local_name(shape)
         style = shape.get("style", "").replace(" ", "")
         if name in _VML_SHAPES:
-            switches = {shape.get("filled"), *(fill.get("on") for fill in shape.iterfind("{*}fill"))}
-            is_filled = switches.isdisjoint(("f", "false")) or shape.find("{*}imagedata") is not None
+            fill_flags = {shape.get("filled"), *(fill.get("on") for fill in shape.iterfind("{*}fill"))}
+            is_filled = fill_flags.isdisjoint(("f", "false")) or shape.find("{*}imagedata") is not None
             return is_filled and "position:absolute" in style and "z-index:-" not in style
         if name == "wsp":
             return shape.find("{*}spPr/{*}noFill") is None and has_ancestor(
@@ -94,11 +94,13 @@ def _find_covered_pictures(
             shapes.append((paragraph, node))
     for shape_position, shape in shapes[:_MAX_COMPARED_OBJECTS]:
         others = (
-            (number, position) for number, (position, frames) in enumerate(pictures, 1) if shape not in frames
+            (number, position)
+            for number, (position, picture_and_ancestors) in enumerate(pictures, 1)
+            if shape not in picture_and_ancestors
         )
         # Such a shape stands before the text, whichever page it lies on.
-        is_anywhere = get_attribute(shape, "anchor-type") == "page"
-        covered.update(dict(others) if is_anywhere else _nearest_pictures(shape_position, others))
+        is_anchored_to_page = get_attribute(shape, "anchor-type") == "page"
+        covered.update(dict(others) if is_anchored_to_page else _nearest_pictures(shape_position, others))
     return sorted(covered)
 
 

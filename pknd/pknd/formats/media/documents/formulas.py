@@ -9,7 +9,7 @@ from pknd.formats.media.documents.blocks import Element
 from pknd.formats.media.documents.package import local_name
 from pknd.formats.media.documents.word_styles import property_value
 
-_PREFIXES = {"sub": "_", "sup": "^", "den": "/", "num": "", "lim": "_", "deg": "^"}
+_OPERATOR_BY_ELEMENT = {"sub": "_", "sup": "^", "den": "/", "num": "", "lim": "_", "deg": "^"}
 
 
 def formula_to_text(formula: Element) -> str:
@@ -18,8 +18,8 @@ def formula_to_text(formula: Element) -> str:
         return formula.text or ""
     parts = [formula_to_text(child) for child in formula if not local_name(child).endswith("Pr")]
     text = "".join(parts)
-    if name in _PREFIXES and text:
-        return _PREFIXES[name] + (text if text.isdecimal() or len(text) == 1 else f"({text})")
+    if name in _OPERATOR_BY_ELEMENT and text:
+        return _OPERATOR_BY_ELEMENT[name] + (text if text.isdecimal() or len(text) == 1 else f"({text})")
     if name == "d":
         begin, end = (property_value(formula, f"dPr/{tag}") for tag in ("begChr", "endChr"))
         return ("(" if begin is None else begin) + ", ".join(parts) + (")" if end is None else end)

@@ -46,7 +46,7 @@ _ERA_REPLACEMENTS = {"e": "yyyy", "g": '""', "b1": '""', "b2": '""'}
 With these replacements, the ordinary Gregorian year is shown instead.
 """
 _BUDDHIST_YEAR_OFFSET = 543
-_EXACT_CONTEXT = Context(prec=700, rounding=ROUND_HALF_UP)
+_EXACT_DECIMAL_CONTEXT = Context(prec=700, rounding=ROUND_HALF_UP)
 _Tokens = tuple[str, ...]
 
 
@@ -58,11 +58,11 @@ def format_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str
     if code in ("", "General"):
         return _format_general(value)
     try:
-        tokens, has_sign = _choose_section(value, _split_sections(code))
+        tokens, needs_minus = _choose_section(value, _split_sections(code))
         if _is_time_format(tokens):
-            return _format_datetime(value if has_sign else abs(value), tokens, day_zero).strip()
+            return _format_datetime(value if needs_minus else abs(value), tokens, day_zero).strip()
         text = " ".join(_format_numeric(Decimal(f"{abs(value):.15g}"), tokens).split())
-        return f"-{text}" if has_sign and re.search("[1-9]", text) else text
+        return f"-{text}" if needs_minus and re.search("[1-9]", text) else text
     except (ArithmeticError, ValueError):
         return _format_general(value)
 
@@ -114,12 +114,12 @@ def _choose_section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Token
         index = 1 if value < 0 else 2 if value == 0 else 0
         return (numeric[index], False) if 0 < index < len(numeric) else (numeric[0], value < 0)
     for index, (tokens, condition) in enumerate(zip(numeric, conditions, strict=True)):
-        has_sign = value < 0 and not {"-", "\\-", "(", "\\(", "[<0]"} & set(tokens)
+        needs_minus = value < 0 and not {"-", "\\-", "(", "\\(", "[<0]"} & set(tokens)
         if condition is None:
             if index != 1 or len(numeric) == 2 or value < 0:
-                return tokens, has_sign
+                return tokens, needs_minus
         elif _COMPARISONS[condition[1]](value, float(condition[2])):
-            return tokens, has_sign
+            return tokens, needs_minus
     raise ValueError("no section applies")
 
 
@@ -164,7 +164,7 @@ def _format_numeric(value: Decimal, tokens: _Tokens) -> str:
     decimals = (
         sum(token in _DIGIT_PADDING for token in mantissa[mantissa.index(".") :]) if "." in mantissa else 0
     )
-    if _EXACT_CONTEXT.quantize(value.scaleb(-power), Decimal(1).scaleb(-decimals)) >= 10**step:
+    if _EXACT_DECIMAL_CONTEXT.quantize(value.scaleb(-power), Decimal(1).scaleb(-decimals)) >= 10**step:
         power += step
     sign = "-" if power < 0 else tokens[exponent_index][1].strip("-")
     digits = _format_decimal(value.scaleb(-power), mantissa)
@@ -186,7 +186,7 @@ def _format_decimal(value: Decimal, tokens: _Tokens) -> str:
     point = remaining.index(".") if "." in remaining else len(remaining)
     integer_tokens = tuple(remaining[:point])
     decimal_tokens = remaining[point + 1 :]
-    rounded = _EXACT_CONTEXT.quantize(
+    rounded = _EXACT_DECIMAL_CONTEXT.quantize(
         value, Decimal(1).scaleb(-sum(token in _DIGIT_PADDING for token in decimal_tokens))
     )
     integer_digits, _, decimals = f"{rounded:f}".partition(".")
@@ -232,7 +232,7 @@ def _format_fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
     fixed_divisor = int(divisor_code) if divisor_code.isdigit() else 0
     divisor = fixed_divisor or Fraction(value).limit_denominator(10 ** len(divisor_code) - 1).denominator
     whole = 0
-    numerator = int(_EXACT_CONTEXT.to_integral_value(value * divisor))
+    numerator = int(_EXACT_DECIMAL_CONTEXT.to_integral_value(value * divisor))
     if any(token in _DIGIT_PADDING for token in tokens[:begin]):
         whole, numerator = divmod(numerator, divisor)
     text = _fill_placeholders(str(whole) if whole or not numerator else "", tokens[:begin])
@@ -280,8 +280,10 @@ def _format_datetime(value: float, tokens: _Tokens, day_zero: datetime) -> str:
             name = _MONTHS[moment.month - 1] if unit == "m" else _DAYS[moment.weekday()]
             return name[: {3: 3, 5: 1}.get(length)]
         hour = (moment.hour - 1) % 12 + 1 if has_am_pm else moment.hour
-        month = moment.minute if index in minute_indexes else moment.month
-        return str({"m": month, "d": moment.day, "h": hour, "s": moment.second}[unit]).zfill(min(length, 2))
+        month_or_minute = moment.minute if index in minute_indexes else moment.month
+        return str({"m": month_or_minute, "d": moment.day, "h": hour, "s": moment.second}[unit]).zfill(
+            min(length, 2)
+        )
 
     return ("-" if is_duration and value < 0 else "") + "".join(
         format_token(index, token) for index, token in enumerate(lowered)

@@ -54,7 +54,7 @@ _NON_TEXT_TAGS = frozenset(
     }
 )
 _HIDDEN_TAGS = ("tracked-changes", "covered-table-cell", "hidden-text")
-_CLIP = re.compile(r"rect\(\s*([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,)]+)")
+_CLIP_RECTANGLE = re.compile(r"rect\(\s*([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,)]+)")
 _VALUE_ATTRIBUTES = ("value", "date-value", "time-value", "boolean-value", "string-value")
 _FLOATING_TAGS = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
 """Elements within a paragraph that have paragraphs of their own."""
@@ -76,7 +76,7 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
         _read_sheets(package, styles, converter, extraction)
         return
     # The headers of slides are mostly those of the template.
-    margins = (
+    headers_and_footers = (
         [converter.convert(master_page) for master_page in common_styles.iter("{*}master-page")]
         if media_type.endswith(b".text")
         else []
@@ -91,7 +91,12 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     )
     if extraction.layout is not None:
         extraction.expected_text = " ".join(converter.visible_text(body))
-    texts = [text for margin in margins for text in paragraph_texts(margin) if any(map(str.isalpha, text))]
+    texts = [
+        text
+        for header_or_footer in headers_and_footers
+        for text in paragraph_texts(header_or_footer)
+        if any(map(str.isalpha, text))
+    ]
     if converter.footnotes or texts:
         for block in (
             make_element("hr"),
@@ -211,7 +216,7 @@ class _BlockConverter:
 
         A frame may hold the same picture in several formats. The first that browsers can show is used.
         """
-        clip = _CLIP.match(self._styles.properties_of(frame).get("clip", ""))
+        clip = _CLIP_RECTANGLE.match(self._styles.properties_of(frame).get("clip", ""))
         edges = [parse_measure(clip[index]) if clip else 0 for index in (4, 1, 2, 3)]
         hrefs = [
             get_attribute(image, "href")

@@ -26,18 +26,18 @@ class OpenDocumentStyles:
     def __init__(self) -> None:
         self.list_styles: dict[str, dict[int, ListLevel]] = {}
         self._hidden_layers: set[str] = set()
-        self._declared: dict[tuple[str, str], dict[str, str]] = {}
-        self._resolved: dict[tuple[str, str], dict[str, str]] = {}
+        self._declared_properties: dict[tuple[str, str], dict[str, str]] = {}
+        self._resolved_properties: dict[tuple[str, str], dict[str, str]] = {}
 
     def add(self, root: Element) -> None:
-        self._resolved.clear()
+        self._resolved_properties.clear()
         self._hidden_layers.update(
             get_attribute(layer, "name")
             for layer in root.iter("{*}layer")
             if get_attribute(layer, "display") == "none"
         )
         for style in root.iter("{*}style"):
-            self._declared[get_attribute(style, "family"), get_attribute(style, "name")] = {
+            self._declared_properties[get_attribute(style, "family"), get_attribute(style, "name")] = {
                 key.rpartition("}")[2]: value for node in (style, *style) for key, value in node.items()
             }
         for style in root.iter("{*}list-style", "{*}outline-style"):
@@ -53,20 +53,20 @@ class OpenDocumentStyles:
         """
         kind = local_name(element)
         key = _FAMILY_BY_TAG.get(kind, kind), get_attribute(element, "style-name") or name
-        if kind == "frame" and key not in self._declared:
+        if kind == "frame" and key not in self._declared_properties:
             key = "presentation", key[1]
-        if key not in self._resolved:
+        if key not in self._resolved_properties:
             properties: dict[str, str] = {}
             name = key[1]
             for _ in range(_MAX_INHERITANCE_DEPTH):
-                declared = self._declared.get((key[0], name), {})
+                declared = self._declared_properties.get((key[0], name), {})
                 properties = declared | properties
                 if name == "Title":
                     properties["title"] = name
                 if not (name := declared.get("parent-style-name", "")):
                     break
-            self._resolved[key] = properties
-        return self._resolved[key]
+            self._resolved_properties[key] = properties
+        return self._resolved_properties[key]
 
     def is_hidden(self, element: Element) -> bool:
         """Tell whether an element is hidden by its own attributes, its layer or its style.

@@ -33,7 +33,7 @@ from pknd.formats.media.documents.pictures import make_picture_name
 from pknd.formats.media.facts import HiddenContent
 
 _TITLE = re.compile(r"\{\\title\b ?((?:\\.|[^\\{}]){1,4000})\}")
-_CREATED = re.compile(r"\\creatim\s*\\yr(\d{4})\s*\\mo(\d\d?)\s*\\dy(\d\d?)")
+_CREATION_DATE = re.compile(r"\\creatim\s*\\yr(\d{4})\s*\\mo(\d\d?)\s*\\dy(\d\d?)")
 _CODE_PAGE = re.compile(r"\\ansicpg(\d+)")
 _TOKEN = re.compile(r"\\([a-z]{1,32})(-?\d{1,10})? ?|\\[^a-z]|[{}]")
 _HEADING_STYLE = re.compile(r"(?i)\\s(\d+)[^{};]{0,1000}?heading ([1-6]);")
@@ -80,7 +80,7 @@ def read_rtf(file: BinaryIO, extraction: Extraction) -> None:
         source = data.decode("latin-1" if b"\\bin" in data else encoding, "replace")
     if title := _TITLE.search(source):
         extraction.offer_title(_decode_rtf("{" + title[1] + "}", encoding))
-    if day := _CREATED.search(source):
+    if day := _CREATION_DATE.search(source):
         extraction.offer_date(parse_date("-".join(part.zfill(2) for part in day.groups())))
     extraction.covered_pictures = rtf_covered_pictures(source)
     pictures: list[str] = [""]

@@ -117,7 +117,7 @@ class FolderPlace:
             except Exception as error:
                 result.set_exception(error)
 
-        def release(future: asyncio.Future[T]) -> None:
+        def release_slot(future: asyncio.Future[T]) -> None:
             future.exception()  # The caller may have stopped waiting, and has reported that.
             self._thread_slots.release()
 
@@ -125,7 +125,7 @@ class FolderPlace:
             async with asyncio.timeout(TIMEOUT_SECONDS):
                 await self._thread_slots.acquire()
                 future = asyncio.wrap_future(result)
-                future.add_done_callback(release)
+                future.add_done_callback(release_slot)
                 threading.Thread(target=run, name="mailbox folder", daemon=True).start()
                 await asyncio.wait((future,))
             return future.result()

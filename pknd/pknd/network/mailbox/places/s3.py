@@ -190,9 +190,9 @@ class S3:
                 sizes[name] = size
         if fields.get("IsTruncated") != "true":
             return None
-        if not (token := fields.get("NextContinuationToken")):
+        if not (next_page_token := fields.get("NextContinuationToken")):
             raise self._server.bad_listing_error()
-        return str(token)
+        return str(next_page_token)
 
 
 def _error_field(reply: Reply, name: str) -> str:

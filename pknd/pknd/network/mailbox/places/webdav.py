@@ -109,9 +109,9 @@ class WebDavPlace:
         if not is_same_origin or (login := self._login) is None:
             return await self._server.request(method, url, headers, data, max_bytes)
         if not self._digest_auth:
-            basic = f"Basic {b64encode(f'{login.user}:{login.password}'.encode()).decode()}"
+            basic_auth_header = f"Basic {b64encode(f'{login.user}:{login.password}'.encode()).decode()}"
             reply = await self._server.request(
-                method, url, headers | {"Authorization": basic}, data, max_bytes
+                method, url, headers | {"Authorization": basic_auth_header}, data, max_bytes
             )
             if ":" in login.user or not reply.headers.get("WWW-Authenticate", "").lower().startswith(
                 "digest"

@@ -219,10 +219,10 @@ def requeue_versions(db: sqlite3.Connection, agreed: Mapping[Cid, bytes], answer
     `agreed` maps each version to its new `RecognitionJob.agreed`. The offer of another attempt is withdrawn
     for these versions, and also for the versions in `answered`.
     """
-    version = "WHERE record = (SELECT rowid FROM record WHERE id = ?1)"
-    db.executemany(f"UPDATE recognition SET is_offered = 0 {version}", zip((*agreed, *answered)))  # noqa: S608
+    where_version = "WHERE record = (SELECT rowid FROM record WHERE id = ?1)"
+    db.executemany(f"UPDATE recognition SET is_offered = 0 {where_version}", zip((*agreed, *answered)))  # noqa: S608
     db.executemany(
-        f"UPDATE recognition SET is_done = 0, asked = asked + 1, agreed = ?2 {version}",  # noqa: S608
+        f"UPDATE recognition SET is_done = 0, asked = asked + 1, agreed = ?2 {where_version}",  # noqa: S608
         agreed.items(),
     )
 

@@ -178,13 +178,13 @@ class Eraser:
         if {DEFERRED_TRACES, PAGE_TRACES} <= pending:
             self._update_tasks(done=[DEFERRED_TRACES], added=[STRAY_FILES])
             return 0
-        files = pending - {PAGE_TRACES, STRAY_FILES, BACKUP_TRACES, PASS_IN_PROGRESS, DEFERRED_TRACES}
-        if STRAY_FILES in pending or files:
+        file_cids = pending - {PAGE_TRACES, STRAY_FILES, BACKUP_TRACES, PASS_IN_PROGRESS, DEFERRED_TRACES}
+        if STRAY_FILES in pending or file_cids:
             if STRAY_FILES in pending:
                 self._files.partials.remove_all()
                 self.remove_stray_files()
-            self._files.remove_all(self._filter_unneeded_files(map(Cid, files)))
-            self._update_tasks(done=files | ({STRAY_FILES} & pending))
+            self._files.remove_all(self._filter_unneeded_files(map(Cid, file_cids)))
+            self._update_tasks(done=file_cids | ({STRAY_FILES} & pending))
             return 0
         if self._next_offset is None and pending & {PAGE_TRACES, PASS_IN_PROGRESS}:
             self._begin_page_pass()
@@ -284,5 +284,7 @@ class Eraser:
         return int(self._connection.execute(f"PRAGMA {name}").fetchone()[0])
 
     def _filter_unneeded_files(self, cids: Iterable[Cid]) -> list[Cid]:
-        in_file = "SELECT 1 FROM block WHERE cid = ? AND place = ?"
-        return [cid for cid in cids if self._connection.execute(in_file, (cid, IN_FILE)).fetchone() is None]
+        in_file_sql = "SELECT 1 FROM block WHERE cid = ? AND place = ?"
+        return [
+            cid for cid in cids if self._connection.execute(in_file_sql, (cid, IN_FILE)).fetchone() is None
+        ]

@@ -110,9 +110,11 @@ def postings_of_sketches(documents: Sequence[SketchedDocument | None], decoded: 
         [0 if document is None else length_code(document.length) for document in documents], np.uint8
     )
     mask = np.array([document is not None for document in documents], np.bool_)[decoded.owners]
-    owners = decoded.owners[mask]
+    document_indices = decoded.owners[mask]
     from_sketches = Postings(
-        decoded.stems[mask], base_entries[owners] | decoded.classes[mask].astype(np.uint32), codes[owners]
+        decoded.stems[mask],
+        base_entries[document_indices] | decoded.classes[mask].astype(np.uint32),
+        codes[document_indices],
     )
     extra_stems = [() if document is None else document.extra_stems for document in documents]
     if not any(extra_stems):

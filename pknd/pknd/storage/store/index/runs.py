@@ -44,7 +44,7 @@ The merged runs all have the same level (size tier), and the resulting run has t
 """
 MERGE_STEP_POSTINGS = 256 * 1024
 """Number of postings that one transaction merges, which takes some tens of milliseconds."""
-_MAX_STEM = 1 << 24
+_STEM_LIMIT = 1 << 24
 _UINT32 = struct.Struct("<I")
 
 
@@ -229,7 +229,7 @@ def _merge_step(db: sqlite3.Connection, target: int, removed_docs: Collection[in
     if removed_docs:
         merged = merged.where(~are_among(merged.docs, np.array(list(removed_docs), np.uint32)))
     _write_chunks(db, target, merged)
-    if end_stem == _MAX_STEM:
+    if end_stem == _STEM_LIMIT:
         db.execute("DELETE FROM posting_run WHERE target = ?", (target,))
 
 
@@ -242,7 +242,7 @@ def _next_chunks(db: sqlite3.Connection, target: int) -> tuple[list[_Chunk], int
             return chunks, chunk.first_stem
         chunks.append(chunk)
         size += chunk.count
-    return chunks, _MAX_STEM
+    return chunks, _STEM_LIMIT
 
 
 def _select_chunks(db: sqlite3.Connection, condition: str, values: Sequence[object]) -> Iterator[_Chunk]:
@@ -277,7 +277,7 @@ def _write_chunks(db: sqlite3.Connection, run: int, postings: Postings) -> None:
 
 def _stem_starts(stems: Uint32Array) -> NDArray[np.intp]:
     """Return the index at which each distinct stem first occurs in the sorted array `stems`."""
-    return np.flatnonzero(np.diff(stems, prepend=np.uint32(_MAX_STEM)))
+    return np.flatnonzero(np.diff(stems, prepend=np.uint32(_STEM_LIMIT)))
 
 
 def _write_chunk(db: sqlite3.Connection, run: int, postings: Postings, start: int, end: int) -> None:

@@ -35,7 +35,7 @@ Scanning this many lists costs less than updating rows all over that table after
 _CHARS_PER_STEP = 200_000
 """Characters of word lists that are counted in one step."""
 _LISTS_PER_BATCH = 64
-_UNCOUNTED_LISTS = "uncounted_words CROSS JOIN document_words USING (doc)"
+_UNCOUNTED_LISTS_SQL = "uncounted_words CROSS JOIN document_words USING (doc)"
 
 
 def put_word_lists(db: sqlite3.Connection, documents: Iterable[tuple[int, Record, str]]) -> None:
@@ -61,7 +61,7 @@ def count_oldest_lists(db: sqlite3.Connection) -> None:
     counts: Counter[str] = Counter()
     last_doc = -1
     chars = 0
-    with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED_LISTS} ORDER BY doc")) as lists:  # noqa: S608
+    with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED_LISTS_SQL} ORDER BY doc")) as lists:  # noqa: S608
         while chars < _CHARS_PER_STEP and (row := lists.fetchone()):
             last_doc, words = row
             counts.update(set(words.split("\n")[1:]))
@@ -114,7 +114,7 @@ def long_words(db: sqlite3.Connection, min_chars: int) -> str:
     ).fetchone()
     uncounted: set[str] = set()
     for (words,) in db.execute(
-        f"SELECT words FROM {_UNCOUNTED_LISTS} ORDER BY doc DESC LIMIT ?",  # noqa: S608
+        f"SELECT words FROM {_UNCOUNTED_LISTS_SQL} ORDER BY doc DESC LIMIT ?",  # noqa: S608
         (_MAX_SCANNED_LISTS,),
     ):
         uncounted.update(words.split("\n"))
@@ -136,7 +136,7 @@ def words_beginning_with(
     )
     counts = Counter(dict(counted.fetchall()))
     # Python finds bytes several times as fast as SQLite's GLOB.
-    statement = f"SELECT CAST(words AS BLOB) FROM {_UNCOUNTED_LISTS} ORDER BY doc DESC LIMIT ?"  # noqa: S608
+    statement = f"SELECT CAST(words AS BLOB) FROM {_UNCOUNTED_LISTS_SQL} ORDER BY doc DESC LIMIT ?"  # noqa: S608
     line_start = f"\n{listed_prefix}".encode()
     for (words,) in db.execute(statement, (_MAX_SCANNED_LISTS,)):
         if (first := words.find(line_start)) >= 0:

@@ -98,22 +98,22 @@ _IS_ERASED = (
     f" WHERE too.about = record.item AND too.event = '{ERASED}' AND too.actor = record.author)"
 )
 # An event is news only while it still holds. An erasure also covers the move to the trash that goes with it.
-_EVENT_HOLDS = (
+_EVENT_STILL_APPLIES = (
     f"CASE news.event WHEN '{LATE}' THEN {_ITEM_EXISTS} WHEN '{ERASED}' THEN {_ITEM_EXISTS}"
     f" WHEN '{TRASHED}' THEN {_HAS_STATE.format('trashed = record.time')} AND NOT {_IS_ERASED}"
     f" ELSE {_HAS_STATE.format('live')} END"
 )
 """SQL condition: the entry's event still applies. For example, a trashed page is still in the trash."""
-_IS_PLAIN = "(news.reason IS 'published' OR (news.reason IS 'watched' AND news.event IS NULL))"
+_IS_ORDINARY_NEWS = "(news.reason IS 'published' OR (news.reason IS 'watched' AND news.event IS NULL))"
 """SQL condition: the entry reports an ordinary publication, or a watched change without an event."""
 # This omits news from people no longer trusted, matches of removed questions, and attachments.
 _IS_REPORTED = (
     f"({_VALID_REASON} IS NOT NULL OR record.rowid IN"  # noqa: S608
     " (SELECT record FROM watch_match JOIN watch ON watch.number = watch_match.watch))"
-    f" AND (NOT {_IS_PLAIN} OR {_IS_REMARK} OR {NO_ATTACHMENT}"
+    f" AND (NOT {_IS_ORDINARY_NEWS} OR {_IS_REMARK} OR {NO_ATTACHMENT}"
     " OR record.rowid IN (SELECT record FROM watch_match))"
     # An unread mention stands for the later versions of its text too.
-    f" AND NOT ({_IS_PLAIN} AND record.head AND EXISTS"
+    f" AND NOT ({_IS_ORDINARY_NEWS} AND record.head AND EXISTS"
     " (SELECT 1 FROM news AS too CROSS JOIN record AS one ON one.rowid = too.record"
     " WHERE too.about = record.item AND too.reason = 'mention' AND one.kind <> 'comment'))"
 )
@@ -379,12 +379,13 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
 def _visibility_clause(now: int) -> tuple[str, list[object]]:
     """Build the SQL condition, with its parameters, for news about visible items and remarks on them."""
     item_clause, values = filter_clauses(ItemFilter(now=now))
-    on_item, more_values = _visible_item_clause(now)
+    item_is_visible, more_values = _visible_item_clause(now)
     # A mention is reported only once, so its entry must outlast its version.
     other_news = (
-        f"({_IS_REMARK} OR news.reason = 'mention' OR {IS_MERGED_BY_JOIN}) AND record.shown AND {on_item}"
+        f"({_IS_REMARK} OR news.reason = 'mention' OR {IS_MERGED_BY_JOIN})"
+        f" AND record.shown AND {item_is_visible}"
     )
-    is_visible = f"iif(news.event IS NULL, ({item_clause}) OR ({other_news}), {_EVENT_HOLDS})"
+    is_visible = f"iif(news.event IS NULL, ({item_clause}) OR ({other_news}), {_EVENT_STILL_APPLIES})"
     return f"(+record.time <= ? AND {is_visible})", [now + MAX_AHEAD_MS, *values, *more_values]
 
 

@@ -51,19 +51,20 @@ class CapCheck:
         caps = self._caps_of(record.author)
         if caps is None:
             return True
-        kind = self._cap_class(record)
-        cap = caps.work if kind == "work" else caps.each_kind
+        cap_class = self._cap_class(record)
+        cap = caps.work if cap_class == "work" else caps.each_kind
         if cap is None or self._row_exists("record WHERE id = ?", record.id):
             return True
-        key = (record.author, kind)
+        key = (record.author, cap_class)
         if key not in self._stored_bytes:
             cursor = self._db.execute(
-                _BYTES_BY_CAP_CLASS.get(kind, _BYTES_OF_KIND), {"author": record.author, "kind": kind}
+                _BYTES_BY_CAP_CLASS.get(cap_class, _BYTES_OF_KIND),
+                {"author": record.author, "kind": cap_class},
             )
             self._stored_bytes[key] = int(cursor.fetchone()[0])
         total = self._stored_bytes[key] + len(record.block)
         if total > cap and not self._is_exception(
-            inner or record, kind, in_reserve=total <= _RESERVE_FACTOR * cap
+            inner or record, cap_class, in_reserve=total <= _RESERVE_FACTOR * cap
         ):
             self.exceeding_authors.add(record.author)
             return False

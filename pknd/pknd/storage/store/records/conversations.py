@@ -88,16 +88,22 @@ def read_carried_question(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Ca
     question = read_side(db, item)
     referrals = read_referrals(db, question, me)
     sides = (question, *(referral.side for referral in referrals))
-    onward = [name for side in sides for name, post in side.posts.items() if post.comment.onward]
+    forwardable_ids = [
+        comment_id for side in sides for comment_id, post in side.posts.items() if post.comment.onward
+    ]
     return CarriedQuestion(
         question,
         referrals,
-        retracted=frozenset(name for name in copied_originals(sides, me) if is_retracted(db, name)),
-        forbidden=frozenset(name for name in onward if _is_copy_forbidden(db, name, me)),
+        retracted=frozenset(
+            comment_id for comment_id in copied_originals(sides, me) if is_retracted(db, comment_id)
+        ),
+        forbidden=frozenset(
+            comment_id for comment_id in forwardable_ids if _is_copy_forbidden(db, comment_id, me)
+        ),
         last_copy_ids={
-            Cid(bytes.fromhex(original)): Cid(name)
+            Cid(bytes.fromhex(original)): Cid(comment_id)
             for side in sides
-            for original, name in COPY_NAME.of(side.item, "").members(db).items()
+            for original, comment_id in COPY_NAME.of(side.item, "").members(db).items()
         },
     )
 

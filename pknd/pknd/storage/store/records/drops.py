@@ -160,8 +160,8 @@ def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
         return False
     if record.author == drop.author and (record.is_item or record.kind == HIDDEN):
         return True
-    is_work = record.is_item or record.kind in ABOUT_KINDS
-    return is_work and record.audience == drop.audience and has_admin_right(db, drop)
+    is_version_or_remark = record.is_item or record.kind in ABOUT_KINDS
+    return is_version_or_remark and record.audience == drop.audience and has_admin_right(db, drop)
 
 
 def _deletes_part(drop: Record, part: Record) -> bool:

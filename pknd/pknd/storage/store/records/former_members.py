@@ -29,7 +29,7 @@ WRITING_KINDS = ITEM_KINDS.union(DELETING_KINDS, [PLACE])
 def former_members(db: sqlite3.Connection) -> dict[tuple[AuthorId, str], bytes]:
     """Map each (person, circle) to the digest of the applied records of that person's departure."""
     rows = db.execute("SELECT author, circle, parts FROM former_member")
-    return {(author, circle): parts for author, circle, parts in rows}
+    return {(author, circle): digest for author, circle, digest in rows}
 
 
 def applied_floor(db: sqlite3.Connection, circle: str, person: AuthorId) -> int | None:

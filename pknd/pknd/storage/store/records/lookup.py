@@ -37,7 +37,7 @@ expire.
 """
 OWN_DATE = "coalesce(record.dated, record.time)"
 """SQL for the date that a record states for its item, or else the record's time."""
-_OWN_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
+_ITEM_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
 """SQL for the calendar day of `OWN_DATE`, in local time.
 
 A date without a time is stored as midnight in UTC, and counts as the same day in every time zone.
@@ -83,7 +83,7 @@ RECORD_COPY = (
 )
 """SQL for the row of table `supplied` that describes the cached copy to which a record belongs."""
 _SELECT_COPY = f"SELECT 1 FROM {RECORD_COPY}"  # noqa: S608
-_NOT_CARRIED = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
+_NO_PASS_THROUGH_COPY = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
 """SQL condition that excludes the cached copies that are stored only to pass on to other people.
 
 These are the copies that the user has not opened and that no known person has shared.
@@ -121,7 +121,7 @@ VISIBLE = f"{_IS_CURRENT} AND {NO_HIDDEN_LEAD}"
 """SQL for visible records. `filter_clauses` adds the time limits."""
 _NO_DUPLICATE = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
 """SQL that excludes the expiring feed entries that table `feed_twin` lists as duplicates."""
-_MAY_BE_AHEAD = (
+_MAY_BE_FUTURE_DATED = (
     f"record.id <> record.item OR record.time <= record.received + {MAX_AHEAD_MS}"  # noqa: S608
     f" OR record.author = {OWNER_SQL} OR EXISTS (SELECT 1 FROM moved WHERE moved.record = record.rowid)"
 )
@@ -338,8 +338,10 @@ def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
     clauses = [
         _IS_CURRENT if item_filter.leads else VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
-        f"(record.time <= ? OR {_MAY_BE_AHEAD})",
-        f"(+record.author IN lead OR {_NOT_CARRIED})" if item_filter.leads else _NOT_CARRIED,
+        f"(record.time <= ? OR {_MAY_BE_FUTURE_DATED})",
+        f"(+record.author IN lead OR {_NO_PASS_THROUGH_COPY})"
+        if item_filter.leads
+        else _NO_PASS_THROUGH_COPY,
         _NO_DUPLICATE,
     ]
     values: list[object] = [item_filter.now, item_filter.now + MAX_AHEAD_MS]
@@ -366,7 +368,7 @@ def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
         values.append(item_filter.since)
     for operator, date_bound in ((">=", item_filter.dated_from), ("<=", item_filter.dated_until)):
         if date_bound is not None:
-            clauses.append(f"substr({_OWN_DAY}, 1, {len(date_bound)}) {operator} ?")
+            clauses.append(f"substr({_ITEM_DAY}, 1, {len(date_bound)}) {operator} ?")
             values.append(date_bound)
     if item_filter.audience == "public":
         clauses.append("record.scope = x''")
@@ -552,7 +554,8 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
     """
     condition = "" if author is None else " AND record.author = :author"
     shown = (
-        f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NOT_CARRIED} AND {_NO_DUPLICATE}{condition}"
+        f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NO_PASS_THROUGH_COPY}"
+        f" AND {_NO_DUPLICATE}{condition}"
     )
     return [
         (tag, count)

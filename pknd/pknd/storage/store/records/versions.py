@@ -92,7 +92,7 @@ def refresh_item(
             _update_version_flags(
                 db, stored, state, stored.record.id in effective_ids, stems_by_row.get(stored.rowid)
             )
-    lead = max(
+    representative = max(
         records,
         key=lambda stored: (
             stored.record.id == state.main_head,
@@ -102,7 +102,7 @@ def refresh_item(
         ),
         default=None,
     )
-    current_ids = {*state.heads, *([] if lead is None else [lead.record.id])}
+    current_ids = {*state.heads, *([] if representative is None else [representative.record.id])}
     late_ids = set(state.late_versions)
     write_version_list(
         db,
@@ -113,7 +113,7 @@ def refresh_item(
         late_ids,
     )
     put_late_versions(db, item, {stored.rowid for stored in records if stored.record.id in late_ids})
-    _store_state(db, state, lead)
+    _store_state(db, state, representative)
 
 
 def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> None:
@@ -167,7 +167,7 @@ def _advance_by_version(
     """
     item = new_version.record.item_id
     old_state = state_of(db, item)
-    knowledge = gather_knowledge(db, item, near_authors)
+    context = gather_knowledge(db, item, near_authors)
     if not old_state.heads:
         return False
     current = {
@@ -177,7 +177,7 @@ def _advance_by_version(
     }
     append_version(db, new_version)
     state = state_after_version(
-        old_state, new_version.record, {cid: version.record for cid, version in current.items()}, knowledge
+        old_state, new_version.record, {cid: version.record for cid, version in current.items()}, context
     )
     # If a version is missing, the heads may share no ancestor, so each search for one would read the whole
     # history.
@@ -187,7 +187,7 @@ def _advance_by_version(
         and not has_drops(db, item)
         and all(cid in stored_ids for cid in new_version.record.replaces)
     ):
-        state = state_after_fork(old_state, new_version.record, recent_history(db, item), knowledge)
+        state = state_after_fork(old_state, new_version.record, recent_history(db, item), context)
     if state is None:
         return False
     for version in (*current.values(), new_version):
@@ -235,10 +235,10 @@ def _advance_by_texts(db: sqlite3.Connection, item: Cid, near_authors: Collectio
     old_state = state_of(db, item)
     if old_state.main_head is None or (head := get_record(db, old_state.main_head)) is None:
         return False
-    knowledge = gather_knowledge(db, item, near_authors)
-    state = state_after_text(old_state, head.record, knowledge)
+    context = gather_knowledge(db, item, near_authors)
+    state = state_after_text(old_state, head.record, context)
     if state is None and not has_drops(db, item):
-        state = state_after_fork_texts(old_state, recent_history(db, item), knowledge)
+        state = state_after_fork_texts(old_state, recent_history(db, item), context)
     if state is not None and state != old_state:
         put_state(db, state, get_record(db, state.main_head or item))
     return state is not None

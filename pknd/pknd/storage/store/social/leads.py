@@ -33,7 +33,10 @@ def people_with_public_items(db: sqlite3.Connection, people: Iterable[AuthorId])
 
 def lead_lists(db: sqlite3.Connection) -> list[LeadList]:
     rows = db.execute("SELECT partner, device, heard, authors FROM lead_list")
-    return [LeadList(partner, device, heard, _split_keys(keys)) for partner, device, heard, keys in rows]
+    return [
+        LeadList(partner, device, last_connected, _split_keys(keys))
+        for partner, device, last_connected, keys in rows
+    ]
 
 
 def _split_keys(keys: bytes) -> tuple[AuthorId, ...]:

@@ -250,7 +250,7 @@ def _adopt_device_states(
     ]
     devices_read: set[bytes] = set()
     # After a recovery by words there is no better source of trust than the lost devices.
-    has_nothing = progress is not None and not progress.applied_state_time and len(keys) > 1
+    trusts_lost_devices = progress is not None and not progress.applied_state_time and len(keys) > 1
     for (_, device), group in groupby(
         records[:_MAX_RECORDS_READ], key=lambda record: (record.time, record.by)
     ):
@@ -262,8 +262,8 @@ def _adopt_device_states(
         if parts and len({part.part for part in parts}) == parts[0].parts:
             devices_read.add(device)
             for part in parts:
-                changed |= adopt_state(db, me, part, is_own=has_nothing or device == keys[0].public)
-    if keys[0].public in devices_read or (devices_read and has_nothing):
+                changed |= adopt_state(db, me, part, is_own=trusts_lost_devices or device == keys[0].public)
+    if keys[0].public in devices_read or (devices_read and trusts_lost_devices):
         _mark_applied(db, now)
     return changed
 

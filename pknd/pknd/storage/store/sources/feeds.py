@@ -49,7 +49,7 @@ _ITEMS_TO_KEEP = (
 These are the items that the user has remarked on, and the feed entries whose downloaded file the user has
 remarked on or edited.
 """
-_IS_ARCHIVED = (
+_IS_BACK_CATALOGUE = (
     "SELECT 1 FROM feed_entry AS own CROSS JOIN feed ON number = own.feed"  # noqa: S608
     " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added AND"
     " (SELECT 1 FROM feed_entry AS other LEFT JOIN record AS new ON new.id = other.record"
@@ -334,7 +334,7 @@ def is_feed_news(db: sqlite3.Connection, item: Cid, *, is_later_version: bool) -
     """
     if db.execute("SELECT 1 FROM feed_entry WHERE item = ? LIMIT 1", (item,)).fetchone() is None:
         return False
-    if db.execute(_IS_ARCHIVED, (item,)).fetchone():
+    if db.execute(_IS_BACK_CATALOGUE, (item,)).fetchone():
         return False
     unseen_query = (
         "SELECT 1 FROM news JOIN record ON record.rowid = news.record WHERE record.item = ? LIMIT 1"

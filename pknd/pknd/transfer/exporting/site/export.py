@@ -133,11 +133,11 @@ class SiteExport:
         sources = {source.item: source for source in all_sources(db)}
         dates = {}
         links = {}
-        co_written = CoWrittenFilter(folder.previous_paths)
+        co_written_filter = CoWrittenFilter(folder.previous_paths)
         now = self._env.now()
-        self._notes = co_written.notes
+        self._notes = co_written_filter.notes
         for stored in select_versions(
-            db, self._request, self._view, now=now, audience=PUBLIC, accepts=co_written.accepts
+            db, self._request, self._view, now=now, audience=PUBLIC, accepts=co_written_filter.accepts
         ):
             record = stored.record
             exported = describe_item(db, stored, sources.get(stored.record.item_id))
@@ -329,11 +329,16 @@ class SiteExport:
 
     def _write_feed_and_lists(self, folder: ExportFolder, web_pages: SiteRenderer) -> None:
         view = self._view
-        base = self._base_url
+        base_url = self._base_url
         now = self._env.now()
         author = view.names.get(view.me, "")
         feed = AtomFeed(
-            base or did_key(view.me), self._title, author, self._feed_entries, base and base + FEED_FILE, base
+            base_url or did_key(view.me),
+            self._title,
+            author,
+            self._feed_entries,
+            base_url and base_url + FEED_FILE,
+            base_url,
         )
         folder.write(FEED_FILE, None, render_atom(feed, now=now), time=now)
         for path, content in web_pages.render_other_files():

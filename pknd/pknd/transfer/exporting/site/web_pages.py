@@ -53,8 +53,8 @@ class SiteRenderer:
     def __init__(self, title: str, entries: Sequence[SiteEntry], contents: Sequence[Chapter] = ()) -> None:
         self._entries = entries
         pages = list(flatten_pages(contents))
-        self._next_pages = {first.path: second for first, second in pairwise(pages)}
-        self._previous_pages = {second.path: first for first, second in pairwise(pages)}
+        self._next_pages = {page.path: next_page for page, next_page in pairwise(pages)}
+        self._previous_pages = {next_page.path: page for page, next_page in pairwise(pages)}
         self._entries_by_tag: dict[str, list[SiteEntry]] = {}
         for entry in entries:
             for tag in entry.tags:

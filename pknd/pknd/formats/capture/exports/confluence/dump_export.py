@@ -44,7 +44,7 @@ _SHARE_ADVICE = "you can share each by itself"
 _RESTRICTED_PAGES = OmissionKind(
     "restricted page", "restricted pages", "kept private, with all that is attached or below", _SHARE_ADVICE
 )
-_RESTRICTED_PARTS = OmissionKind(
+_RESTRICTED_ATTACHMENTS_AND_COMMENTS = OmissionKind(
     "restricted attachment or comment", "restricted attachments and comments", "left out"
 )
 _CLOSED_SPACE_PAGES = OmissionKind(
@@ -114,7 +114,7 @@ def convert_confluence_xml(path: Path, out: ConversionOutput) -> Generator[int, 
         with archive.open(dump) as file:
             yield from entities.read_xml(file)
         files = [entry for entry in visible_files(archive) if entry is not dump]
-        yield from _write_site(archive, files, dump.filename[: dump.filename.rfind("/") + 1], entities, out)
+        yield from _write_wiki(archive, files, dump.filename[: dump.filename.rfind("/") + 1], entities, out)
 
 
 def convert_confluence_csv(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
@@ -134,21 +134,21 @@ def convert_confluence_csv(path: Path, out: ConversionOutput) -> Generator[int, 
         files = [
             entry for entry in files if not _TABLE_FILE.fullmatch(entry.filename.removeprefix(tables.folder))
         ]
-        yield from _write_site(archive, files, tables.folder, entities, out)
+        yield from _write_wiki(archive, files, tables.folder, entities, out)
 
 
-def _write_site(
+def _write_wiki(
     archive: ZipFile, files: list[ZipInfo], top: str, entities: EntityIndex, out: ConversionOutput
 ) -> Iterator[int]:
-    site = _Site(entities, out)
-    site.add_attachments(files, top)
-    pages = assign_paths(site.pages.values(), out)
+    wiki = _WikiPages(entities, out)
+    wiki.add_attachments(files, top)
+    pages = assign_paths(wiki.pages.values(), out)
     writer = PageWriter(pages, out.former_addresses, out)
     for page in pages:
         # A link may name an anchor of a later page.
-        site.convert_body(page, writer.targets, Omissions())
+        wiki.convert_body(page, writer.targets, Omissions())
         yield 0
-    yield from writer.write(archive, lambda page: site.convert_body(page, writer.targets, out.omissions))
+    yield from writer.write(archive, lambda page: wiki.convert_body(page, writer.targets, out.omissions))
 
 
 def _find_xml_dump(archive: ZipFile, name: str) -> ZipInfo:
@@ -161,7 +161,7 @@ def _find_xml_dump(archive: ZipFile, name: str) -> ZipInfo:
     raise CaptureError("damaged", f"{name} is damaged: it has no readable entities.xml", "export it again")
 
 
-class _Site:
+class _WikiPages:
     """The pages of a Confluence wiki, built from the objects in its database dump.
 
     Pages with the same parent are in Confluence's order.
@@ -211,7 +211,9 @@ class _Site:
         ):
             owner = fields.get("containerContent") or fields.get("owner") or fields.get("page", "")
             if object_id in self._restricted_ids:
-                out.omissions.add(_RESTRICTED_PARTS, self._page_fields.get(owner, {}).get("title", ""))
+                out.omissions.add(
+                    _RESTRICTED_ATTACHMENTS_AND_COMMENTS, self._page_fields.get(owner, {}).get("title", "")
+                )
             elif _status(fields) == "current":
                 self._comments[owner].append((object_id, fields))
         for fields in (
@@ -386,7 +388,7 @@ class _Site:
             if page is None:
                 continue
             if attachment_id in self._restricted_ids and not page.private_reason:
-                self._out.omissions.add(_RESTRICTED_PARTS, name)
+                self._out.omissions.add(_RESTRICTED_ATTACHMENTS_AND_COMMENTS, name)
             elif _status(fields) not in ("current", "archived") and not (
                 page.private_reason and _status(fields) == "draft"
             ):

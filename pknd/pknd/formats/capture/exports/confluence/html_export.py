@@ -91,7 +91,7 @@ class _HtmlExportReader:
         self._pages: dict[str, ConfluencePage] = {}
         self._file_names: dict[ConfluencePage, str] = {}
         self._parents: dict[str, str] = {}
-        self._indexed_pages: dict[str, str] = {}
+        self._pages_in_index_file: dict[str, str] = {}
         self._space_keys: dict[str, str] = {}
         self._attachment_names: dict[str, str] = {}
         self._base_url_counts = Counter[str]()
@@ -102,14 +102,14 @@ class _HtmlExportReader:
         for name in sorted(names, key=lambda name: not _is_index(name)):
             root = self._parse_entry(self._entries[name])
             is_confluence_page = (
-                name in self._indexed_pages or root.find(".//*[@id='title-text']") is not None
+                name in self._pages_in_index_file or root.find(".//*[@id='title-text']") is not None
             )
             if is_confluence_page and _is_index(name):
                 self._read_index(name, root)
             elif is_confluence_page:
                 self._read_page(name, root)
             yield 0
-        for name in (name for name in self._indexed_pages if name not in self._pages):
+        for name in (name for name in self._pages_in_index_file if name not in self._pages):
             self._out.omissions.add(_MISSING_PAGES, name)
         by_id = {(posixpath.dirname(name), page.id): page for name, page in self._pages.items()}
         for name, entry in self._entries.items():
@@ -127,7 +127,7 @@ class _HtmlExportReader:
             page.parent = self._pages.get(parent_name) or self._pages.get(self._parents.get(parent_name, ""))
             if len(self._space_keys) > 1:
                 page.section = (page.space,)
-        pages = [self._pages[name] for name in self._indexed_pages | self._pages if name in self._pages]
+        pages = [self._pages[name] for name in self._pages_in_index_file | self._pages if name in self._pages]
         roots = [page for page in pages if page.parent is None]
         if roots and not any(root.is_home for root in roots):
             roots[0].is_home = len(roots) == 1 and len(pages) > 1
@@ -161,7 +161,7 @@ class _HtmlExportReader:
         self._space_keys[folder] = element_text(root.find(".//*[@id='main-content']//td")) or folder
         for list_item in root.iterfind(".//*[@id='content']//li"):
             if (page_name := _link_path(list_item.find("a"), folder)) and _PAGE_FILE.fullmatch(page_name):
-                self._indexed_pages[page_name] = (
+                self._pages_in_index_file[page_name] = (
                     "home" if list_item.xpath("img[contains(@src, 'home_page')]") else ""
                 )
                 parent_item = next(list_item.iterancestors("li"), None)
@@ -181,7 +181,7 @@ class _HtmlExportReader:
         page = ConfluencePage(
             id_match[1] if id_match else file, self._space_keys.get(folder) or space, title[:MAX_TITLE_CHARS]
         )
-        page.is_home = self._indexed_pages.get(name) == "home"
+        page.is_home = self._pages_in_index_file.get(name) == "home"
         page.created = _parse_byline_date(element_text(root.find(".//*[@class='page-metadata']")))
         self._pages[name], self._file_names[page] = page, name
         if breadcrumbs:

@@ -126,10 +126,10 @@ def _break_cycles(pages: list[ConfluencePage]) -> None:
 
     One page of each cycle becomes a top-level page.
     """
-    visited_in = defaultdict[ConfluencePage, int](int)
-    for walk, page in enumerate(pages, 1):
+    walk_number_by_page = defaultdict[ConfluencePage, int](int)
+    for walk_number, page in enumerate(pages, 1):
         ancestor: ConfluencePage | None = page
-        while ancestor is not None and not visited_in[ancestor]:
-            visited_in[ancestor], ancestor = walk, ancestor.parent
-        if ancestor is not None and visited_in[ancestor] == walk:
+        while ancestor is not None and not walk_number_by_page[ancestor]:
+            walk_number_by_page[ancestor], ancestor = walk_number, ancestor.parent
+        if ancestor is not None and walk_number_by_page[ancestor] == walk_number:
             ancestor.parent = None

@@ -48,7 +48,7 @@ _PROPERTY_BY_COLUMN = {
     "stringval": "stringValue",
 }
 """Property name in the XML export, by CSV column name. Only names that differ are listed."""
-_PLAIN_TABLES = (
+_OBJECT_TABLES = (
     ("spaces", "Space", ("spaceid", "spacekey")),
     ("label", "Label", ("labelid",)),
     ("content_label", "Labelling", ()),
@@ -101,7 +101,7 @@ class TableReader:
         for table in ("bodycontent", "content"):
             if table not in self._readable_tables:
                 raise self._damaged_error(f"it has no readable {table}.csv")
-        for table, kind, columns in _PLAIN_TABLES:
+        for table, kind, columns in _OBJECT_TABLES:
             for number, row in enumerate(self._read_rows(table, *columns)):
                 self._entities.add(kind, row[columns[0]] if columns else str(number), _row_to_properties(row))
                 yield 0
