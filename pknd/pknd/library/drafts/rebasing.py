@@ -115,14 +115,14 @@ class DraftRebaser:
             return self._remove_published_edits(draft, replace(base, level=level)), RebaseStatus.STANDS
         if (current := read_merged_text(self._db, self._files, state.text_merge)) is None:
             return draft, RebaseStatus.WAITS
-        level_has_risen = max(page.state.max_level, level) > base.level or self._had_erased_words(base)
+        has_new_erasure = max(page.state.max_level, level) > base.level or self._had_erased_words(base)
         if (since := draft_point_of(draft).shared_text) is not None:
             shared = self._merge_onto_current(
                 draft,
                 base.content,
                 replace(draft.content, text=since),
                 current,
-                level_has_risen=level_has_risen,
+                has_new_erasure=has_new_erasure,
             )
             draft = with_live_state(draft, since=shared.text)
         # The writer has not yet seen the notice of new readers, or that their version was late.
@@ -131,7 +131,7 @@ class DraftRebaser:
             with_live_state(draft, gone=True),
             base=DraftBase(state.item, current.ids, level, self._to_content(current)),
             content=self._merge_onto_current(
-                draft, base.content, draft.content, current, level_has_risen=level_has_risen
+                draft, base.content, draft.content, current, has_new_erasure=has_new_erasure
             ),
             cause=draft.cause if keeps_cause else cause,
             late_versions=() if cause is DraftCause.MOVED else draft.late_versions,
@@ -155,9 +155,9 @@ class DraftRebaser:
             if (successor := self._find_successor()) is None:
                 present = DraftContent(text="\n\n".join(find_added_passages(start, present)))
             elif current := current_text(self._db, self._files, successor):
-                level_has_risen = self._had_erased_words(origin)
+                has_new_erasure = self._had_erased_words(origin)
                 present = present.cleaned(
-                    make_eraser(start, present, self._to_content(current), has_new_erasure=level_has_risen)
+                    make_eraser(start, present, self._to_content(current), has_new_erasure=has_new_erasure)
                 )
             elif (head := current_version(self._db, successor)) and not is_complete(self._db, head.rowid):
                 return draft, RebaseStatus.WAITS
@@ -240,7 +240,7 @@ class DraftRebaser:
         return replace(
             draft,
             base=DraftBase(state.item, current.ids, self.page.level, self._to_content(current)),
-            content=self._merge_onto_current(draft, start, draft.content, current, level_has_risen=False),
+            content=self._merge_onto_current(draft, start, draft.content, current, has_new_erasure=False),
             fields={**draft.fields, "live": ""},
         )
 
@@ -271,7 +271,7 @@ class DraftRebaser:
         present: DraftContent,
         current: ItemText,
         *,
-        level_has_risen: bool,
+        has_new_erasure: bool,
     ) -> DraftContent:
         """Merge the changes from `start` to `present` into the page's `current` text.
 
@@ -291,8 +291,8 @@ class DraftRebaser:
         )
         late_bodies = [body_of(version.record) for version in load_versions(self._db, draft.late_versions)]
         is_shared = draft_point_of(draft).has_cowriters or any(body.writers for body in late_bodies)
-        merged = merge_draft(*texts, has_new_erasure=level_has_risen, is_shared=is_shared)
-        clean = make_eraser(*texts, has_new_erasure=level_has_risen, is_shared=is_shared)
+        merged = merge_draft(*texts, has_new_erasure=has_new_erasure, is_shared=is_shared)
+        clean = make_eraser(*texts, has_new_erasure=has_new_erasure, is_shared=is_shared)
         return replace(
             merged, text=copy_hidden_comments(clean(present.text), merged.text, current.media_type)
         )

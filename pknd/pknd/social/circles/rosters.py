@@ -154,7 +154,7 @@ def write_farewell_roster(
     epoch = epoch_of(db, circle.last.tag)
     if epoch is None or circle.members <= members.keys():
         return []
-    staying = {person: first_key for person, first_key in last.members.items() if person in members}
+    staying = {person: first_epoch for person, first_epoch in last.members.items() if person in members}
     nonce = env.random_bytes(NONCE_BYTES)
     roster = seal_roster(
         last.name,
@@ -236,7 +236,9 @@ def repair_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
 def members_without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
     """Return a circle's member list without the given people."""
     # Each value is the number of the oldest key that the member may have.
-    return {person: first_key for person, first_key in circle.last.members.items() if person not in people}
+    return {
+        person: first_epoch for person, first_epoch in circle.last.members.items() if person not in people
+    }
 
 
 def next_key_number(circle: NamedCircle | None) -> int:

@@ -79,7 +79,9 @@ class KeptBackCheck:
         self._released_files: list[tuple[FileHashes, str, tuple[bytes, ...]]] = []
         self._released_folders: set[tuple[Path, bytes]] = set()
         self._waiting_paths = (
-            [scanned.path for scanned in selection.left_out if scanned.is_kept_back] if selection else []
+            [found_file.path for found_file in selection.left_out if found_file.is_kept_back]
+            if selection
+            else []
         )
 
     def look_up_files(self, db: sqlite3.Connection) -> None:

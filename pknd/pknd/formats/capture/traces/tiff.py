@@ -43,7 +43,7 @@ def tiff_changes(read: ReadAt) -> list[Change]:
     for _ in range(_MAX_TAG_TABLES):
         if not offset:
             return changes
-        entries, next_table = _read_tag_table(read, byte_order, offset)
+        entries, next_table_offset = _read_tag_table(read, byte_order, offset)
         for tag, kind, count, _, value in entries:
             if tag == _GPS_TAG:
                 changes += _gps_changes(read, byte_order, value)
@@ -51,7 +51,7 @@ def tiff_changes(read: ReadAt) -> list[Change]:
                 changes.append(zero_fill(value, value + length))
             elif tag == _PREVIEW_TAG and read(value, len(JPEG_SIGNATURE)) == JPEG_SIGNATURE:
                 changes += _preview_changes(read, value, value + length)
-        offset = next_table
+        offset = next_table_offset
     raise BadFormat
 
 
@@ -102,5 +102,7 @@ def _read_tag_table(
         )
         for n in range(count)
     ]
-    next_table = table[12 * count :]
-    return entries, struct.unpack(f"{byte_order}I", next_table)[0] if len(next_table) == 4 else 0
+    next_offset_bytes = table[12 * count :]
+    return entries, struct.unpack(f"{byte_order}I", next_offset_bytes)[0] if len(
+        next_offset_bytes
+    ) == 4 else 0

@@ -142,12 +142,14 @@ class SiteExport:
             record = stored.record
             exported = describe_item(db, stored, sources.get(stored.record.item_id))
             self._items[exported.item] = exported, body_of(record)
-            merged = (
+            merged_versions = (
                 [stored]
                 if exported.is_single_version
                 else load_versions(db, state_of(db, exported.item).text_merge.merged)
             )
-            links[exported.item] = {cid for version in merged for cid in linked_ids(db, version.record)}
+            links[exported.item] = {
+                cid for version in merged_versions for cid in linked_ids(db, version.record)
+            }
             dates[exported.item] = record.time if record.dated is None else record.dated
         assign_page_paths((exported for exported, _ in self._items.values()), folder.previous_paths)
         for cid in sorted(dates, key=lambda cid: (dates[cid], cid), reverse=True):
