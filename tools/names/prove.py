@@ -4,7 +4,7 @@ Each file must keep the shape of its syntax tree and all its constants. Each men
 same variable, and each import the same definition. Docstrings and comments may change.
 
 An attribute or keyword has no meaning without types, so their renames are only counted. mypy checks those.
-Tests, `TypeVar` and `attrgetter` spell names in strings. Each word that changed there is listed.
+Tests and a few calls, such as `attrgetter`, spell names in strings. Each word that changed there is listed.
 """
 
 from __future__ import annotations
@@ -133,7 +133,7 @@ class _Differences:
             yield f"line {_line(new)}: {type(old).__name__} has become {type(new).__name__}"
             return
         match new:
-            case ast.Call(func=ast.Name(id="TypeVar" | "attrgetter"), args=arguments):
+            case ast.Call(func=ast.Name(id="TypeVar" | "ContextVar" | "attrgetter"), args=arguments):
                 self._spelled_names.update(arguments)
         for field_name, old_value in ast.iter_fields(old):
             old_parts = _as_list(old_value)
@@ -179,7 +179,7 @@ def compare_commit(commit: str) -> Comparison:
     """Compare a commit's Python files with its parent's. An added or deleted file is a problem."""
     files = []
     problems = []
-    for line in _git("diff", "--name-status", "-M30%", f"{commit}^", commit, "--", "*.py").splitlines():
+    for line in _git("diff", "--name-status", "-M10%", f"{commit}^", commit, "--", "*.py").splitlines():
         status, *paths = line.split("\t")
         if status in ("A", "D"):
             problems.append(f"{paths[0]}: the file was added or deleted")

@@ -151,7 +151,7 @@ class Comparisons:
         self._not_before = max(self._not_before, not_before)
 
     def check_within(self, wait: int, now: int) -> None:
-        """Schedule a routine comparison after `wait` ms.
+        """Set the next routine comparison to `wait` ms from now, or to `COMPARE_EVERY_MS` if that is sooner.
 
         Unlike `set_due`, this does not delay any other comparison.
         """

@@ -150,7 +150,7 @@ class MailboxService:
         )
 
     def find_ended(self, ref: str) -> Mailbox | None:
-        """Find a mailbox that its team has ended, but that still holds work which nobody has read."""
+        """Find any mailbox of a team, also one that the team has ended and that is kept for unread work."""
         circle = self._find_known_circle(ref)
         return next((box for box in self.boxes if circle and box.saved.circle == circle.id), None)
 
