@@ -134,7 +134,7 @@ class PknCommand(click.Command):
 
     def invoke(self, ctx: click.Context) -> Any:
         if self.name in _SHARING_COMMANDS:
-            _confirm_outdated_readers(ctx)
+            _confirm_if_readers_outdated(ctx)
         result = None
         try:
             with suppress(JsonPrinted):
@@ -205,7 +205,7 @@ def command(
     return click.command(name, cls=cls, prints=prints, examples=examples, **options)
 
 
-def _confirm_outdated_readers(ctx: click.Context) -> None:
+def _confirm_if_readers_outdated(ctx: click.Context) -> None:
     """Ask for confirmation on a terminal before sharing, if the user's list of readers may be out of date."""
     from pkn_cli.output.terminal import can_ask
 

@@ -23,7 +23,7 @@ from pkn_protocol.control.routes import Route
 from pkn_protocol.control.verdicts import SOLVED
 
 _T = TypeVar("_T")
-_NO_COMMENT_CODES = frozenset({"conflict", "moved", "no-such-route"})
+_NON_COMMENT_ERROR_CODES = frozenset({"conflict", "moved", "no-such-route"})
 """Error codes with which the lookup of a comment says that the reference is no comment.
 
 Either the reference names an item, or the daemon is too old to look up comments.
@@ -48,15 +48,15 @@ def write_comment(
     onward: bool | None = None,
 ) -> None:
     """Send a comment that was typed, piped in or written in an editor, and print the result."""
-    onward = _ask_onward(app, item, reply_to) if onward is None else onward
-    text, base_versions = _text_with_versions(app, item, words)
+    onward = _ask_consent_to_forward(app, item, reply_to) if onward is None else onward
+    text, base_versions = _get_text_and_versions(app, item, words)
     request = CommentRequest(
         text, reply_to, answer, base=base_versions, quote=quote, occurrence=occurrence, onward=onward
     )
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), "answer" if answer else "comment")
 
 
-def _ask_onward(app: App, item: str, reply_to: str | None) -> bool:
+def _ask_consent_to_forward(app: App, item: str, reply_to: str | None) -> bool:
     """Ask whether the user's words and name may be forwarded, if a friend passed the question on.
 
     They would go to the people at the other end of the conversation, such as the original asker. Return False
@@ -105,7 +105,7 @@ def write_solution(
     if not keep:
         write_mark(app, item, words, SOLVED, reply_to=reply_to, onward=onward)
         return
-    onward = _ask_onward(app, item, reply_to) if onward is None else onward
+    onward = _ask_consent_to_forward(app, item, reply_to) if onward is None else onward
     request = KeepRequest(text_from_arguments(words, "text") if words else "", onward)
     remark = app.call_for_result(KEEP.of(answer), request)
     print_remark(app, remark, SOLVED if remark.kind == "comment" else "kept")
@@ -115,8 +115,8 @@ def write_mark(
     app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None, onward: bool | None
 ) -> None:
     """Send a comment with a mark, such as "still true" or "solved", and print the result."""
-    onward = _ask_onward(app, item, reply_to) if onward is None else onward
-    text, base_versions = _text_with_versions(app, item, words) if words else ("", ())
+    onward = _ask_consent_to_forward(app, item, reply_to) if onward is None else onward
+    text, base_versions = _get_text_and_versions(app, item, words) if words else ("", ())
     request = CommentRequest(text, reply_to, mark=mark, base=base_versions, onward=onward)
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), mark.replace("-", " "))
 
@@ -131,14 +131,14 @@ def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> R
     except Failure as failure:
         if failure.code != ErrorCode.WIDENS:
             raise
-        current = _fetch_item(app, item)
+        current_item = _fetch_item(app, item)
         if can_ask():
             app.note(sanitized(failure.message))
             confirm("Send it to these readers?", otherwise="nothing was sent")
-    return app.call_for_result(route.of(current.item), request)
+    return app.call_for_result(route.of(current_item.item), request)
 
 
-def _text_with_versions(app: App, item: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+def _get_text_and_versions(app: App, item: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     """Return a remark's text, and the ids of the item's versions from before the user began to write.
 
     The ids are empty for a reply, and for a text from the command line, which takes no time to write.
@@ -161,6 +161,6 @@ def find_comment(app: App, reference: str) -> Comment | None:
     try:
         return app.client.call(COMMENT.of(reference))
     except Failure as failure:
-        if failure.code in _NO_COMMENT_CODES:
+        if failure.code in _NON_COMMENT_ERROR_CODES:
             return None
         raise

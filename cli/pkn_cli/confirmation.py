@@ -30,7 +30,9 @@ def send_confirming_readers(send: Callable[[bool], _T], *, yes: bool) -> _T:
 
     `send` is called with True once the user has consented.
     """
-    return _send_or_confirm(send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes)
+    return _send_confirming_if_refused(
+        send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes
+    )
 
 
 def send_with_confirmation(send: Callable[[bool], _T], *, yes: bool, question: str = "Do it anyway?") -> _T:
@@ -41,11 +43,13 @@ def send_with_confirmation(send: Callable[[bool], _T], *, yes: bool, question: s
     return (
         send(True)
         if yes
-        else _send_or_confirm(send, ErrorCode.UNCONFIRMED, question, "nothing was changed", yes=False)
+        else _send_confirming_if_refused(
+            send, ErrorCode.UNCONFIRMED, question, "nothing was changed", yes=False
+        )
     )
 
 
-def _send_or_confirm(
+def _send_confirming_if_refused(
     send: Callable[[bool], _T], code: ErrorCode, question: str, otherwise: str, *, yes: bool
 ) -> _T:
     try:

@@ -31,7 +31,7 @@ class App:
     """State and output of one run of `pkn`."""
 
     def __init__(self, home_option: str | None, *, awaits_start: bool = False) -> None:
-        self._awaits_start = awaits_start
+        self._waits_for_daemon_start = awaits_start
         """Whether the first request waits briefly for a daemon that is just starting."""
         self.home_option = home_option
         """The value of `--home`, or None if it was not given."""
@@ -57,7 +57,7 @@ class App:
                 warn=self.warn,
                 program=program_prefix(),
             )
-            self._client.awaits_start = self._awaits_start
+            self._client.awaits_start = self._waits_for_daemon_start
         return self._client
 
     def call_for_result(self, route: Route[Request, Result], request: Request | None = None) -> Result:

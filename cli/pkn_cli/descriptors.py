@@ -13,7 +13,9 @@ import click
 
 from pkn_cli.failures import Failure
 
-_DESCRIPTOR_PATH = re.compile(r"/dev/(?:std(?:in|out|err)|tty|fd/\d+)|/proc/(?:self|thread-self)/fd/\d+")
+_DESCRIPTOR_PATH_PATTERN = re.compile(
+    r"/dev/(?:std(?:in|out|err)|tty|fd/\d+)|/proc/(?:self|thread-self)/fd/\d+"
+)
 _MAX_SYMLINKS = 8
 
 
@@ -21,7 +23,7 @@ def is_descriptor(path: str) -> bool:
     """Tell whether a path names a file descriptor of this process, also through symbolic links."""
     for _ in range(_MAX_SYMLINKS):
         path = os.path.abspath(path)  # noqa: PTH100 - one link at a time
-        if _DESCRIPTOR_PATH.fullmatch(path):
+        if _DESCRIPTOR_PATH_PATTERN.fullmatch(path):
             return True
         try:
             path = str(Path(path).parent / Path(path).readlink())

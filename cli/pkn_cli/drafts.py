@@ -33,12 +33,12 @@ def show_drafts(app: App) -> None:
 
 
 def _draft_lines(draft: Draft) -> Iterator[str]:
-    facts = (
+    detail_texts = (
         item_ref(draft.item) if draft.item else "new",
         sanitized(draft.audience),
         format_time(draft.time),
     )
-    yield "  ".join(filter(None, (bold(title_of(draft.title)), *facts)))
+    yield "  ".join(filter(None, (bold(title_of(draft.title)), *detail_texts)))
     yield f"draft: {sanitized(draft.id)}"
     if draft.cause in _CAUSE_MESSAGES:
         yield _CAUSE_MESSAGES[draft.cause]
@@ -50,7 +50,7 @@ def _draft_lines(draft: Draft) -> Iterator[str]:
 
 
 def discard_user_draft(app: App, draft: str) -> None:
-    discarded = app.call_for_result(DISCARD_DRAFT.of(draft))
-    app.say(f"discarded your draft of {title_of(discarded.title)}")
-    if discarded.shared:
+    discarded_draft = app.call_for_result(DISCARD_DRAFT.of(draft))
+    app.say(f"discarded your draft of {title_of(discarded_draft.title)}")
+    if discarded_draft.shared:
         app.note("colleagues who wrote with you may have a copy")

@@ -24,7 +24,7 @@ _INSTANT_EXIT_SECONDS = 2.0
 Such an editor command has probably opened a window and returned without waiting for the user.
 """
 _MTIME_RESOLUTION_SECONDS = 2
-_NOT_STARTED_STATUSES = (126, 127)
+_CANNOT_RUN_EXIT_STATUSES = (126, 127)
 
 
 class EditorFile:
@@ -36,7 +36,7 @@ class EditorFile:
         system.make_private(folder)
         self.path = folder / "text.md"
         self._original_bytes = text.encode("utf-8", "replace")
-        self._may_still_be_open = False
+        self._editor_may_be_open = False
         self.is_saved = False
         with os.fdopen(system.open_descriptor(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL), "wb") as file:
             file.write(self._original_bytes)
@@ -50,14 +50,14 @@ class EditorFile:
         editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or system.default_editor()
         started_at = time.monotonic()  # noqa: TID251 - the command has no Environment
         # Backdating the file makes a save visible even where file times are coarse.
-        backdated = self.path.stat().st_mtime - _MTIME_RESOLUTION_SECONDS
-        os.utime(self.path, (backdated, backdated))
+        backdated_mtime = self.path.stat().st_mtime - _MTIME_RESOLUTION_SECONDS
+        os.utime(self.path, (backdated_mtime, backdated_mtime))
         mtime_before = self._mtime_ns()
         try:
             status = system.run_editor(editor, self.path)
         except (OSError, subprocess.SubprocessError) as error:
             raise Failure("editor-failed", f'the editor "{editor}" did not start: {error}') from error
-        if status in _NOT_STARTED_STATUSES:
+        if status in _CANNOT_RUN_EXIT_STATUSES:
             raise Failure("editor-failed", f'the editor "{editor}" did not start', "check VISUAL and EDITOR")
         if status:
             raise Failure(
@@ -65,7 +65,7 @@ class EditorFile:
             )
         self.is_saved = self.is_changed or self._mtime_ns() not in (mtime_before, None)
         seconds = time.monotonic() - started_at  # noqa: TID251
-        self._may_still_be_open = not self.is_saved and seconds < _INSTANT_EXIT_SECONDS
+        self._editor_may_be_open = not self.is_saved and seconds < _INSTANT_EXIT_SECONDS
 
     @property
     def is_changed(self) -> bool:
@@ -76,7 +76,7 @@ class EditorFile:
 
     def check_editor_waited(self) -> None:
         """Raise Failure if the editor exited at once without saving, instead of waiting for the user."""
-        if self._may_still_be_open:
+        if self._editor_may_be_open:
             raise Failure(
                 "unchanged",
                 "the editor returned at once and you changed nothing, so nothing was published",
@@ -88,7 +88,7 @@ class EditorFile:
 
         If the file is unchanged and the editor has closed, delete the file and return None.
         """
-        if not (self.is_changed or self._may_still_be_open):
+        if not (self.is_changed or self._editor_may_be_open):
             self.remove()
             return None
         with suppress(FileNotFoundError):

@@ -40,17 +40,17 @@ def answer_with_note(
     """Answer a question with a copy of one of the user's notes, after a preview and a confirmation."""
     text = text_from_arguments(words, "text") if words else ""
     preview = app.client.call(PREVIEW_ENCLOSURE.of(item), preview_request)
-    left_out = preview.left_out
+    omitted_parts = preview.left_out
     if edit:
-        edited = PreviewRequest(text=text_from_editor(preview.text, allow_unchanged=True))
-        preview = app.client.call(PREVIEW_ENCLOSURE.of(preview.about), edited)
-        left_out += preview.left_out
+        edited_preview_request = PreviewRequest(text=text_from_editor(preview.text, allow_unchanged=True))
+        preview = app.client.call(PREVIEW_ENCLOSURE.of(preview.about), edited_preview_request)
+        omitted_parts += preview.left_out
     if not yes:
         for line in preview.text.expandtabs(4).split("\n"):
             click.echo(f"  | {sanitized(line, prose=True)}", err=True)
         click.echo(err=True)
     picture_lines = [file.fate_in_words for file in preview.pictures]
-    for line in (*picture_lines, *left_out):
+    for line in (*picture_lines, *omitted_parts):
         click.echo(sanitized(line), err=True)
     if for_readers is None and preview.choices and not yes and can_ask():
         for_readers = _choose_readers(preview)
@@ -77,9 +77,9 @@ def _choose_readers(preview: EnclosurePreview) -> bool:
 
     The prompt has no default answer.
     """
-    for_all, for_asker = preview.choices
-    click.echo(sanitized(f"1  {for_all}. {preview.for_readers_notice}"), err=True)
-    click.echo(sanitized(f"2  {for_asker}."), err=True)
+    all_readers_label, asker_only_label = preview.choices
+    click.echo(sanitized(f"1  {all_readers_label}. {preview.for_readers_notice}"), err=True)
+    click.echo(sanitized(f"2  {asker_only_label}."), err=True)
     return bool(click.prompt("Who is it for?", type=click.Choice(["1", "2"]), err=True) == "1")
 
 

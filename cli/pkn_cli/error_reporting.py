@@ -37,7 +37,7 @@ def run_and_report_errors(run: Callable[[], object], *, as_json: bool) -> int:
             print_failure(failure, as_json=False)
         return failure.status
     except Interrupted as failure:
-        _end_line()
+        _end_line_after_interrupt()
         print_failure(failure, as_json=as_json)
         return failure.status
     except Failure as failure:
@@ -50,7 +50,7 @@ def run_and_report_errors(run: Callable[[], object], *, as_json: bool) -> int:
         print_failure(Failure("failed", error.format_message()), as_json=as_json)
         return Exit.FAILED
     except (click.Abort, KeyboardInterrupt, EOFError):
-        _end_line()
+        _end_line_after_interrupt()
         return Exit.INTERRUPTED
     except BrokenPipeError:
         _silence_stdout()
@@ -67,14 +67,14 @@ def run_and_report_errors(run: Callable[[], object], *, as_json: bool) -> int:
 
 def _usage_failure(error: click.UsageError) -> Failure:
     if isinstance(error, click.NoSuchOption) and error.ctx is not None:
-        hidden = {
+        hidden_flags = {
             flag
             for option in error.ctx.command.params
             if getattr(option, "hidden", False)
             for flag in option.opts
         }
-        similar = [flag for flag in error.possibilities or () if flag not in hidden]
-        error = click.NoSuchOption(error.option_name, error.message, similar, error.ctx)
+        similar_flags = [flag for flag in error.possibilities or () if flag not in hidden_flags]
+        error = click.NoSuchOption(error.option_name, error.message, similar_flags, error.ctx)
     message = error.format_message().rstrip(".")
     path = error.ctx.command_path if error.ctx is not None else "pkn"
     hint = f"see {mark_unbreakable(f'{path} --help')}"
@@ -82,12 +82,16 @@ def _usage_failure(error: click.UsageError) -> Failure:
         # click would answer `rename` with `remove`.
         message = error.message.rstrip(".")
         hint = f"{path} takes one of: {', '.join(error.ctx.command.list_commands(error.ctx))}"
-    if isinstance(error, click.NoSuchOption) and error.ctx is not None and _takes_text(error.ctx.command):
+    if (
+        isinstance(error, click.NoSuchOption)
+        and error.ctx is not None
+        and _command_takes_free_text(error.ctx.command)
+    ):
         hint = f"a text that begins with a hyphen goes after --, as in: {path} … -- {error.option_name}"
     return Failure("usage", message[:1].lower() + message[1:], hint, status=Exit.WRONG_USAGE)
 
 
-def _takes_text(command: click.Command) -> bool:
+def _command_takes_free_text(command: click.Command) -> bool:
     return any(
         isinstance(parameter, click.Argument) and parameter.name in ("text", "value", "petname")
         for parameter in command.params
@@ -131,7 +135,7 @@ def print_failure(failure: Failure, *, as_json: bool, about: str = "") -> None:
         _write_stderr(f"  {sanitized(ref)}  {sanitized(label)}")
 
 
-def _end_line() -> None:
+def _end_line_after_interrupt() -> None:
     """Start a new line after the `^C` that the terminal printed."""
     if is_terminal(sys.stderr):
         _write_stderr("")

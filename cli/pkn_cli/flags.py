@@ -14,29 +14,31 @@ from collections.abc import Sequence
 
 import click
 
-_FLAGS = ("-h", "--json")
+_GLOBAL_FLAGS = ("-h", "--json")
 
 
 def find_flags(root: click.Group, arguments: Sequence[str]) -> dict[int, str]:
     """Return the arguments that are meant as `-h` or `--json`, by their index."""
-    if not set(_FLAGS) & set(arguments):
+    if not set(_GLOBAL_FLAGS) & set(arguments):
         return {}
     flags: dict[int, str] = {}
     command: click.Command = root
     has_words = False
-    pending_values = 0
+    option_values_to_skip = 0
     for index, word in enumerate(arguments):
-        if pending_values:
-            pending_values -= 1
+        if option_values_to_skip:
+            option_values_to_skip -= 1
         elif word == "--":
             break
-        elif word in _FLAGS:
-            is_alone = not has_words and index == len(arguments) - 1
-            takes_hyphens = _effective_command(command).context_settings.get("ignore_unknown_options")
-            if word != "-h" or is_alone or not takes_hyphens:
+        elif word in _GLOBAL_FLAGS:
+            is_only_argument = not has_words and index == len(arguments) - 1
+            takes_hyphens = _resolve_default_subcommand(command).context_settings.get(
+                "ignore_unknown_options"
+            )
+            if word != "-h" or is_only_argument or not takes_hyphens:
                 flags[index] = word
         elif word.startswith("-"):
-            pending_values = _count_option_values(_effective_command(command), word)
+            option_values_to_skip = _count_option_values(_resolve_default_subcommand(command), word)
             has_words = True
         elif subcommand := _subcommand(command, word):
             command = subcommand
@@ -50,7 +52,7 @@ def _subcommand(command: click.Command, word: str) -> click.Command | None:
     return command.get_command(click.Context(command), word) if isinstance(command, click.Group) else None
 
 
-def _effective_command(command: click.Command) -> click.Command:
+def _resolve_default_subcommand(command: click.Command) -> click.Command:
     """Return the command that receives the arguments: a group's default subcommand, or else `command`."""
     return _subcommand(command, getattr(command, "default", "")) or command
 

@@ -23,26 +23,26 @@ def choose_ignored_files(
     `list_ignored` lists the files that stay ignored while the given paths are included. The questions go on
     until no new file turns up, since a chosen folder may have secrets in it.
     """
-    included: list[str] = []
+    included_paths: list[str] = []
     asked_paths = set[str]()
-    while new_files := [file for file in list_ignored(tuple(included)) if file.path not in asked_paths]:
+    while new_files := [file for file in list_ignored(tuple(included_paths)) if file.path not in asked_paths]:
         asked_paths |= {file.path for file in new_files}
-        by_reason = defaultdict[str, list[str]](list)
+        paths_by_reason = defaultdict[str, list[str]](list)
         for file in new_files:
             if file.secret:
                 if _ask_yes_no(f"Import {format_path(file.path)} ({sanitized(file.note)})?"):
-                    included.append(file.path)
+                    included_paths.append(file.path)
             else:
-                by_reason[file.note].append(file.path)
-        for reason, paths in by_reason.items():
+                paths_by_reason[file.note].append(file.path)
+        for reason, paths in paths_by_reason.items():
             description = (
                 format_path(paths[0])
                 if len(paths) == 1
                 else f"{count(len(paths), 'path')} like {format_path(paths[0])}"
             )
             if _ask_yes_no(f"Import {description} ({sanitized(reason)})?"):
-                included += paths
-    return tuple(included)
+                included_paths += paths
+    return tuple(included_paths)
 
 
 def _ask_yes_no(question: str) -> bool:

@@ -23,9 +23,9 @@ def last_options(app: App, *, for_up: bool = False) -> list[str]:
         return []
     if values and _is_newer(app.home / "config.toml", app.home / "last-start.json"):
         # A later `pkn config set` replaced these options.
-        replaced_keys = _setting_names_in_file(app)
-        values = {key: value for key, value in values.items() if key not in replaced_keys}
-    return _as_options(values, for_up=for_up)
+        keys_in_config_file = _setting_names_in_file(app)
+        values = {key: value for key, value in values.items() if key not in keys_in_config_file}
+    return _settings_to_options(values, for_up=for_up)
 
 
 def running_options(app: App) -> list[str]:
@@ -37,10 +37,10 @@ def running_options(app: App) -> list[str]:
     values = {entry.key: entry.value for entry in settings if entry.source is SettingSource.COMMAND_LINE}
     if values.keys() <= {"name", "web"} and installed_service(app.home):
         return []
-    return _as_options(values, for_up=True) + ["--web"] * ("web" in values)
+    return _settings_to_options(values, for_up=True) + ["--web"] * ("web" in values)
 
 
-def _as_options(values: dict[str, str], *, for_up: bool) -> list[str]:
+def _settings_to_options(values: dict[str, str], *, for_up: bool) -> list[str]:
     option_names = {"listen": "--listen"} | ({} if for_up else {"name": "--name", "log_level": "--log-level"})
     arguments = [
         word for key, option in option_names.items() if values.get(key) for word in (option, str(values[key]))

@@ -41,8 +41,8 @@ def show_leads_notice(app: App, status: Status | None = None, *, may_ask: bool =
         app.note(f"pkn can name your friends to others. {GIVE_LEADS_WARNING}")
         answer = "true" if click.confirm("Name your friends?", err=True) else "false"
         app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))
-        opposite = "false" if answer == "true" else "true"
-        app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, opposite)}")
+        opposite_answer = "false" if answer == "true" else "true"
+        app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, opposite_answer)}")
     elif claim_hint(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
         if leads.gives:
             app.note(f"pkn names your friends to others. {GIVE_LEADS_WARNING}")

@@ -25,20 +25,20 @@ from pkn_protocol.amounts import count
 from pkn_system import system
 
 MAX_LINES = 999
-_LINE_NUMBER = re.compile(r"[1-9][0-9]{0,2}", re.ASCII)
-_LISTS_FOLDER = "lists"
+_LINE_NUMBER_PATTERN = re.compile(r"[1-9][0-9]{0,2}", re.ASCII)
+_SAVED_LISTS_FOLDER = "lists"
 _MAX_LIST_AGE_SECONDS = 7 * 86_400
-_ITEM = "item"
-_PERSON = "person"
-_KIND_NAMES = {_ITEM: "an item", _PERSON: "a person"}
-_LIST_COMMANDS = {_ITEM: "list", _PERSON: "who WORDS"}
-_SHOW_COMMANDS = {_ITEM: "show {}", _PERSON: "people {}"}
+_ITEM_LIST_KIND = "item"
+_PERSON_LIST_KIND = "person"
+_KIND_NAMES = {_ITEM_LIST_KIND: "an item", _PERSON_LIST_KIND: "a person"}
+_LIST_COMMANDS = {_ITEM_LIST_KIND: "list", _PERSON_LIST_KIND: "who WORDS"}
+_SHOW_COMMANDS = {_ITEM_LIST_KIND: "show {}", _PERSON_LIST_KIND: "people {}"}
 
 
 def is_line_number(number: str) -> bool:
     """Tell whether an argument has the form of a line number, and the command runs on a terminal."""
     return (
-        _LINE_NUMBER.fullmatch(number) is not None
+        _LINE_NUMBER_PATTERN.fullmatch(number) is not None
         and _terminal_name(sys.stdin, sys.stderr, sys.stdout) is not None
     )
 
@@ -48,12 +48,12 @@ def remember_items(home: Path, ids: Sequence[str]) -> bool:
 
     An empty list is not saved, because the previous list is then still the last list on the screen.
     """
-    return _save_list(home, _ITEM, ids)
+    return _save_list(home, _ITEM_LIST_KIND, ids)
 
 
 def remember_people(home: Path, ids: Sequence[str]) -> bool:
     """Save the ids of the listed people, as `remember_items` does for items."""
-    return _save_list(home, _PERSON, ids)
+    return _save_list(home, _PERSON_LIST_KIND, ids)
 
 
 def item_at_line(home: Path, number: str) -> str:
@@ -62,19 +62,19 @@ def item_at_line(home: Path, number: str) -> str:
     Raises:
         Failure: there is no such line.
     """
-    return _id_at_line(home, number, _ITEM)
+    return _id_at_line(home, number, _ITEM_LIST_KIND)
 
 
 def person_at_line(home: Path, number: str) -> str:
     """Return the id of the person in a line of the last list. Raises as `item_at_line` does."""
-    return _id_at_line(home, number, _PERSON)
+    return _id_at_line(home, number, _PERSON_LIST_KIND)
 
 
 def _save_list(home: Path, kind: str, ids: Sequence[str]) -> bool:
     terminal = _terminal_name(sys.stdout)
     if terminal is None or not ids:
         return False
-    list_file = home / _LISTS_FOLDER / terminal
+    list_file = home / _SAVED_LISTS_FOLDER / terminal
     try:
         list_file.parent.mkdir(mode=0o700, exist_ok=True)
         _remove_old_lists(list_file.parent)
@@ -97,7 +97,7 @@ def _remove_old_lists(folder: Path) -> None:
 def _id_at_line(home: Path, number: str, kind: str) -> str:
     terminal = _terminal_name(sys.stdin, sys.stderr, sys.stdout)
     try:
-        listed_kind, *ids = (home / _LISTS_FOLDER / (terminal or "")).read_text("ascii").split("\n")
+        listed_kind, *ids = (home / _SAVED_LISTS_FOLDER / (terminal or "")).read_text("ascii").split("\n")
     except (OSError, UnicodeError):
         raise Failure(
             "no-list",

@@ -54,11 +54,11 @@ def parse_mailbox_place(text: str) -> MailboxPlace:
             return MailboxPlace(text)
         user = unquote(parts.username or "") or user
     if can_ask():
-        labels = (
+        credential_prompts = (
             ("Access key ID", "Secret access key") if text.startswith("s3") else ("User name", "Password")
         )
-        user = user or _prompt(labels[0])
-        password = password or (user and click.prompt(labels[1], hide_input=True, err=True))
+        user = user or _prompt(credential_prompts[0])
+        password = password or (user and click.prompt(credential_prompts[1], hide_input=True, err=True))
     elif user and PASSWORD_VARIABLE not in os.environ:
         raise click.UsageError(f"the password is missing; set {PASSWORD_VARIABLE}")
     return MailboxPlace(text, user, password)

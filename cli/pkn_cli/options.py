@@ -88,10 +88,10 @@ def to(name: str, *, default: str | None = None, **option_settings: Any) -> _Dec
     """
 
     def single_audience(context: click.Context, _: click.Parameter, audiences: tuple[str, ...]) -> str | None:
-        if len(distinct := dict.fromkeys(audiences)) > 1:
-            quoted = " and ".join(f"'{name}'" for name in distinct)
+        if len(distinct_audiences := dict.fromkeys(audiences)) > 1:
+            quoted_names = " and ".join(f"'{name}'" for name in distinct_audiences)
             raise click.UsageError(
-                f"--to takes one audience, not {quoted}; a team can hold several people", context
+                f"--to takes one audience, not {quoted_names}; a team can hold several people", context
             )
         return audiences[0] if audiences else default
 
@@ -124,8 +124,8 @@ def hidden(*options: _Decorator) -> _Decorator:
     """Add old options that a newer command has replaced. They work, but help and completion omit them."""
 
     def decorate(function: Any) -> Any:
-        visible = len(getattr(function, "__click_params__", ()))
-        for option in combined(*options)(function).__dict__["__click_params__"][visible:]:
+        visible_option_count = len(getattr(function, "__click_params__", ()))
+        for option in combined(*options)(function).__dict__["__click_params__"][visible_option_count:]:
             option.hidden = True
         return function
 

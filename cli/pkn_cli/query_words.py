@@ -20,20 +20,20 @@ def check_query_words(app: App, words: Sequence[str]) -> None:
     """
     context = click.get_current_context()
     literal_words = set(context.meta["behind_dashes"]).difference(_long_options(context))
-    unknown = next(
+    unknown_option = next(
         (word for word in words if word.startswith("--") and " " not in word and word not in literal_words),
         None,
     )
-    if unknown is not None:
-        raise _no_such_option(unknown)
-    if (lookalike := _find_option_lookalike(words)) is not None:
-        word, option = lookalike
+    if unknown_option is not None:
+        raise _build_unknown_option_error(unknown_option)
+    if (option_lookalike := _find_option_lookalike(words)) is not None:
+        word, option = option_lookalike
         app.note(
             f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}? A command goes in quotes."
         )
 
 
-def _no_such_option(typed: str) -> click.NoSuchOption:
+def _build_unknown_option_error(typed: str) -> click.NoSuchOption:
     import difflib
 
     context = click.get_current_context()

@@ -71,8 +71,8 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
     if app.json:
         app.print_json(add_undelivered_changes(app, reply))
     else:
-        for published in result.moved:
-            print_published(app, published)
+        for moved_item in result.moved:
+            print_published(app, moved_item)
         for unmoved in result.left:
             app.note(f"{item_ref(unmoved.id)} {title_of(unmoved.title)} stays: {sanitized(unmoved.reason)}")
     note_deletions(app)

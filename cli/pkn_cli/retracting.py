@@ -41,14 +41,14 @@ from pkn_protocol.control.items import (
 from pkn_protocol.control.references import without_address
 from pkn_protocol.control.work import RETRACTED, RetractRequest, RetractSummary
 
-_COMMENT_COLUMNS = 60
+_COMMENT_PREVIEW_WIDTH = 60
 _CONFIRM_QUESTIONS = {
     "trashed": "Put it into the trash?",
     "taken-back": "Take your versions back?",
     "erased": "Erase for good?",
     "cleaned": "Erase the words for good?",
 }
-_ITEM_REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
+_ITEM_REFERENCE_PATTERN = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
 
 selection_options = options.combined(
     click.argument("what", nargs=-1, metavar="[ITEM|PATH]..."),
@@ -62,7 +62,7 @@ def delete_items(app: App, targets: tuple[str, ...], request: RetractRequest, *,
     erase = not (request.archive or request.trash)
     _check_usage(bool(targets), request, erase=erase)
     if not (yes or request.trash or request.dry_run or can_ask()):
-        raise _needs_yes_failure(targets, request)
+        raise _missing_yes_flag_failure(targets, request)
     targets = tuple(resolve_typed_item(app, word) for word in targets)
     paths = [word for word in targets if _is_path(app, word)]
     request = replace(
@@ -79,15 +79,15 @@ def delete_items(app: App, targets: tuple[str, ...], request: RetractRequest, *,
             _print_summary(app, plan, erase=erase, was_asked=False)
         return
     is_single_item = len(targets) == 1 and not paths and not request.last_import
-    if was_asked := not (yes or request.trash):
+    if was_user_asked := not (yes or request.trash):
         request = _confirm_request(app, request, is_single_item=is_single_item)
     if is_single_item and not request.anyway:
         retract_options = RetractOptions(request.archive, request.trash, request.others)
         reply = add_undelivered_changes(app, app.client.json(RETRACT.of(request.items[0]), retract_options))
-        _print_single_result(app, app.read_result(Retracted, reply), erase=erase, was_asked=was_asked)
+        _print_single_result(app, app.read_result(Retracted, reply), erase=erase, was_asked=was_user_asked)
     else:
         summary = app.read_result(RetractSummary, add_undelivered_changes(app, retract_items(app, request)))
-        _print_summary(app, summary, erase=erase, was_asked=was_asked)
+        _print_summary(app, summary, erase=erase, was_asked=was_user_asked)
     note_deletions(app)
 
 
@@ -105,7 +105,7 @@ def _check_usage(has_items: bool, request: RetractRequest, *, erase: bool) -> No
         raise click.UsageError("--others needs --erase")
 
 
-def _needs_yes_failure(targets: tuple[str, ...], request: RetractRequest) -> Failure:
+def _missing_yes_flag_failure(targets: tuple[str, ...], request: RetractRequest) -> Failure:
     flags = {
         "--import": request.last_import,
         "--others": request.others,
@@ -115,7 +115,7 @@ def _needs_yes_failure(targets: tuple[str, ...], request: RetractRequest) -> Fai
     }
     team = [] if request.circle is None else [request.circle]
     options = ["--team {}"] if team else []
-    options += [flag for flag, is_on in flags.items() if is_on]
+    options += [flag for flag, is_flag_set in flags.items() if is_flag_set]
     pattern = " ".join(["{}", *options])
     arguments = shell_command(pattern, targets, *team)
     verb, gerund = ("erase", "erasing") if _is_erasure(request) else ("retract", "retracting")
@@ -157,8 +157,8 @@ def _confirm_request(app: App, request: RetractRequest, *, is_single_item: bool)
     if request.words is not None and not plan.items:
         # Text that arrives meanwhile must not be erased without a confirmation.
         return replace(widest_request, dry_run=True)
-    acts = {item.act for item in plan.items} if request.words is None else {"cleaned"}
-    if is_single_item and acts == {RETRACTED}:
+    planned_actions = {item.act for item in plan.items} if request.words is None else {"cleaned"}
+    if is_single_item and planned_actions == {RETRACTED}:
         first = plan.items[0]
         lines = [*attachment_lines(plan.attachments), *map(sanitized, (*first.notes, *plan.warnings))]
         comment = find_comment(app, first.id)
@@ -166,20 +166,20 @@ def _confirm_request(app: App, request: RetractRequest, *, is_single_item: bool)
             f"Retract {item_ref(first.id)} {title_of(first.title)!r} ({count(first.versions, 'version')})"
         )
         if comment is not None:
-            question = f"Retract the comment {clip(title_of(comment.text), _COMMENT_COLUMNS)!r}"
+            question = f"Retract the comment {clip(title_of(comment.text), _COMMENT_PREVIEW_WIDTH)!r}"
         question += " for good?"
     else:
         lines = list(retraction_plan_lines(plan))
-        question = _CONFIRM_QUESTIONS.get(acts.pop(), "") if len(acts) == 1 else ""
+        question = _CONFIRM_QUESTIONS.get(planned_actions.pop(), "") if len(planned_actions) == 1 else ""
     if request.words is not None and plan.shown is None:
         lines.append("the running daemon is older, and erases inside longer words too; restart it first")
     for line in lines:
         click.echo(line, err=True)
     verb, participle = ("Erase", "erased") if _is_erasure(request) else ("Retract", "retracted")
     confirm(question or f"{verb} for good?", otherwise=f"nothing was {participle}")
-    anyway = plan.needs_anyway
+    needs_override = plan.needs_anyway
     if request.words is not None:
-        return replace(widest_request, anyway=anyway, shown=plan.shown)
+        return replace(widest_request, anyway=needs_override, shown=plan.shown)
     # Only the items that were shown: an import may have added more since.
     shown_items = plan.items[:1] if is_single_item else plan.items
     return replace(
@@ -187,7 +187,7 @@ def _confirm_request(app: App, request: RetractRequest, *, is_single_item: bool)
         items=tuple(item.id for item in shown_items),
         paths=(),
         last_import=False,
-        anyway=anyway,
+        anyway=needs_override,
     )
 
 
@@ -210,14 +210,14 @@ def _print_single_result(app: App, result: Retracted, *, erase: bool, was_asked:
 
 
 def _print_summary(app: App, summary: RetractSummary, *, erase: bool, was_asked: bool) -> None:
-    deleted = [item for item in summary.items if not item.archived]
-    if deleted:
-        acts = {item.act for item in deleted}
-        versions = sum(item.versions for item in summary.items)
-        acts = {"cleaned"} if "cleaned" in acts else acts
+    deleted_items = [item for item in summary.items if not item.archived]
+    if deleted_items:
+        deletion_kinds = {item.act for item in deleted_items}
+        version_count = sum(item.versions for item in summary.items)
+        deletion_kinds = {"cleaned"} if "cleaned" in deletion_kinds else deletion_kinds
         app.say(
-            f"{count(len(deleted), 'item')} "
-            f"{_describe_deletion(acts.pop() if len(acts) == 1 else '', versions)}"
+            f"{count(len(deleted_items), 'item')} "
+            f"{_describe_deletion(deletion_kinds.pop() if len(deletion_kinds) == 1 else '', version_count)}"
         )
     elif not summary.items:
         app.say("nothing was erased" if summary.warnings else "nothing was found")
@@ -225,7 +225,7 @@ def _print_summary(app: App, summary: RetractSummary, *, erase: bool, was_asked:
         app.note(line)
     print_trashed_items(app, [item.id for item in summary.items if item.archived], is_erased=erase)
     print_former_readers(app, summary.former_readers)
-    for item in () if was_asked else summary.items if erase else deleted:
+    for item in () if was_asked else summary.items if erase else deleted_items:
         for note in item.notes:
             app.note(f"{item_ref(item.id)} {title_of(item.title)!r}: {sanitized(note)}".lstrip())
     for line in (*attachment_lines(summary.attachments), *map(sanitized, summary.warnings)):
@@ -271,7 +271,7 @@ def _is_path(app: App, target: str) -> bool:
         return True
     if not os.path.lexists(target):
         return False
-    if not _ITEM_REFERENCE.fullmatch(target):
+    if not _ITEM_REFERENCE_PATTERN.fullmatch(target):
         return True
     try:
         # As an id only: a folder often has a note with its name as the title.

@@ -32,8 +32,8 @@ _MAX_TITLES = 5
 
 def plan_retraction(app: App, request: RetractRequest) -> RetractSummary:
     """Ask the daemon which items a request would affect, without retracting them."""
-    dry_request = replace(request, dry_run=True)
-    return read(RetractSummary, run_with_progress(app, RETRACT_ALL, dry_request, "finding the items"))
+    dry_run_request = replace(request, dry_run=True)
+    return read(RetractSummary, run_with_progress(app, RETRACT_ALL, dry_run_request, "finding the items"))
 
 
 def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
@@ -44,8 +44,8 @@ def retraction_plan_lines(plan: RetractSummary) -> Iterator[str]:
         yield from erased_word_lines(plan)
     else:
         yield from (clip(f"  {title_of(item.title)}", prose_width()) for item in plan.items[:listed_count])
-    if more := len(plan.items) - listed_count:
-        yield f"  and {count(more, 'other')}"
+    if unlisted_count := len(plan.items) - listed_count:
+        yield f"  and {count(unlisted_count, 'other')}"
     yield f"{count(len(plan.items), 'item')}: {', '.join(_audience_counts(plan))}"
     for note, number in Counter(note for item in plan.items for note in item.notes).items():
         yield sanitized(note if len(plan.items) == 1 else f"{count(number, 'item')}: {note}")
@@ -63,10 +63,10 @@ def erased_word_lines(summary: RetractSummary) -> Iterator[str]:
             yield f"  {title_of(item.title)} ({sanitized(item.audience)})"
             yield from map(_hit_line, item.hits)
     inside_word_pages = [page for page in summary.left if page.reason == INSIDE_WORDS]
-    for remaining in summary.left:
-        if remaining.reason != INSIDE_WORDS:
-            yield f"  not erased: {title_of(remaining.title)} ({sanitized(remaining.audience)})"
-            yield from map(_hit_line, remaining.hits)
+    for remaining_page in summary.left:
+        if remaining_page.reason != INSIDE_WORDS:
+            yield f"  not erased: {title_of(remaining_page.title)} ({sanitized(remaining_page.audience)})"
+            yield from map(_hit_line, remaining_page.hits)
     if inside_word_pages:
         yield "  not erased without --inside-words, such as:"
         yield from map(_hit_line, [hit for page in inside_word_pages for hit in page.hits][:_MAX_TITLES])
@@ -83,11 +83,11 @@ def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:
     If many attachments have the same outcome, only the first few are named.
     """
     for note in dict.fromkeys(attachment.note for attachment in attachments):
-        same_outcome = [attachment for attachment in attachments if attachment.note == note]
-        for attachment in same_outcome[:_MAX_TITLES]:
+        attachments_with_note = [attachment for attachment in attachments if attachment.note == note]
+        for attachment in attachments_with_note[:_MAX_TITLES]:
             yield f"attachment {item_ref(attachment.id)} {title_of(attachment.title)!r} {sanitized(note)}"
-        if len(same_outcome) > _MAX_TITLES:
-            yield f"and {len(same_outcome) - _MAX_TITLES} more like this"
+        if len(attachments_with_note) > _MAX_TITLES:
+            yield f"and {len(attachments_with_note) - _MAX_TITLES} more like this"
 
 
 def _audience_counts(plan: RetractSummary) -> Iterator[str]:
@@ -104,14 +104,14 @@ def _audience_counts(plan: RetractSummary) -> Iterator[str]:
 
 def print_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
     """Print the names of the people who may keep a copy of a retracted text."""
-    for reachable, message in (
+    for is_reachable, message in (
         (True, "former readers keep their copy until a current pkn of theirs connects to you or a reader"),
         (False, "the retraction does not reach these people, who keep their copy"),
     ):
         names = [
             claimed_name(reader.name) if reader.claimed else sanitized(reader.name)
             for reader in readers
-            if reader.reachable is reachable
+            if reader.reachable is is_reachable
         ]
         if names:
             app.note(f"{message}: {', '.join(names)}")

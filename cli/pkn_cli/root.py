@@ -117,7 +117,7 @@ class RootGroup(click.Group):
     ) -> NoReturn:
         """Run the command line, report errors in one line, and end the process with the exit status."""
         if complete_var or "_PKN_COMPLETE" in os.environ:
-            _answer_completion(self, complete_var or "_PKN_COMPLETE")
+            _answer_shell_completion(self, complete_var or "_PKN_COMPLETE")
             sys.exit(Status.DONE)
         arguments = sys.argv[1:] if args is None else list(args)
         flags = find_flags(self, arguments)
@@ -131,7 +131,7 @@ class RootGroup(click.Group):
         sys.exit(run_and_report_errors(run, as_json="--json" in flags.values()))
 
 
-def _answer_completion(root: click.Group, variable: str) -> None:
+def _answer_shell_completion(root: click.Group, variable: str) -> None:
     """Answer a shell's request for completions, and suppress all errors.
 
     An error message would appear in the middle of the line that the user is typing.

@@ -15,7 +15,7 @@ from pkn_cli.output.safe_text import REPLACEMENT, sanitized
 from pkn_system import system
 
 # NAME_MAX is 255 bytes; the temporary name adds a dot, a process id and an ending.
-_TEMP_STEM_CHARS = 50
+_MAX_TEMP_FILENAME_CHARS = 50
 # Room for a number behind the name.
 _MAX_NAME_BYTES = 200
 _MAX_SUFFIX_CHARS = 16
@@ -56,7 +56,7 @@ def save_new_file(name: str, chunks: Iterable[bytes]) -> str:
 
     If a file called `name` exists already, the new file's name gets a number, as in `report (2).pdf`.
     """
-    temp_path = Path(f".{name[:_TEMP_STEM_CHARS]}.{os.getpid()}.new")
+    temp_path = Path(f".{name[:_MAX_TEMP_FILENAME_CHARS]}.{os.getpid()}.new")
     try:
         replace_file(temp_path, chunks, None)
         stem = Path(name).stem
@@ -109,7 +109,7 @@ def safe_name(name: str, suffix: str = "") -> str:
 
 def replace_file(path: Path, chunks: Iterable[bytes], mode: int | None, *, sync: bool = True) -> None:
     """Write a file atomically: completely or not at all. With `sync` it survives a power cut."""
-    temp_path = path.with_name(f".{path.name[:_TEMP_STEM_CHARS]}.{os.getpid()}.part")
+    temp_path = path.with_name(f".{path.name[:_MAX_TEMP_FILENAME_CHARS]}.{os.getpid()}.part")
     try:
         with temp_path.open("xb") as file:
             if mode is not None:

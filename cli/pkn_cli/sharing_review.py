@@ -42,7 +42,7 @@ def review_sharing(app: App, *, yes: bool) -> None:
     """Show what would be shared, and resume sharing if the user agrees. A changed list is shown again."""
     for attempt in range(1, _MAX_REVIEW_ROUNDS + 1):
         try:
-            _review_once(app, yes=yes)
+            _run_review_round(app, yes=yes)
             return
         except Failure as failure:
             if failure.code != ErrorCode.CONFLICT or attempt == _MAX_REVIEW_ROUNDS:
@@ -50,7 +50,7 @@ def review_sharing(app: App, *, yes: bool) -> None:
             app.note("the list has changed meanwhile, so here it is again")
 
 
-def _review_once(app: App, *, yes: bool) -> None:
+def _run_review_round(app: App, *, yes: bool) -> None:
     with StatusLine("looking at what waits", enabled=not app.json):
         reply = app.client.json(REVIEW)
     review = read(Review, reply)

@@ -125,8 +125,8 @@ def _bash_replacement(candidate: CompletionItem, line: str, incomplete: str) -> 
     bash does not replace the whole word at the cursor. It replaces only the text after the word's last `=`,
     `:` or open quote. The script passes that text in `PKN_REPLACED`.
     """
-    unreplaced = line.removesuffix(os.environ.get("PKN_REPLACED", ""))
+    kept_line_prefix = line.removesuffix(os.environ.get("PKN_REPLACED", ""))
     option = re.match(r"(?:--[^=]+=)?", incomplete)
     word = f"{option[0] if option else ''}{candidate.value}"
-    open_quote = next(filter(None, _QUOTES.findall(unreplaced)), "")
-    return escaped_for_bash(word[len(_split_command_line(unreplaced)[-1]) :], open_quote)
+    open_quote = next(filter(None, _QUOTES.findall(kept_line_prefix)), "")
+    return escaped_for_bash(word[len(_split_command_line(kept_line_prefix)[-1]) :], open_quote)

@@ -35,12 +35,12 @@ EXIT_WRONG_WORDS = 65
 # Less than a pipe can buffer.
 _MAX_RECOVERY_WORDS_BYTES = 4096
 _ERROR_TAIL_BYTES = 4096
-_MESSAGE_PREFIX = "pknd: "
+_DAEMON_ERROR_PREFIX = "pknd: "
 # Errors while the daemon starts: no socket, a socket that says busy, or one that closes again.
 _NOT_READY_CODES = frozenset({"not-running", "busy", "cut-off", "timed-out"})
 
 
-class _DaemonRun(Protocol):
+class _LaunchedDaemon(Protocol):
     """A launched daemon. `errors` is the file with its error output."""
 
     errors: IO[bytes]
@@ -95,8 +95,8 @@ def restart_system_unit(app: App, unit: str) -> JsonObject:
     try:
         run_manager("systemctl", "--no-ask-password", "restart", unit)
     except Failure as failure:
-        restart = shell_command("sudo systemctl restart {}", unit)
-        raise Failure(failure.code, failure.message, f"type: {restart}") from None
+        restart_command = shell_command("sudo systemctl restart {}", unit)
+        raise Failure(failure.code, failure.message, f"type: {restart_command}") from None
     for _ in _poll_upgrade_progress(app.home):
         if (status := _fetch_status(app)) is not None:
             return status
@@ -166,7 +166,7 @@ def _fetch_status(app: App) -> JsonObject | None:
 
 def _launch(
     home: Path, options: Sequence[str], recovery_words: str = ""
-) -> AbstractContextManager[_DaemonRun]:
+) -> AbstractContextManager[_LaunchedDaemon]:
     service = None if options or recovery_words else installed_service(home)
     return _launch_by_service(home, service) if service else _launch_directly(home, options, recovery_words)
 
@@ -180,8 +180,8 @@ def _poll_upgrade_progress(home: Path) -> Iterator[str]:
     while True:
         yield progress
         time.sleep(_POLL_SECONDS)
-        if (latest := _read_upgrade_progress(home)) != progress:
-            progress, deadline = latest, time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
+        if (latest_progress := _read_upgrade_progress(home)) != progress:
+            progress, deadline = latest_progress, time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
         elif time.monotonic() > deadline:  # noqa: TID251
             return
 
@@ -197,7 +197,7 @@ def _read_upgrade_progress(home: Path) -> str:
         return ""
 
 
-class _ProcessRun:
+class _DirectlyLaunchedDaemon:
     """Daemon that was launched as a detached process, which outlives this one."""
 
     def __init__(self, process: subprocess.Popen[bytes], errors: IO[bytes]) -> None:
@@ -210,21 +210,21 @@ class _ProcessRun:
 
 
 @contextmanager
-def _launch_directly(home: Path, options: Sequence[str], recovery_words: str) -> Iterator[_DaemonRun]:
+def _launch_directly(home: Path, options: Sequence[str], recovery_words: str) -> Iterator[_LaunchedDaemon]:
     # A file, not a pipe: the daemon outlives this process, and must be able to write.
-    with tempfile.TemporaryFile() as errors, _open_words_pipe(recovery_words) as stdin:
+    with tempfile.TemporaryFile() as stderr_file, _open_recovery_words_pipe(recovery_words) as stdin:
         process = system.start_detached(
-            [*daemon_command(home), *_join_hyphenated_name(options)],
+            [*daemon_command(home), *_escape_dash_in_name(options)],
             stdin=stdin,
             stdout=subprocess.DEVNULL,
-            stderr=errors,
+            stderr=stderr_file,
         )
-        yield _ProcessRun(process, errors)
+        yield _DirectlyLaunchedDaemon(process, stderr_file)
         # The daemon keeps running. Without this line Popen would warn about that.
         process.returncode = process.returncode or 0
 
 
-def _join_hyphenated_name(options: Sequence[str]) -> list[str]:
+def _escape_dash_in_name(options: Sequence[str]) -> list[str]:
     """Rewrite `--name -x` as `--name=-x`, because pknd would take `-x` for another option."""
     arguments = list(options)
     index = arguments.index("--name") if "--name" in arguments else None
@@ -233,7 +233,7 @@ def _join_hyphenated_name(options: Sequence[str]) -> list[str]:
     return arguments
 
 
-class _ServiceRun:
+class _ServiceLaunchedDaemon:
     """Daemon that the service manager launched.
 
     The daemon writes to its error file only if it fails, and then one line. So new output in that file means
@@ -243,22 +243,22 @@ class _ServiceRun:
     def __init__(self, errors: IO[bytes]) -> None:
         self.errors = errors
         self.pid: int | None = None
-        self._initial_size = errors.seek(0, os.SEEK_END)
+        self._initial_error_file_size = errors.seek(0, os.SEEK_END)
 
     def poll(self) -> int | None:
-        return 1 if self.errors.seek(0, os.SEEK_END) > self._initial_size else None
+        return 1 if self.errors.seek(0, os.SEEK_END) > self._initial_error_file_size else None
 
 
 @contextmanager
-def _launch_by_service(home: Path, service: ServiceManager) -> Iterator[_DaemonRun]:
-    with errors_file(home).open("ab+") as errors:
-        run = _ServiceRun(errors)
+def _launch_by_service(home: Path, service: ServiceManager) -> Iterator[_LaunchedDaemon]:
+    with errors_file(home).open("ab+") as stderr_file:
+        run = _ServiceLaunchedDaemon(stderr_file)
         service.start()
         yield run
 
 
 @contextmanager
-def _open_words_pipe(recovery_words: str) -> Iterator[int]:
+def _open_recovery_words_pipe(recovery_words: str) -> Iterator[int]:
     """Open a pipe that holds the recovery words, so that they are never in a file or an argument."""
     reader, writer = os.pipe()
     try:
@@ -278,7 +278,7 @@ def _start_failure(errors: IO[bytes], status: int, log_path: str) -> Failure:
         return Failure("start-failed", "another command stopped pknd while it started", "start it again")
     if not lines:
         return Failure("start-failed", f"pknd ended with status {status} and no message", f"see {log_path}")
-    message = lines[-1].removeprefix(_MESSAGE_PREFIX)
+    message = lines[-1].removeprefix(_DAEMON_ERROR_PREFIX)
     if status == EXIT_WRONG_WORDS:
         return Failure("wrong-words", message)
     return Failure("start-failed", f"pknd did not start: {message}")
@@ -293,12 +293,12 @@ def stop_daemon(app: App) -> Stopping | None:
         Failure: the daemon does not exit in time.
     """
     try:
-        stopping = _ask_to_stop(app)
+        shutdown_reply = _ask_to_stop(app)
     except Starting:
         raise
     except NotRunning:
         return None
-    pid = stopping.pid
+    pid = shutdown_reply.pid
     with StatusLine("pknd is stopping", enabled=not app.json):
         has_exited = wait_for_exit(pid)
     if not has_exited:
@@ -307,7 +307,7 @@ def stop_daemon(app: App) -> Stopping | None:
             f"pknd (process {pid}) is still running after {STOP_TIMEOUT_SECONDS:.0f} s",
             f"end it with: {mark_unbreakable(system.kill_command(pid))}",
         )
-    return stopping
+    return shutdown_reply
 
 
 def _ask_to_stop(app: App) -> Stopping:

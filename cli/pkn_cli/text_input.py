@@ -101,14 +101,14 @@ def text_from_editor(original: str = "", *, allow_unchanged: bool = False) -> st
             status=Exit.WRONG_USAGE,
         )
     file = open_editor(original)
-    edited = edited_text(file, original)
-    if edited == original:
+    new_text = edited_text(file, original)
+    if new_text == original:
         if allow_unchanged and file.is_saved:
             return original
         file.check_editor_waited()
-    if edited == original or not edited.strip():
+    if new_text == original or not new_text.strip():
         raise Failure("unchanged", "you changed nothing, so nothing was published")
-    return edited
+    return new_text
 
 
 def edited_text(file: EditorFile, original: str) -> str:
@@ -127,9 +127,9 @@ def edited_text(file: EditorFile, original: str) -> str:
     if "\0" in text or "\x1b$" in text:
         from pkn_protocol.text.encodings import decode_non_utf8
 
-        if (decoded := decode_non_utf8(data)) is None:
+        if (text_and_note := decode_non_utf8(data)) is None:
             raise Failure("not-text", "the editor saved no text", "save it as UTF-8")
-        text, note = decoded
+        text, note = text_and_note
         if note:
             click.echo(f"pkn: {note}", err=True)
     # Editors on Windows may save other line ends than the text had.

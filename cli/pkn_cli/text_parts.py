@@ -11,7 +11,7 @@ _MAX_PASSAGE_CHARS = 500
 
 The passage of a search result is always shorter than this.
 """
-_MIN_RUN_CHARS = 12
+_MIN_MATCH_CHARS = 12
 """Minimum length of a sequence of words that counts as a match for a part of the passage.
 
 A shorter sequence would occur in many places by accident.
@@ -36,7 +36,7 @@ def start_of_passage(text: str, passage: str) -> int | None:
         )
         run = matcher.find_longest_match()
         run_chars = sum(map(len, passage_words[run.a : run.a + run.size]))
-        if not run.size or (run.size < len(passage_words) and run_chars < _MIN_RUN_CHARS):
+        if not run.size or (run.size < len(passage_words) and run_chars < _MIN_MATCH_CHARS):
             return None
         position = text_words[max(run.b - run.a, 0)].start()
     return max(text.rfind("\n", 0, position) + 1, position - _MAX_CHARS_BEFORE_PASSAGE)

@@ -20,8 +20,8 @@ def print_readable_items(readable: Readable) -> None:
         click.echo("They will be able to read what you publish to trusted people: nothing yet.", err=True)
         return
     kinds = ", ".join(count(number, sanitized(kind)) for kind, number in readable.kinds.items())
-    since = format_time(readable.since).partition(" ")[0]
-    click.echo(f"They will be able to read what you publish to trusted people, since {since}:", err=True)
+    since_date = format_time(readable.since).partition(" ")[0]
+    click.echo(f"They will be able to read what you publish to trusted people, since {since_date}:", err=True)
     click.echo(f"  {kinds}" + (", the newest:" if readable.items > len(readable.newest) else ":"), err=True)
     for title in readable.newest:
         click.echo(f"  - {clip(sanitized(title), prose_width() - 4)}", err=True)
@@ -32,16 +32,16 @@ def offer_to_make_private(app: App) -> None:
     if app.json or not can_ask():
         return
     try:
-        readable = app.client.call(READABLE)
+        readable_summary = app.client.call(READABLE)
     except Failure as failure:
         if failure.code != ErrorCode.NO_SUCH_ROUTE:
             raise
         return
-    if readable.items:
-        print_readable_items(readable)
+    if readable_summary.items:
+        print_readable_items(readable_summary)
     # An older daemon, whose reply has no `friends`, cannot make notes private.
-    if readable.items and readable.friends is not None:
-        click.echo(f"You can make these private first. {sanitized(readable.losses)}", err=True)
+    if readable_summary.items and readable_summary.friends is not None:
+        click.echo(f"You can make these private first. {sanitized(readable_summary.losses)}", err=True)
         if click.confirm("Make them private?", err=True):
             run_with_progress(app, MAKE_PRIVATE, None, "making them private")
             app.note("they are private now; your friends will read what you publish to trusted people later")

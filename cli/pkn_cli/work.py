@@ -49,15 +49,15 @@ def run_with_progress(
         Failure: it failed, or broke off.
         Interrupted: the user pressed Ctrl-C.
     """
-    done = 0
+    done_count = 0
     total = None
 
     def describe_progress() -> str:
         # An import without a total is still reading files.
         return (
-            f"{activity}, {done:,} of {total:,} done"
+            f"{activity}, {done_count:,} of {total:,} done"
             if total
-            else f"{activity}, {done:,} read, nothing written"
+            else f"{activity}, {done_count:,} read, nothing written"
         )
 
     with interruptible(describe_progress, hint), StatusLine(activity, enabled=not app.json) as status_line:
@@ -65,9 +65,9 @@ def run_with_progress(
             if event.get("event") == "summary":
                 break
             progress = event.get("progress") or {}
-            done, total = int(progress.get("done") or 0), progress.get("total")
+            done_count, total = int(progress.get("done") or 0), progress.get("total")
             if in_bytes and total:
-                status_line.show_amount(done, total, f"{size(done)} of {size(total)}")
+                status_line.show_amount(done_count, total, f"{size(done_count)} of {size(total)}")
             else:
-                status_line.show_count(done, total, str(progress.get("what") or activity))
+                status_line.show_count(done_count, total, str(progress.get("what") or activity))
     return dict(event["summary"])

@@ -16,7 +16,7 @@ from pkn_protocol.control.routes import Event, Request, Result, Route, Stream, p
 from pkn_protocol.control.stream import STREAM_KEY
 
 # For routes that read whole folders or large files. The watchdog notices a hung daemon much sooner.
-_SLOW_TIMEOUT_SECONDS = 3600.0
+_SLOW_ROUTE_TIMEOUT_SECONDS = 3600.0
 
 
 class Caller(Transport):
@@ -41,7 +41,7 @@ class Caller(Transport):
             if not isinstance(route, Stream):
                 return self.ask(
                     *_encode_request(route, request),
-                    seconds=_SLOW_TIMEOUT_SECONDS if route.slow else ANSWER_SECONDS,
+                    seconds=_SLOW_ROUTE_TIMEOUT_SECONDS if route.slow else ANSWER_SECONDS,
                 )
             if route.last is None:
                 raise TypeError(f"{route} has no last line; use events()")
@@ -64,9 +64,9 @@ class Caller(Transport):
             for line in lines:
                 if not route.events:
                     yield read(route.reply, line)
-                elif (shape := route.events.get(line["event"])) is not None:
+                elif (event_type := route.events.get(line["event"])) is not None:
                     value: Any = line.get(STREAM_KEY.get(line["event"], ""))
-                    yield read(shape, value) if is_dataclass(shape) else value
+                    yield read(event_type, value) if is_dataclass(event_type) else value
 
     def lines(
         self,
@@ -78,7 +78,7 @@ class Caller(Transport):
         """Yield each line of a streamed reply as raw JSON. `ready` has the same meaning as in `events`."""
         if not hasattr(route, "events"):
             raise TypeError(f"{route} is no stream; use call()")
-        seconds = _SLOW_TIMEOUT_SECONDS if route.slow else STREAM_SECONDS if route.last else None
+        seconds = _SLOW_ROUTE_TIMEOUT_SECONDS if route.slow else STREAM_SECONDS if route.last else None
         with self._convert_errors():
             line: JsonObject = {}
             for line in self.stream(*_encode_request(route, request), seconds=seconds, ready=ready):

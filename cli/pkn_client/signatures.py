@@ -22,7 +22,7 @@ def check_signatures(path: str | PathLike[str]) -> tuple[CheckedFile, tuple[byte
     if Path(path).stat().st_size > MAX_FILE_BYTES:
         raise Error("bad-signatures", "the file is larger than any file of signatures")
     try:
-        proof = check_proof(Path(path).read_bytes())
+        checked_proof = check_proof(Path(path).read_bytes())
     except BadProof as error:
         raise Error("bad-signatures", f"the check failed at {error}", "ask for the file again") from None
-    return proof.file, proof.contents
+    return checked_proof.file, checked_proof.contents

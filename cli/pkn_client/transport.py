@@ -36,7 +36,7 @@ STREAM_SECONDS = 600.0
 _CONNECT_TIMEOUT_SECONDS = 5.0
 # A reply may carry a text of 16 MiB, and JSON may make six characters of one.
 _MAX_REPLY_BYTES = 128 * 1024 * 1024
-_PIECE_BYTES = 256 * 1024
+_READ_CHUNK_BYTES = 256 * 1024
 
 
 class Content:
@@ -59,7 +59,7 @@ class Content:
         self._convert_errors = errors
         self._response = response
         self._watchdog = guard
-        self._explain_cut_off = why_not
+        self._explain_truncated_download = why_not
         if response.length is None:
             raise Error("bad-answer", "pknd did not say how large the content is")
         self.size = response.length
@@ -76,23 +76,23 @@ class Content:
             yield from self._read_pieces()
 
     def _read_pieces(self) -> Iterator[bytes]:
-        received = 0
+        received_bytes = 0
         while piece := self._read_piece():
-            received += len(piece)
+            received_bytes += len(piece)
             yield piece
-        if received == self.size:
+        if received_bytes == self.size:
             return
         if self._watchdog.gave_up:
             raise self._watchdog.make_error()
-        problem = f"the transfer broke off after {received} of {self.size} bytes"
-        if (reason := self._explain_cut_off(received)) is not None:
+        problem = f"the transfer broke off after {received_bytes} of {self.size} bytes"
+        if (reason := self._explain_truncated_download(received_bytes)) is not None:
             raise Error("broken-off", f"{problem}: {reason.message}", reason.hint)
         raise Error("broken-off", problem, "run the same command again to continue")
 
     def _read_piece(self) -> bytes:
         """Return the next bytes. Return empty bytes at the end, or if the transfer broke off."""
         try:
-            return self._response.body.read1(_PIECE_BYTES)
+            return self._response.body.read1(_READ_CHUNK_BYTES)
         except TimeoutError as error:
             raise _timeout_error(STREAM_SECONDS) from error
         except (BadReply, ConnectionError):
@@ -238,12 +238,12 @@ class Transport:
                     raise self._unresponsive_error() from error
                 watchdog.start()
                 response = connection.exchange(method, target, self._headers | headers, data)
-                refusal = _read_error(response) if response.status >= HTTPStatus.BAD_REQUEST else None
-            if refusal is None or refusal.code != ErrorCode.STORE_DAMAGED:
+                daemon_error = _read_error(response) if response.status >= HTTPStatus.BAD_REQUEST else None
+            if daemon_error is None or daemon_error.code != ErrorCode.STORE_DAMAGED:
                 for problem in response.headers.get(PROBLEMS_HEADER.lower(), "").split():
                     self._warn(unquote(problem))
-            if refusal is not None:
-                raise refusal
+            if daemon_error is not None:
+                raise daemon_error
             yield response, watchdog
         finally:
             watchdog.close()

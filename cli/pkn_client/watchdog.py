@@ -32,7 +32,7 @@ class Watchdog:
         make_error: Callable[[], Error],
         warn: Callable[[Error], None],
     ) -> None:
-        self._probe = probe
+        self._is_daemon_responsive = probe
         """Function that tells whether the daemon answers a small request within `PROBE_SECONDS`."""
         self._give_up = give_up
         """Function that breaks the connection, and so ends the wait for the reply."""
@@ -40,7 +40,7 @@ class Watchdog:
         """Function that gets the error after the first failed probe, if the request is given more time."""
         self.make_error = make_error
         """Function that returns the error to report, with advice for the user."""
-        self._closed = threading.Event()
+        self._closed_event = threading.Event()
         self._progress = 0
         self.gave_up = False
 
@@ -50,7 +50,7 @@ class Watchdog:
 
     def close(self) -> None:
         """Stop watching. A second call does nothing."""
-        self._closed.set()
+        self._closed_event.set()
 
     def record_progress(self) -> None:
         """Note that data arrived."""
@@ -60,12 +60,16 @@ class Watchdog:
         system.ignore_interrupts()
         last_progress = 0
         failed_probes = 0
-        while not self._closed.wait(_QUIET_SECONDS):
-            if self._progress != last_progress or self._probe() or self._progress != last_progress:
+        while not self._closed_event.wait(_QUIET_SECONDS):
+            if (
+                self._progress != last_progress
+                or self._is_daemon_responsive()
+                or self._progress != last_progress
+            ):
                 last_progress = self._progress
                 failed_probes = 0
                 continue
-            if self._closed.is_set():
+            if self._closed_event.is_set():
                 return
             failed_probes += 1
             if not self._progress or failed_probes == _MAX_FAILED_PROBES:

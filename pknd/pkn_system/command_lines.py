@@ -13,7 +13,7 @@ Value = str | int | Sequence[str]
 _PLACEHOLDER = "{}"
 
 
-class _Word(NamedTuple):
+class _CommandWord(NamedTuple):
     """One word of a command."""
 
     text: str
@@ -38,8 +38,8 @@ def command_line(pattern: str, *values: Value) -> str:
     If a filled-in argument begins with a hyphen, the options are moved before it, and `--` is put after them.
     """
     words = list(_fill_pattern(pattern, values))
-    arguments: list[_Word] = []
-    options: list[_Word] = []
+    arguments: list[_CommandWord] = []
+    options: list[_CommandWord] = []
     for index, word in enumerate(words):
         follows_option = index > 0 and words[index - 1].is_option
         if word.is_option or follows_option:
@@ -48,20 +48,20 @@ def command_line(pattern: str, *values: Value) -> str:
             arguments.append(word)
     for index, argument in enumerate(arguments):
         if argument.looks_like_option:
-            words = [*arguments[:index], *options, _Word("--", is_value=False), *arguments[index:]]
+            words = [*arguments[:index], *options, _CommandWord("--", is_value=False), *arguments[index:]]
             break
     return " ".join(system.shell_quote(word.text) if word.is_value else word.text for word in words)
 
 
-def _fill_pattern(pattern: str, values: Sequence[Value]) -> Iterator[_Word]:
+def _fill_pattern(pattern: str, values: Sequence[Value]) -> Iterator[_CommandWord]:
     if pattern.count(_PLACEHOLDER) != len(values):
         raise ValueError(f"{pattern!r} does not fit {len(values)} values")
-    remaining = iter(values)
+    remaining_values = iter(values)
     for part in pattern.split():
         if _PLACEHOLDER not in part:
-            yield _Word(part, is_value=False)
+            yield _CommandWord(part, is_value=False)
             continue
-        value = next(remaining)
+        value = next(remaining_values)
         texts = [str(value)] if isinstance(value, str | int) else value
         for text in texts:
-            yield _Word(part.replace(_PLACEHOLDER, text), is_value=True)
+            yield _CommandWord(part.replace(_PLACEHOLDER, text), is_value=True)

@@ -23,12 +23,12 @@ def firewall_instructions(firewall: str, port: int) -> str:
         python = str(Path(getattr(sys, "_base_executable", sys.executable)).resolve())
         program = "-Program '{}'".format(re.sub("['\u2018-\u201b]", r"\g<0>\g<0>", python))
         # A new network is Public, so the rules hold in any, but for pkn's ports alone.
-        allow = f"New-NetFirewallRule -DisplayName pkn -Action Allow -Profile Any {program}"
+        allow_rule_command = f"New-NetFirewallRule -DisplayName pkn -Action Allow -Profile Any {program}"
         # Windows' own question leaves rules that block, and those win.
         return (
             f"<# in PowerShell, as administrator #> Get-NetFirewallApplicationFilter {program} -ErrorAction "
             "Ignore | Get-NetFirewallRule | where Action -eq Block | where Direction -eq Inbound | "
-            f"Disable-NetFirewallRule; {allow} -Protocol TCP -LocalPort {port},{_PHONE_PORT}; "
-            f"{allow} -Protocol UDP -LocalPort 5353"
+            f"Disable-NetFirewallRule; {allow_rule_command} -Protocol TCP -LocalPort {port},{_PHONE_PORT}; "
+            f"{allow_rule_command} -Protocol UDP -LocalPort 5353"
         )
     return "allow incoming connections for Python in System Settings, Network, Firewall"

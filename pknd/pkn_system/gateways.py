@@ -7,7 +7,7 @@ import subprocess
 import sys
 from ipaddress import IPv4Address
 
-_UP_WITH_GATEWAY = 0x3
+_ACTIVE_GATEWAY_ROUTE_FLAGS = 0x3
 _TIMEOUT_SECONDS = 5.0
 
 
@@ -27,7 +27,7 @@ def gateway_of_linux(table: str) -> str | None:
     routes = []
     for line in table.splitlines()[1:]:
         _, _, gateway, flags, _, _, metric, mask, *_ = line.split()
-        if int(mask, 16) == 0 and int(flags, 16) & _UP_WITH_GATEWAY == _UP_WITH_GATEWAY:
+        if int(mask, 16) == 0 and int(flags, 16) & _ACTIVE_GATEWAY_ROUTE_FLAGS == _ACTIVE_GATEWAY_ROUTE_FLAGS:
             routes.append((int(metric), IPv4Address(int(gateway, 16).to_bytes(4, sys.byteorder))))
     return str(min(routes)[1]) if routes else None
 

@@ -55,8 +55,8 @@ def home_folder(home_option: str | None) -> Path:
 
     The folder is `--home` if that was given, else PKN_HOME, else the platform's data folder for pkn.
     """
-    chosen = home_option or os.environ.get("PKN_HOME") or _data_folder()
-    return Path(os.path.realpath(Path(chosen).expanduser()))
+    chosen_folder = home_option or os.environ.get("PKN_HOME") or _data_folder()
+    return Path(os.path.realpath(Path(chosen_folder).expanduser()))
 
 
 def default_home() -> Path:
@@ -73,8 +73,8 @@ def _data_folder() -> str:
 
     folder = Path(user_data_dir("pkn", appauthor=False))
     # Another Python would not see the home that the Microsoft Store's has made.
-    store_homes = () if folder.exists() else sorted(folder.parent.glob(_MICROSOFT_STORE_HOME_GLOB))
-    return str(store_homes[-1] if store_homes else folder)
+    microsoft_store_homes = () if folder.exists() else sorted(folder.parent.glob(_MICROSOFT_STORE_HOME_GLOB))
+    return str(microsoft_store_homes[-1] if microsoft_store_homes else folder)
 
 
 def is_in_app_package(folder: Path) -> bool:

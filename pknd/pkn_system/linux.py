@@ -29,12 +29,12 @@ The event loop can then handle new records sooner while a background thread read
 """
 _M_ARENA_MAX = -8
 """`M_ARENA_MAX` of glibc's malloc.h."""
-_ADDRESS_GROUPS = 0x110
+_NETLINK_ADDRESS_GROUPS = 0x110
 """Netlink groups that report address changes: `RTMGRP_IPV4_IFADDR` and `RTMGRP_IPV6_IFADDR`.
 
 See rtnetlink(7).
 """
-_REMOTE_TYPE_PREFIXES = (
+_REMOTE_FILESYSTEM_PREFIXES = (
     "nfs",
     "cifs",
     "smb",
@@ -60,7 +60,7 @@ _AT_FDCWD = -100
 _AT_SYMLINK_NOFOLLOW = 0x100
 _STATX_BTIME = 0x800
 _STATX_BYTES = 256
-_STATX_FIELDS = "=I76xqI"
+_STATX_STRUCT_FORMAT = "=I76xqI"
 """Format with which `struct` unpacks `stx_mask` and `stx_btime` from the result of statx(2).
 
 Python has no wrapper for that system call.
@@ -96,7 +96,7 @@ class Linux(Posix):
         reply = ctypes.create_string_buffer(_STATX_BYTES)
         if statx(_AT_FDCWD, os.fsencode(path), _AT_SYMLINK_NOFOLLOW, _STATX_BTIME, reply):
             return None
-        mask, seconds, nanoseconds = struct.unpack_from(_STATX_FIELDS, reply)
+        mask, seconds, nanoseconds = struct.unpack_from(_STATX_STRUCT_FORMAT, reply)
         return int(seconds * 10**9 + nanoseconds) if mask & _STATX_BTIME else None
 
     def remote_volume_type(self, path: Path) -> str | None:
@@ -119,7 +119,7 @@ class Linux(Posix):
                 kind = mount_type.decode("ascii", "replace")
         return (
             kind
-            if kind.startswith(_REMOTE_TYPE_PREFIXES) and not kind.startswith(_LOCAL_FUSE_PREFIXES)
+            if kind.startswith(_REMOTE_FILESYSTEM_PREFIXES) and not kind.startswith(_LOCAL_FUSE_PREFIXES)
             else None
         )
 
@@ -184,9 +184,9 @@ class Linux(Posix):
     def address_events(self) -> socket | None:
         from socket import AF_NETLINK, SOCK_NONBLOCK, SOCK_RAW, socket
 
-        with suppress(OSError), socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK) as events:
-            events.bind((0, _ADDRESS_GROUPS))
-            return events.dup()
+        with suppress(OSError), socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK) as netlink_socket:
+            netlink_socket.bind((0, _NETLINK_ADDRESS_GROUPS))
+            return netlink_socket.dup()
         return None
 
     def firewalls(self, root: Path) -> Iterator[str]:

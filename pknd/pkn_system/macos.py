@@ -19,11 +19,11 @@ from pkn_system.posix import Posix
 if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
 
-_PATH_BYTES = 1024
+_PATH_BUFFER_BYTES = 1024
 """Size of the buffer that `fcntl` fills with a path for F_GETPATH. macOS calls this size MAXPATHLEN."""
-_SF_DATALESS = 0x40000000
+_CLOUD_ONLY_FILE_FLAG = 0x40000000
 """The file flag SF_DATALESS: the content is only in the cloud, and reading the file would download it."""
-_REMOTE_TYPE_PREFIXES = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
+_REMOTE_FILESYSTEM_PREFIXES = ("smbfs", "nfs", "afpfs", "webdav", "ftp", "macfuse", "osxfuse")
 """Prefixes of the file system types that other machines write to."""
 _FIREWALL_PROGRAM = "/usr/libexec/ApplicationFirewall/socketfilterfw"
 
@@ -52,15 +52,15 @@ class MacOS(Posix):
             os.fsync(descriptor)
 
     def real_folder(self, path: Path) -> Path:
-        real = super().real_folder(path)
+        resolved_folder = super().real_folder(path)
         with suppress(OSError):
-            descriptor = self.open_descriptor(real)
+            descriptor = self.open_descriptor(resolved_folder)
             try:
-                path_buffer = fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(_PATH_BYTES))
+                path_buffer = fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(_PATH_BUFFER_BYTES))
             finally:
                 os.close(descriptor)
             return Path(os.fsdecode(path_buffer.partition(b"\0")[0]))
-        return real
+        return resolved_folder
 
     def real_name(self, folder: Path, name: str) -> str:
         try:
@@ -82,7 +82,7 @@ class MacOS(Posix):
 
     def entry_mark(self, entry: os.DirEntry[str]) -> EntryMark | None:
         with suppress(OSError):
-            if entry.is_file(follow_symlinks=False) and entry.stat().st_flags & _SF_DATALESS:
+            if entry.is_file(follow_symlinks=False) and entry.stat().st_flags & _CLOUD_ONLY_FILE_FLAG:
                 return "cloud"
         return super().entry_mark(entry)
 
@@ -97,7 +97,7 @@ class MacOS(Posix):
         nearest = max(enclosing, key=lambda partition: len(partition.mountpoint), default=None)
         return (
             nearest.fstype
-            if nearest is not None and nearest.fstype.startswith(_REMOTE_TYPE_PREFIXES)
+            if nearest is not None and nearest.fstype.startswith(_REMOTE_FILESYSTEM_PREFIXES)
             else None
         )
 
@@ -106,15 +106,15 @@ class MacOS(Posix):
 
         # The kernel refuses a limit below what is mapped, and the shared libraries alone map many gigabytes.
         # The allocator may also reserve 128 MiB for each core.
-        reserve = (psutil.cpu_count() or 1) * 128 * 1024**2
-        super().confine(psutil.Process().memory_info().vms + reserve + memory_bytes)
+        reserve_bytes = (psutil.cpu_count() or 1) * 128 * 1024**2
+        super().confine(psutil.Process().memory_info().vms + reserve_bytes + memory_bytes)
 
     def mark_as_downloaded(self, path: Path) -> None:
         import subprocess
 
         # Flags, time and program. Python has no call for attributes on macOS.
-        mark = f"0081;{int(path.stat().st_mtime):x};pkn;"
-        command = ["/usr/bin/xattr", "-w", "com.apple.quarantine", mark, str(path.absolute())]
+        quarantine_value = f"0081;{int(path.stat().st_mtime):x};pkn;"
+        command = ["/usr/bin/xattr", "-w", "com.apple.quarantine", quarantine_value, str(path.absolute())]
         if subprocess.run(command, capture_output=True, check=False).returncode:
             raise OSError(errno.ENOTSUP, "This volume keeps no attributes")
 

@@ -69,10 +69,10 @@ class Posix(System):
         os.umask(_GROUP_AND_OTHER_BITS)
 
     def share_like_folder(self, path: Path) -> None:
-        rights = path.parent.stat().st_mode & (0o2777 if path.is_dir() else 0o666)
+        permission_bits = path.parent.stat().st_mode & (0o2777 if path.is_dir() else 0o666)
         descriptor = self.open_descriptor(path, follow_link=False)
         with suppress(OSError):  # Many network drives have no modes.
-            os.fchmod(descriptor, rights)
+            os.fchmod(descriptor, permission_bits)
         os.close(descriptor)
 
     def start_detached(
@@ -95,11 +95,11 @@ class Posix(System):
     def prepare_daemon(self, open_files: int) -> None:
         import resource
 
-        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        if 0 <= soft < open_files:
-            new_limit = open_files if hard == resource.RLIM_INFINITY else min(hard, open_files)
+        soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+        if 0 <= soft_limit < open_files:
+            new_limit = open_files if hard_limit == resource.RLIM_INFINITY else min(hard_limit, open_files)
             with suppress(OSError, ValueError):
-                resource.setrlimit(resource.RLIMIT_NOFILE, (new_limit, hard))
+                resource.setrlimit(resource.RLIMIT_NOFILE, (new_limit, hard_limit))
 
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[signal.Signals], None]) -> None:
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -161,7 +161,7 @@ class Posix(System):
         """Quote so that sh, bash, zsh and fish all read the same word."""
         import shlex
 
-        if not all(map(_survives_pasting, text)):
+        if not all(map(_is_char_paste_safe, text)):
             # A terminal would not hand such characters back, or would obey them.
             return f"\"$(printf '{''.join(map(_escape_for_printf, text))}')\""
         if "\\" in text:
@@ -215,7 +215,7 @@ class Posix(System):
         return show
 
 
-def _survives_pasting(character: str) -> bool:
+def _is_char_paste_safe(character: str) -> bool:
     """Tell whether a character stays intact when it is copied from a terminal and pasted.
 
     This is true of the characters that Python calls printable. It is also true of some others that occur in
@@ -226,6 +226,6 @@ def _survives_pasting(character: str) -> bool:
 
 
 def _escape_for_printf(character: str) -> str:
-    if _survives_pasting(character) and character not in "%\\'\"!-":
+    if _is_char_paste_safe(character) and character not in "%\\'\"!-":
         return character
     return "".join(f"\\{byte:03o}" for byte in os.fsencode(character))

@@ -22,12 +22,12 @@ _SOCKET_UMASK = 0o177
 def connect(path: Path, seconds: float) -> socket.socket:
     path.lstat()
     _check_folder(path.parent)
-    with ExitStack() as on_failure:
-        connection = on_failure.enter_context(socket.socket(socket.AF_UNIX))
+    with ExitStack() as cleanup_on_failure:
+        connection = cleanup_on_failure.enter_context(socket.socket(socket.AF_UNIX))
         connection.settimeout(seconds)
         connection.connect(str(path))
         check_peer(sys.platform, connection.getsockopt, os.geteuid())
-        on_failure.pop_all()
+        cleanup_on_failure.pop_all()
     return connection
 
 

@@ -78,7 +78,12 @@ class Daemon:
         self.finding = FindingWing(storage, self.social, self.network, self.library)
         # Upward: exported feeds are served by the web interface, which the faces wing creates next.
         self.transfer = TransferWing(
-            storage, self.social, self.network, self.library, self.finding, start_site=self._start_site
+            storage,
+            self.social,
+            self.network,
+            self.library,
+            self.finding,
+            start_site=self._start_web_interface,
         )
         # Upward: a user can stop the daemon through a face.
         self.faces = FacesWing(
@@ -102,12 +107,12 @@ class Daemon:
         env = self.storage.env
         loops = self._background_loops()
         async with asyncio.TaskGroup() as tasks, serve_control_api(self.storage.home, self.faces.services):
-            running = [tasks.create_task(run_with_restarts(name, loop)) for name, loop in loops.items()]
+            loop_tasks = [tasks.create_task(run_with_restarts(name, loop)) for name, loop in loops.items()]
             await self.faces.start()
             env.store.start_damage_check()
             log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
             await self._stop_event.wait()
-            for task in running:
+            for task in loop_tasks:
                 task.cancel()
 
     def _background_loops(self) -> dict[str, Loop]:
@@ -130,6 +135,6 @@ class Daemon:
         await self.transfer.close()
         await self.network.close()
 
-    async def _start_site(self) -> str:
+    async def _start_web_interface(self) -> str:
         """Start the web interface if it is not running, and return its address."""
         return await self.faces.browser.base_address()

@@ -43,8 +43,8 @@ from pknd.storage.store.errors import HomeInUse
 # A healthy daemon ends far sooner. Acknowledged writes are on disk in any case, so a part that hangs may be
 # cancelled, and a thread that hangs may be left behind.
 CANCEL_AFTER_SECONDS = 2.0
-EXIT_AFTER_SECONDS = 5.0
-_OPEN_FILES = 4096
+FORCED_EXIT_DELAY_SECONDS = 5.0
+_OPEN_FILE_LIMIT = 4096
 """The limit on open files that the daemon asks the system for.
 
 Each download keeps a few dozen files open, and the default limit on macOS is only 256.
@@ -76,7 +76,7 @@ def main(arguments: Sequence[str] | None = None, run: RunDaemon | None = None) -
         system.outlive_terminal()
     system.keep_new_files_private()
     system.prepare_streams()
-    system.prepare_daemon(_OPEN_FILES)
+    system.prepare_daemon(_OPEN_FILE_LIMIT)
     try:
         # Before there is a home: wrong words change nothing.
         seed = _read_recovery_seed() if options.recover or options.new_key else None
@@ -132,7 +132,7 @@ def _serve(run: RunDaemon, config: ConfigFile, home: Home, settings: dict[str, s
     does not notice the restart.
     """
     while True:
-        _remember_start(home, settings)
+        _save_start_settings(home, settings)
         exit_timer = _exit_timer()
         is_signalled = _run_on_loop(_run_until_stopped(run, config, home, exit_timer))
         if is_signalled or not has_staged_home(home.folder):
@@ -162,10 +162,10 @@ def _recover_keys(home: Home, seed: bytes, *, new_key: bool) -> None:
     from pknd.storage.keys.secrets import recover_keys
     from pknd.storage.store.engine.database import read_database_owner
 
-    in_use = home.database.exists()
-    owner = read_database_owner(home.database) if in_use else None
+    has_database = home.database.exists()
+    owner = read_database_owner(home.database) if has_database else None
     recover_keys(
-        home.keys, seed, random_bytes=machine.random_bytes, in_use=in_use, owner=owner, new_key=new_key
+        home.keys, seed, random_bytes=machine.random_bytes, in_use=has_database, owner=owner, new_key=new_key
     )
 
 
@@ -207,14 +207,14 @@ def _load_aiohttp() -> None:
     aiohttp would load the certificates twice. As a result, aiohttp's default TLS context has no CA
     certificates. Each HTTP client of the daemon passes a TLS context of its own.
     """
-    previous = os.environ.get("SSL_CERT_FILE")
+    previous_cert_file = os.environ.get("SSL_CERT_FILE")
     os.environ["SSL_CERT_FILE"] = os.devnull
     try:
         import aiohttp  # noqa: F401
     finally:
         del os.environ["SSL_CERT_FILE"]
-        if previous is not None:
-            os.environ["SSL_CERT_FILE"] = previous
+        if previous_cert_file is not None:
+            os.environ["SSL_CERT_FILE"] = previous_cert_file
 
 
 def argument_parser() -> argparse.ArgumentParser:
@@ -270,7 +270,7 @@ def _settings_from_options(options: argparse.Namespace) -> dict[str, str]:
     return {key: text for key, text in texts.items() if text is not None}
 
 
-def _remember_start(home: Home, settings: dict[str, str]) -> None:
+def _save_start_settings(home: Home, settings: dict[str, str]) -> None:
     """Save this run's settings, so that `pkn repair` can start the next run in the same way."""
     with contextlib.suppress(OSError):  # no reason not to start, as on a full volume
         home.last_start.write_text(json.dumps(settings), "utf-8")
@@ -284,7 +284,7 @@ async def _run_until_stopped(
     The first signal asks the daemon to stop, and the second cancels it.
     """
     stop = asyncio.Event()
-    signalled = asyncio.Event()
+    signal_received = asyncio.Event()
     daemon = asyncio.ensure_future(run(config, home, stop))
     loop = asyncio.get_running_loop()
 
@@ -293,7 +293,7 @@ async def _run_until_stopped(
         if stop.is_set():
             daemon.cancel()
         stop.set()
-        signalled.set()
+        signal_received.set()
 
     system.on_stop_signals(loop, on_signal)
     stop_requested = asyncio.ensure_future(stop.wait())
@@ -312,17 +312,17 @@ async def _run_until_stopped(
                 raise
     finally:
         stop_requested.cancel()
-    return signalled.is_set()
+    return signal_received.is_set()
 
 
 def _exit_timer() -> threading.Timer:
     """Make the timer that ends the process when closing hangs, so that `pkn down` need not wait."""
 
     def force_exit() -> None:
-        log.event("daemon.stop_forced", LogLevel.ERROR, after_s=EXIT_AFTER_SECONDS)
+        log.event("daemon.stop_forced", LogLevel.ERROR, after_s=FORCED_EXIT_DELAY_SECONDS)
         os._exit(1)
 
-    timer = threading.Timer(EXIT_AFTER_SECONDS, force_exit)
+    timer = threading.Timer(FORCED_EXIT_DELAY_SECONDS, force_exit)
     timer.daemon = True
     return timer
 

@@ -24,7 +24,7 @@ class FileFormat(NamedTuple):
 
 PDF = "application/pdf"
 _ZIP_MAGIC = rb"PK\x03\x04"
-_ZIP_OR_LOCKED = _ZIP_MAGIC + rb"|\xd0\xcf\x11\xe0"
+_ZIP_OR_ENCRYPTED_MAGIC = _ZIP_MAGIC + rb"|\xd0\xcf\x11\xe0"
 """The pattern of the first bytes of an Office file: a zip archive, or the container of an encrypted file."""
 _OFFICE_TYPE_PREFIX = "application/vnd.openxmlformats-officedocument."
 _OPEN_DOCUMENT_PREFIX = "application/vnd.oasis.opendocument."
@@ -50,12 +50,20 @@ DATA = (
 DOCUMENTS = (
     FileFormat(PDF, (".pdf",), "pdf:read_pdf", rb"(?s).{0,1024}%PDF-"),
     FileFormat(
-        _OFFICE_TYPE_PREFIX + "wordprocessingml.document", (".docx",), "word:read_docx", _ZIP_OR_LOCKED
+        _OFFICE_TYPE_PREFIX + "wordprocessingml.document",
+        (".docx",),
+        "word:read_docx",
+        _ZIP_OR_ENCRYPTED_MAGIC,
     ),
     FileFormat(
-        _OFFICE_TYPE_PREFIX + "presentationml.presentation", (".pptx",), "slides:read_pptx", _ZIP_OR_LOCKED
+        _OFFICE_TYPE_PREFIX + "presentationml.presentation",
+        (".pptx",),
+        "slides:read_pptx",
+        _ZIP_OR_ENCRYPTED_MAGIC,
     ),
-    FileFormat(_OFFICE_TYPE_PREFIX + "spreadsheetml.sheet", (".xlsx",), "workbook:read_xlsx", _ZIP_OR_LOCKED),
+    FileFormat(
+        _OFFICE_TYPE_PREFIX + "spreadsheetml.sheet", (".xlsx",), "workbook:read_xlsx", _ZIP_OR_ENCRYPTED_MAGIC
+    ),
     FileFormat(_OPEN_DOCUMENT_PREFIX + "text", (".odt",), "open_document:read_open_document", _ZIP_MAGIC),
     FileFormat(
         _OPEN_DOCUMENT_PREFIX + "presentation", (".odp",), "open_document:read_open_document", _ZIP_MAGIC
@@ -93,10 +101,12 @@ TRANSCRIPT_SUFFIXES = (".vtt", ".srt")
 
 NOTE_SUFFIXES = tuple(suffix for file_format in NOTES for suffix in file_format.suffixes)
 """The suffixes that a link may leave out of a file's name, the likeliest first."""
-_TEXT_BY_SUFFIX = {suffix: file_format for file_format in (*NOTES, *DATA) for suffix in file_format.suffixes}
+_TEXT_FORMAT_BY_SUFFIX = {
+    suffix: file_format for file_format in (*NOTES, *DATA) for suffix in file_format.suffixes
+}
 DOCUMENT_BY_SUFFIX = {suffix: file_format for file_format in DOCUMENTS for suffix in file_format.suffixes}
 DOCUMENT_BY_TYPE = {file_format.media_type: file_format for file_format in DOCUMENTS}
-_SOURCE_CODE = FileFormat("text/plain", (), "data")
+_SOURCE_CODE_FORMAT = FileFormat("text/plain", (), "data")
 
 
 def suffix_of(name: str) -> str:
@@ -110,7 +120,7 @@ def text_format(name: str) -> FileFormat:
 
     A name without a suffix means prose. An unknown suffix means source code.
     """
-    return _TEXT_BY_SUFFIX.get(suffix_of(name) or ".txt", _SOURCE_CODE)
+    return _TEXT_FORMAT_BY_SUFFIX.get(suffix_of(name) or ".txt", _SOURCE_CODE_FORMAT)
 
 
 def document_format(media_type: str, name: str | None) -> FileFormat | None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 HEAD_END = b"\r\n\r\n"
-_MAX_DIGITS = 18
+_MAX_NUMBER_DIGITS = 18
 
 
 class BadReply(ValueError):
@@ -53,6 +53,6 @@ class ReplyHead:
 
 def number(text: str, base: int = 10) -> int:
     """Parse a status or length that consists only of digits, without sign or spaces. Raises BadReply."""
-    if not 0 < len(text) <= _MAX_DIGITS or text.lower().strip("0123456789abcdef"[:base]):
+    if not 0 < len(text) <= _MAX_NUMBER_DIGITS or text.lower().strip("0123456789abcdef"[:base]):
         raise BadReply("a status or length is not a number")
     return int(text, base)

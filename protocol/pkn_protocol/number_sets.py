@@ -16,10 +16,10 @@ Number = TypeVar("Number", np.uint32, np.uint64, np.int64)
 
 def distinct(values: NDArray[Number]) -> NDArray[Number]:
     """Return the unique values in ascending order."""
-    ordered = np.sort(values)
-    is_first: NDArray[np.bool_] = np.ones(len(ordered), np.bool_)
-    is_first[1:] = ordered[1:] != ordered[:-1]
-    unique: NDArray[Number] = ordered[is_first]
+    sorted_values = np.sort(values)
+    is_first_occurrence: NDArray[np.bool_] = np.ones(len(sorted_values), np.bool_)
+    is_first_occurrence[1:] = sorted_values[1:] != sorted_values[:-1]
+    unique: NDArray[Number] = sorted_values[is_first_occurrence]
     return unique
 
 
@@ -36,5 +36,5 @@ def are_among(values: NDArray[Number], wanted: NDArray[Number]) -> NDArray[np.bo
 def without(values: NDArray[Number], others: NDArray[Number]) -> NDArray[Number]:
     """Return the unique values that do not occur in `others`, in ascending order."""
     unique = distinct(values)
-    remaining: NDArray[Number] = unique[~are_among(unique, others)]
-    return remaining
+    remaining_values: NDArray[Number] = unique[~are_among(unique, others)]
+    return remaining_values

@@ -63,7 +63,7 @@ def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hash
     if eq:
         methods |= {"__eq__": equal, "__hash__": compute_hash if hashable else None}
     if frozen:
-        methods |= _frozen_methods(new_class)
+        methods |= _make_immutability_methods(new_class)
     for name, method in methods.items():
         if name not in own_names:
             setattr(new_class, name, method)
@@ -76,7 +76,7 @@ def _define_dataclass(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hash
     return cast("type[T]", new_class)
 
 
-def _frozen_methods(cls: Any) -> dict[str, object]:
+def _make_immutability_methods(cls: Any) -> dict[str, object]:
     def guard_change(self: object, name: str, *value: object) -> None:
         if type(self) is cls or name in cls.__dataclass_fields__:
             raise dataclasses.FrozenInstanceError(
@@ -113,8 +113,8 @@ class _LazyInit:
         for name in ("__module__", "__qualname__", "__doc__", "__post_init__"):
             if hasattr(cls, name):
                 class_namespace[name] = getattr(cls, name)
-        define = dataclasses.dataclass(eq=False, repr=False, frozen=self._frozen, slots=True)
-        cls.__init__ = init = vars(define(type(cls.__name__, (), class_namespace)))["__init__"]
+        dataclass_decorator = dataclasses.dataclass(eq=False, repr=False, frozen=self._frozen, slots=True)
+        cls.__init__ = init = vars(dataclass_decorator(type(cls.__name__, (), class_namespace)))["__init__"]
         return init.__get__(instance, owner)
 
 

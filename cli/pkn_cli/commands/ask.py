@@ -90,16 +90,16 @@ def ask(
     )
     with StatusLine("publishing", enabled=not app.json):
         reply = app.client.json(PUBLISH, request)
-    published = app.read_result(Published, reply)
-    print_published(app, published)
+    published_question = app.read_result(Published, reply)
+    print_published(app, published_question)
     if onward:
         app.note(f"its readers may {ONWARD_CONSENT}")
     # The question is published, also if these fail.
     with suppress(Failure):
-        _print_solved_questions(app, published.title)
+        _print_solved_questions(app, published_question.title)
     with suppress(Failure):
-        _print_experts(app, published.title, published.audience)
-    offer_model_for_question(app, published.id)
+        _print_experts(app, published_question.title, published_question.audience)
+    offer_model_for_question(app, published_question.id)
 
 
 def _print_solved_questions(app: App, question: str) -> None:

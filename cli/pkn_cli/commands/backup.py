@@ -58,8 +58,8 @@ def backup(
         app.print_json(result)
         return
     if is_terminal(sys.stdout):
-        saved = f"{count(int(result['items']), 'item')} of yours saved"
-        app.say(f"{saved}, {size(int(result['bytes']))}: {sanitized(result['file'])}")
+        saved_items_text = f"{count(int(result['items']), 'item')} of yours saved"
+        app.say(f"{saved_items_text}, {size(int(result['bytes']))}: {sanitized(result['file'])}")
     if result["words_unseen"]:
         app.note(
             "pkn: only your recovery words open this backup, and pkn has no note of showing them here; "

@@ -90,14 +90,14 @@ def comment(
     """
     mark_flags = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
     mark_flags |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None, "introduce": introduces}
-    marks = [mark for mark, is_given in mark_flags.items() if is_given]
-    if len(marks) > 1:
-        raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
+    given_flag_names = [mark for mark, is_given in mark_flags.items() if is_given]
+    if len(given_flag_names) > 1:
+        raise click.UsageError(f"--{given_flag_names[0]} and --{given_flag_names[1]} cannot be used together")
     if occurrence is not None and quote is None:
         raise click.UsageError("--occurrence needs --quote")
     if keep and not solved:
         raise click.UsageError("--keep needs --solved")
-    if run_comment_options(item, text, sign_off_options, has_other_marks=bool(marks or reply_to)):
+    if run_comment_options(item, text, sign_off_options, has_other_marks=bool(given_flag_names or reply_to)):
         return
     if introduces:
         if onward is False:
@@ -105,8 +105,8 @@ def comment(
         introduce(app, reply_to or item, text, yes=yes)
     elif solved:
         write_solution(app, item, text, reply_to=reply_to, onward=onward, keep=keep)
-    elif marks and quote is None:
-        mark = RESOLVED if resolve else REOPENED if reopen else marks[0]
+    elif given_flag_names and quote is None:
+        mark = RESOLVED if resolve else REOPENED if reopen else given_flag_names[0]
         write_mark(app, item, text, mark, reply_to=reply_to, onward=False)
     else:
         write_comment(app, item, text, reply_to=reply_to, quote=quote, occurrence=occurrence, onward=onward)

@@ -82,8 +82,8 @@ def get_setting(app: App, key: str) -> None:
 @click.argument("value")
 def set_setting(app: App, key: str, value: str) -> None:
     """Change a setting."""
-    models = {"meaning": (OFF, *MODEL_BYTES), "speech_model": (*recognition.MODEL_BYTES,)}.get(key)
-    if models and value.lower() not in ("", *models) and Path(value).is_dir():
+    known_model_names = {"meaning": (OFF, *MODEL_BYTES), "speech_model": (*recognition.MODEL_BYTES,)}.get(key)
+    if known_model_names and value.lower() not in ("", *known_model_names) and Path(value).is_dir():
         value = str(Path(value).resolve())
     _print_changed_setting(app, *_request_settings(app, SET_SETTING, "set", key, value))
 

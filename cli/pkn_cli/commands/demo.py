@@ -74,8 +74,8 @@ def _keep_running(app: App, people: list[Person], *, web: bool) -> None:
 
 def _wait_for_interrupt() -> None:
     # On Windows, Ctrl-C does not end a wait without a timeout.
-    never_set = threading.Event()
-    while not never_set.wait(1):
+    never_set_event = threading.Event()
+    while not never_set_event.wait(1):
         pass
 
 
@@ -88,7 +88,7 @@ def _command_line_for(person: Person, argument: str) -> str:
 def _pkn_executable() -> str:
     """Return the name or path that starts this pkn in another terminal. It may not be on the PATH."""
     own_path = shutil.which("pkn", path=Path(sys.executable).parent)
-    on_path = shutil.which("pkn")
-    if own_path is None or (on_path is not None and Path(on_path).samefile(own_path)):
+    pkn_on_path = shutil.which("pkn")
+    if own_path is None or (pkn_on_path is not None and Path(pkn_on_path).samefile(own_path)):
         return "pkn"
     return own_path

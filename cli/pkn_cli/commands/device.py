@@ -110,8 +110,8 @@ def rename(app: App, ref: str, name: str) -> None:
 
     DEVICE is its name, the beginning of its id, or the word this. Only your own machines learn the name.
     """
-    renamed = app.call_for_result(RENAME_DEVICE.of(ref), RenameDeviceRequest(name))
-    app.say(f"{renamed.id[:8]} is now called {sanitized(renamed.name)}")
+    renamed_device = app.call_for_result(RENAME_DEVICE.of(ref), RenameDeviceRequest(name))
+    app.say(f"{renamed_device.id[:8]} is now called {sanitized(renamed_device.name)}")
 
 
 @device.command(
@@ -183,9 +183,9 @@ def remove(
         ref = plan.id
         request = replace(request, as_of=plan.as_of)
     reply = call_with_recovery_words(lambda words: _request_removal(app, ref, replace(request, words=words)))
-    removed = app.read_result(RemovedDevice, reply)
-    app.say(f"{sanitized(removed.name)} is removed: {_describe_counts(removed)}")
-    app.say(f"The people you trust get new keys: {sanitized(', '.join(removed.trusted)) or 'nobody'}")
+    removed_device = app.read_result(RemovedDevice, reply)
+    app.say(f"{sanitized(removed_device.name)} is removed: {_describe_record_counts(removed_device)}")
+    app.say(f"The people you trust get new keys: {sanitized(', '.join(removed_device.trusted)) or 'nobody'}")
     app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
     app.note(f"check who is in your teams: {typed('team list')}")
 
@@ -204,11 +204,12 @@ def _confirm_removal(plan: RemovedDevice) -> None:
             status=Exit.WRONG_USAGE,
         )
     confirm(
-        f"Remove {sanitized(plan.name)} for good ({_describe_counts(plan)})?", otherwise="nothing was removed"
+        f"Remove {sanitized(plan.name)} for good ({_describe_record_counts(plan)})?",
+        otherwise="nothing was removed",
     )
 
 
-def _describe_counts(removed: RemovedDevice) -> str:
+def _describe_record_counts(removed: RemovedDevice) -> str:
     return f"{count(removed.kept, 'record')} kept, {removed.deleted} deleted"
 
 

@@ -32,8 +32,8 @@ def doctor(app: App) -> None:
     """
     findings = list(_run_checks(app))
     # The daemon's own alert, which has a time, takes the place of the check of that name.
-    alerted_checks = {finding.check for finding in findings if finding.since and finding.next_step}
-    findings = [finding for finding in findings if finding.since or finding.check not in alerted_checks]
+    checks_with_alerts = {finding.check for finding in findings if finding.since and finding.next_step}
+    findings = [finding for finding in findings if finding.since or finding.check not in checks_with_alerts]
     faults = [finding for finding in findings if finding.next_step]
     if app.json:
         checks = [
@@ -44,8 +44,8 @@ def doctor(app: App) -> None:
         app.print_json({"ok": not faults, "checks": checks})
     else:
         notes = [finding for finding in findings if not finding.next_step and (finding.hint or finding.since)]
-        passed = [finding for finding in findings if finding not in notes + faults]
-        print_fields([(finding.check, sanitized(finding.message)) for finding in passed])
+        passed_findings = [finding for finding in findings if finding not in notes + faults]
+        print_fields([(finding.check, sanitized(finding.message)) for finding in passed_findings])
         for note in notes:
             print_alert(app, f"{note.check} (no fault)", note.message, note.hint, note.since)
         for fault in faults:

@@ -106,12 +106,12 @@ def edit(
     pkn move changes the folder or the readers.
     """
     audience = move_values["audience"]
-    is_moving = any(value not in (None, False) for name, value in move_values.items() if name != "yes")
+    has_move_options = any(value not in (None, False) for name, value in move_values.items() if name != "yes")
     if append is not None and (source or audience or discard_draft):
         raise click.UsageError("--append goes with no FILE, --to or --discard-draft")
-    has_placement = any(move_values[name] for name in ("before", "after", "first", "audience"))
+    has_position_or_audience = any(move_values[name] for name in ("before", "after", "first", "audience"))
     has_change = any(
-        (source, append, title, tags, folder, has_placement, no_tags, lang, kind, suggest, onward)
+        (source, append, title, tags, folder, has_position_or_audience, no_tags, lang, kind, suggest, onward)
     )
     if correct is not None:
         if has_change or discard_draft:
@@ -148,33 +148,33 @@ def edit(
         restore=source is None and split_version(item)[1] is not None,
         onward=onward,
     )
-    is_folder = item.endswith("/") and (folder is not None or title is not None or is_moving)
-    is_move = not suggest and change == EditRequest(folder=folder, title=title if is_folder else None)
-    if (is_folder or is_moving) and not is_move:
+    is_folder = item.endswith("/") and (folder is not None or title is not None or has_move_options)
+    is_only_a_move = not suggest and change == EditRequest(folder=folder, title=title if is_folder else None)
+    if (is_folder or has_move_options) and not is_only_a_move:
         raise click.UsageError(
             f"a move goes with no other change: edit the item first, then use {typed('move')}"
         )
-    if is_move and (is_folder or is_moving or folder is not None):
+    if is_only_a_move and (is_folder or has_move_options or folder is not None):
         move_item(app, item, folder=folder, title=title, kind=None, **move_values)
         return
     if change == EditRequest():
-        item, change = _request_from_editor(app, item, suggest=suggest)
+        item, change = _build_request_in_editor(app, item, suggest=suggest)
     change = replace(change, suggest=suggest, message=message, files_in=attachment_base_folder(change))
     with StatusLine("publishing", enabled=not app.json):
         try:
             reply = app.client.json(EDIT.of(item), change)
         except Failure as failure:
-            legacy_change = replace(change, base=None, files_in=None)
+            request_for_old_daemon = replace(change, base=None, files_in=None)
             may_be_old_daemon = failure.is_unknown_key("files_in") or change.base is not None
             if failure.code != ErrorCode.BAD_REQUEST or not may_be_old_daemon:
                 raise
-            reply = app.client.json(EDIT.of(item), legacy_change)
+            reply = app.client.json(EDIT.of(item), request_for_old_daemon)
     print_published(app, app.read_result(Published, reply))
     if onward:
         app.note(f"its readers may {ONWARD_CONSENT}")
 
 
-def _request_from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditRequest]:
+def _build_request_in_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditRequest]:
     """Let the user edit an item or comment in the editor, and return its id and the edit request.
 
     Permissions are checked first, so that the user does not write in vain.
@@ -191,8 +191,8 @@ def _request_from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, Ed
     if detail.editing == NOT_AT_ALL:
         raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its team")
     if detail.editing == BY_SUGGESTION and not suggest:
-        editors = "its author or an admin" if detail.in_circle else "its author"
-        problem = f"this {sanitized(detail.kind)} is not yours, and only {editors} can edit it"
+        allowed_editors_text = "its author or an admin" if detail.in_circle else "its author"
+        problem = f"this {sanitized(detail.kind)} is not yours, and only {allowed_editors_text} can edit it"
         if detail.reader:
             problem = f"you are a reader in {sanitized(detail.audience)}, so you cannot edit it"
         suggest_command = typed("edit {} --suggest", item_ref(detail.item))

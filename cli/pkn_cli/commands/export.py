@@ -162,7 +162,7 @@ def export_bundle(
         )
         if to is None:
             app.note("it has public items alone; --to trusted adds those for the people you trust")
-    _print_kept_earlier_file(app, summary.earlier)
+    _report_kept_old_export(app, summary.earlier)
     _finish_export(app, summary.missing)
 
 
@@ -200,7 +200,7 @@ def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
         else ""
     )
     app.say(f"{count(summary.entries, 'entry', 'entries')} in {sanitized(file)}{media}")
-    _print_kept_earlier_file(app, summary.earlier)
+    _report_kept_old_export(app, summary.earlier)
     for title in summary.missing:
         app.note(f"the content of '{title}' is missing: no connected machine has it")
 
@@ -224,11 +224,11 @@ def export_signatures(app: App, item: str, file: str, request: str | None) -> No
     Any other FILE has one version's text and its signatures: the latest version that was signed, or ITEM@3.
     pkn verify FILE checks it on any machine, with no daemon and no key of the team.
     """
-    is_table = file.lower().endswith(".csv")
-    if request and not is_table:
+    is_csv_file = file.lower().endswith(".csv")
+    if request and not is_csv_file:
         raise click.UsageError("--request needs a FILE that ends in .csv")
     with StatusLine("exporting", enabled=not app.json):
-        if is_table:
+        if is_csv_file:
             exported = app.client.call(sign_offs.TABLE.of(item), sign_offs.RequestChoice(request))
         else:
             exported = app.client.call(sign_offs.PROOF.of(item))
@@ -270,10 +270,10 @@ def _export_folder(
     if app.json:
         app.print_json(reply)
     else:
-        removed = f", {summary.removed} removed" if summary.removed else ""
+        removed_count_text = f", {summary.removed} removed" if summary.removed else ""
         app.say(
             f"{count(summary.items, 'item')} in {sanitized(folder)}: {summary.written} written, "
-            f"{summary.unchanged} unchanged{removed}"
+            f"{summary.unchanged} unchanged{removed_count_text}"
         )
     _print_file_notes(app, summary.last_copies)
     _print_file_notes(app, summary.notes)
@@ -294,7 +294,7 @@ def _finish_export(app: App, left_out: Sequence[FileNote]) -> None:
         )
 
 
-def _print_kept_earlier_file(app: App, path: str | None) -> None:
+def _report_kept_old_export(app: App, path: str | None) -> None:
     if path is not None:
         app.note(f"the earlier file may have what this machine lacks, so it is kept as {path}")
 

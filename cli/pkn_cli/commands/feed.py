@@ -52,7 +52,7 @@ from pkn_protocol.control.feeds import (
 )
 
 _OPML_SUFFIXES = (".opml", ".xml")
-_DURATION = re.compile(r"([0-9]{1,5})(m|h|d)")
+_DURATION_PATTERN = re.compile(r"([0-9]{1,5})(m|h|d)")
 _MS_PER_UNIT = {"m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _MAX_LISTED_PROBLEMS = 10
 
@@ -63,7 +63,7 @@ class _DurationType(click.ParamType[int]):
     name = "time"
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        match = _DURATION.fullmatch(str(value))
+        match = _DURATION_PATTERN.fullmatch(str(value))
         if match is None:
             self.fail(f"{value!r} is no time; write 30m, 4h or 1d", param, ctx)
         return int(match[1]) * _MS_PER_UNIT[match[2]]
@@ -208,9 +208,9 @@ def read_entries(app: App, feed: str | None, unread: bool, limit: int, peek: boo
             ]
             for entry in page.entries
         ]
-        numbered = remember_items(app.home, [entry.item.item for entry in page.entries])
+        show_line_numbers = remember_items(app.home, [entry.item.item for entry in page.entries])
         headers = ["item", "state", "title", "feed", "date", "files"]
-        print_table(headers, rows, flexible=2, shrinkable=(3,), droppable=(5,), numbered=numbered)
+        print_table(headers, rows, flexible=2, shrinkable=(3,), droppable=(5,), numbered=show_line_numbers)
     else:
         app.note(f"there are no {'unread ' * unread}entries")
     seen_ids = tuple(entry.item.item for entry in page.entries if entry.unread)
@@ -328,12 +328,15 @@ def _list_served_feeds(app: App) -> None:
         return
     print_table(
         ["feed", "items", "address"],
-        [[served.number, _choice_as_options(served.choice), served.address] for served in served_feeds],
+        [
+            [served.number, _format_feed_filter_options(served.choice), served.address]
+            for served in served_feeds
+        ],
         flexible=1,
     )
 
 
-def _choice_as_options(choice: FeedChoice) -> str:
+def _format_feed_filter_options(choice: FeedChoice) -> str:
     """Format the filter that selects a feed's items as command-line options, such as `--tag TAG`."""
     arguments = [
         *(f"--tag {tag}" for tag in choice.tags),

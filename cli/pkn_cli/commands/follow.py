@@ -111,30 +111,30 @@ def follow(
     Name a followed folder to see its state, or to change --to and --rest. A file gets more readers
     only after your yes, never by a change of its front matter. Undo: pkn unfollow.
     """
-    has_placement = into is not None or folder_names is not None or continues
+    has_placement_options = into is not None or folder_names is not None or continues
     if folder is None:
-        if has_placement or kind or audience is not None or rest is not None or dry_run or share_kept:
+        if has_placement_options or kind or audience is not None or rest is not None or dry_run or share_kept:
             raise click.UsageError("name the folder to follow")
         _show_folders(app)
         return
     path = resolve_import_path(folder)
     if share_kept:
-        if has_placement or kind or audience is not None or rest is not None or dry_run:
+        if has_placement_options or kind or audience is not None or rest is not None or dry_run:
             raise click.UsageError("--share-kept takes no option but --yes")
         _share_kept_back_files(app, path, yes=yes)
         return
     if (
         audience is None
         and rest is None
-        and not (dry_run or has_placement or kind)
+        and not (dry_run or has_placement_options or kind)
         and (followed := _find_followed_folder(app, path)) is not None
     ):
         _show_folder(app, followed)
         return
-    pages = None if kind is None else kind == "page"
-    as_pages = (
-        pages
-        if pages is not None
+    kind_is_page = None if kind is None else kind == "page"
+    publish_as_pages = (
+        kind_is_page
+        if kind_is_page is not None
         else (followed := _find_followed_folder(app, path)) is not None and followed.pages
     )
     plan_request = ImportRequest(
@@ -142,7 +142,7 @@ def follow(
         audience,
         dry_run=True,
         widen=True,
-        pages=as_pages,
+        pages=publish_as_pages,
         folder=into,
         folder_names=folder_names,
         continues=continues,
@@ -158,7 +158,7 @@ def follow(
             plan = read(ImportSummary, run_import(app, plan_request, "counting"))
         if plan.unconfirmed and not dry_run and (continues := ask_to_continue(plan)):
             plan = read(ImportSummary, run_import(app, replace(plan_request, continues=True), "counting"))
-        show_plan(app, plan, (path,), pages=as_pages)
+        show_plan(app, plan, (path,), pages=publish_as_pages)
         if dry_run:
             report_import(app, reply, "to import", plan_was_shown=True)
             return
@@ -173,7 +173,7 @@ def follow(
             audience,
             rest,
             widen=yes,
-            pages=pages,
+            pages=kind_is_page,
             folder=into,
             folder_names=folder_names,
             continues=continues,
@@ -287,16 +287,16 @@ def _print_file_problems(app: App, folders: Sequence[FollowedFolder]) -> None:
     These are files that failed to import, items whose file was deleted, and items that have more readers than
     their file now allows.
     """
-    failed = tuple(file for followed in folders for file in followed.failed)
-    if failed:
-        print_failed_files(app, failed)
+    failed_files = tuple(file for followed in folders for file in followed.failed)
+    if failed_files:
+        print_failed_files(app, failed_files)
     summary = ImportSummary(
         0,
         0,
-        failed,
+        failed_files,
         {},
         notes=tuple(note for followed in folders for note in followed.notes),
-        left=tuple(left for followed in folders for left in followed.left),
+        left=tuple(earlier_item for followed in folders for earlier_item in followed.left),
         gone=tuple(file for followed in folders for file in followed.gone),
         unasked=tuple(followed.path for followed in folders if followed.unasked),
         kept_back=tuple(file for followed in folders for file in followed.kept_back),

@@ -23,7 +23,7 @@ from pkn_protocol.control.pages import DROP_HISTORY, PLAN_DROP
 from pkn_protocol.control.references import VERSION_MARK
 from pkn_protocol.control.sign_offs import RECORD, RequestChoice
 
-_HIDDEN_LABELS = {
+_LABEL_BY_HIDING_REASON = {
     "stranger": "hidden: by a stranger",
     "not-author": "hidden: by a person who may not edit it",
     "late": "hidden: it missed an erasure",
@@ -85,7 +85,7 @@ def history(
                 ),
                 title_of(version.title),
                 size(version.size),
-                "current" if version.head else _HIDDEN_LABELS.get(version.hidden or "", ""),
+                "current" if version.head else _LABEL_BY_HIDING_REASON.get(version.hidden or "", ""),
             ]
             for version in listing.versions
         ],
@@ -117,10 +117,10 @@ def _drop_old_versions(app: App, item: str, *, ask: bool) -> None:
                 app.note(sanitized(warning))
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
-        dropped = app.read_result(
+        drop_result = app.read_result(
             DROP_HISTORY.reply, add_undelivered_changes(app, app.client.json(DROP_HISTORY.of(item)))
         )
-    app.say(f"{item_ref(dropped.item)}  dropped {count(dropped.versions, 'old version')}")
+    app.say(f"{item_ref(drop_result.item)}  dropped {count(drop_result.versions, 'old version')}")
     note_deletions(app)
-    for warning in dropped.warnings:
+    for warning in drop_result.warnings:
         app.note(f"pkn: {warning}")

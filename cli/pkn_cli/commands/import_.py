@@ -49,12 +49,12 @@ from pkn_protocol.control.work import (
 
 # Limit on the lines about single files. --json has all of them.
 _MAX_FILE_LINES = 10
-_MAX_CAUTION_LINES = 100
+_MAX_FILES_TO_REVIEW = 100
 """Maximum number of lines in a list of files that the user has to check one by one.
 
 It is higher than `_MAX_FILE_LINES`, the limit for other lists.
 """
-_PLAN_COLUMNS = 100
+_MAX_PLAN_WIDTH = 100
 
 
 @command(
@@ -175,10 +175,10 @@ def import_paths(
             plan = read(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
-        has_placement = plan.moved or plan.continued or request.folder_names is not None
+        changes_placement = plan.moved or plan.continued or request.folder_names is not None
         # Only a real import notes that the user was told.
         has_one_time_notice = plan.left and any(file.corrected for file in plan.ignored)
-        if not (plan.imported or plan.feeds or plan.bundles or has_placement or has_one_time_notice):
+        if not (plan.imported or plan.feeds or plan.bundles or changes_placement or has_one_time_notice):
             report_import(app, reply, "imported", should_ask=True, pages=request.pages)
             return
         if plan.imported or plan.feeds or plan.moved or plan.continued:
@@ -224,10 +224,10 @@ def run_import(app: App, request: ImportRequest, activity: str) -> dict[str, obj
 
 def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
     """List the files that pkn kept back for the user's consent, and ask whether to share them."""
-    for file in kept_back[:_MAX_CAUTION_LINES]:
+    for file in kept_back[:_MAX_FILES_TO_REVIEW]:
         click.echo(sanitized(f"{short_path(file.path)}: {file.note}"), err=True)
-    if len(kept_back) > _MAX_CAUTION_LINES:
-        click.echo(f"and {len(kept_back) - _MAX_CAUTION_LINES} more; --json lists them all", err=True)
+    if len(kept_back) > _MAX_FILES_TO_REVIEW:
+        click.echo(f"and {len(kept_back) - _MAX_FILES_TO_REVIEW} more; --json lists them all", err=True)
     return click.confirm("Share what was kept back?", err=True)
 
 
@@ -277,11 +277,11 @@ def show_plan(app: App, plan: ImportSummary, roots: Sequence[str], *, pages: boo
         return
     from pkn_cli.output.import_plan import plan_lines
 
-    for line in plan_lines(plan, roots, min(prose_width(), _PLAN_COLUMNS)):
+    for line in plan_lines(plan, roots, min(prose_width(), _MAX_PLAN_WIDTH)):
         click.echo(line, err=True)
     _warn_of_location_data(app, plan)
     _print_moved_items(app, plan)
-    _print_first_lines(app, [*folder_lines(plan), *continued_lines(plan)], _MAX_CAUTION_LINES)
+    _print_first_lines(app, [*folder_lines(plan), *continued_lines(plan)], _MAX_FILES_TO_REVIEW)
     if pages:
         app.note("the texts become pages, which their readers can edit")
     elif any(name not in ("private", "trusted", "public") for name in plan.by_audience):
@@ -346,9 +346,9 @@ def _offer_retraction(app: App, earlier_items: Sequence[LeftItem]) -> None:
         )
     if click.confirm("Retract for good?", err=True):
         retract_items(app, request)
-        archived = [item.id for item in plan.items if item.archived]
-        click.echo(f"{count(len(items) - len(archived), 'item')} retracted", err=True)
-        print_trashed_items(app, archived)
+        archived_ids = [item.id for item in plan.items if item.archived]
+        click.echo(f"{count(len(items) - len(archived_ids), 'item')} retracted", err=True)
+        print_trashed_items(app, archived_ids)
         print_former_readers(app, plan.former_readers)
         note_deletions(app)
 
@@ -390,7 +390,7 @@ def report_import(
     summary = read(ImportSummary, reply)
     if app.json:
         app.print_json(reply)
-    elif summary.bundles and _is_empty(summary):
+    elif summary.bundles and _is_summary_empty(summary):
         _print_bundles(app, summary)
     else:
         _print_bundles(app, summary)
@@ -413,15 +413,15 @@ def report_import(
                 _print_note(app, line)
             print_ignored_files(app, summary.ignored)
             _warn_of_location_data(app, summary)
-            _print_first_lines(app, [*folder_lines(summary), *continued_lines(summary)], _MAX_CAUTION_LINES)
+            _print_first_lines(app, [*folder_lines(summary), *continued_lines(summary)], _MAX_FILES_TO_REVIEW)
         print_file_notes(app, summary, should_ask=should_ask)
         _print_import_report(app, summary, pages=pages)
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
         if should_ask:
             _offer_retraction(app, summary.left)
-    if damaged := [bundle for bundle in summary.bundles if bundle.damage is not None]:
+    if damaged_bundles := [bundle for bundle in summary.bundles if bundle.damage is not None]:
         raise ReportedFailure(
-            f"{short_path(damaged[0].path)} is damaged", "get the file again, and import it again"
+            f"{short_path(damaged_bundles[0].path)} is damaged", "get the file again, and import it again"
         )
     if summary.failed:
         raise ReportedFailure(
@@ -429,7 +429,7 @@ def report_import(
         )
 
 
-def _is_empty(summary: ImportSummary) -> bool:
+def _is_summary_empty(summary: ImportSummary) -> bool:
     return not (summary.imported or summary.unchanged or summary.failed or summary.ignored)
 
 
@@ -508,11 +508,11 @@ def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb
     _print_first_lines(
         app, [f"{short_path(file.path)}: {file.note}" for file in summary.notes if not file.lacks_text]
     )
-    if textless_lines := [
+    if missing_text_lines := [
         f"{short_path(file.path)}: {file.note}" for file in summary.notes if file.lacks_text
     ]:
-        _print_note(app, f"{count(len(textless_lines), 'file')} gave no text, or only a part:")
-        _print_first_lines(app, textless_lines)
+        _print_note(app, f"{count(len(missing_text_lines), 'file')} gave no text, or only a part:")
+        _print_first_lines(app, missing_text_lines)
     _print_first_lines(
         app, [f"{short_path(file.path)}: {file.note}, so it was left out" for file in summary.skipped]
     )

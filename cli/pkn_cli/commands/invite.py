@@ -213,10 +213,10 @@ def show(app: App, number: int, message: bool, file: Path | None) -> None:
 @click.argument("number", type=click.IntRange(1))
 def remove(app: App, number: int) -> None:
     """Remove an invitation, so that nobody can use it any more."""
-    removed = app.call_for_result(REMOVE_INVITATION.of(number))
-    app.say(f"invitation {removed.number} is removed")
-    if removed.circle is not None:
-        app.note(f"people who joined by it stay in {sanitized(removed.circle)}")
-    if removed.state is InvitationState.USED and removed.person:
-        name = sanitized(removed.petname or removed.name or "")
+    removed_invitation = app.call_for_result(REMOVE_INVITATION.of(number))
+    app.say(f"invitation {removed_invitation.number} is removed")
+    if removed_invitation.circle is not None:
+        app.note(f"people who joined by it stay in {sanitized(removed_invitation.circle)}")
+    if removed_invitation.state is InvitationState.USED and removed_invitation.person:
+        name = sanitized(removed_invitation.petname or removed_invitation.name or "")
         app.note(f"you still trust {name or 'the person who used it'}; {typed('untrust')} changes that")

@@ -38,7 +38,7 @@ from pkn_protocol.invitations.message import INVITATION_FILE_SUFFIX, MAX_FILE_BY
 from pkn_protocol.invitations.text import is_friend_invitation
 
 
-class _MailArgumentCommand(PknCommand):
+class _CommandAcceptingPastedMail(PknCommand):
     """Command that accepts a pasted email as an argument, even one that begins with dashes."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -48,7 +48,7 @@ class _MailArgumentCommand(PknCommand):
 
 @command(
     "join",
-    cls=_MailArgumentCommand,
+    cls=_CommandAcceptingPastedMail,
     prints="what your daemon now knows about the inviter or the team, or why it could not connect.",
     examples=[
         "pkn join PKN20PT0F2SEYZ6SEKGHKP3CBJYVMT7BR51V9B42ZQ8BRN9XAMFKEGQ7AR1QA0M0160N00GAWY9",
@@ -121,36 +121,36 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
     if not yes and is_friend_invitation(invitation):
         offer_to_make_private(app)
     reply = send_with_confirmation(send, yes=yes, question="Come along?")
-    joining = read(Joining, reply)
+    join_status = read(Joining, reply)
     if app.json:
         app.print_json(reply)
-    elif joining.circle is not None:
-        _print_team_welcome(app, joining.circle)
-        if joining.circle.mailbox and place is None:
-            offer_mailbox(app, joining.circle.name, joining.circle.mailbox)
-    elif joining.knocking:
+    elif join_status.circle is not None:
+        _print_team_welcome(app, join_status.circle)
+        if join_status.circle.mailbox and place is None:
+            offer_mailbox(app, join_status.circle.name, join_status.circle.mailbox)
+    elif join_status.knocking:
         app.say(GUEST_WAITS)
         app.note(f"your request waits in the mailbox; {typed('join')} shows it")
-    elif joining.person is not None:
-        person = joining.person
+    elif join_status.person is not None:
+        person = join_status.person
         print_person(person, show_key=False)
         app.note("you trust each other now: each can read what the other publishes to trusted people")
         app.note(old_versions_note())
         app.note(f"to undo it: {typed('untrust {}', person_argument(person.id, person.petname))}")
         show_leads_notice(app)
     else:
-        _print_problems(joining)
-        if joining.mailbox:
+        _print_problems(join_status)
+        if join_status.mailbox:
             app.note(
                 f"this team has a mailbox, which needs no connection: {typed('join LINK --mailbox PLACE')}"
             )
             if place := ask_for_mailbox_place(app):
                 _join(app, invitation, name, place, yes=yes)
                 return
-    if joining.state is not JoinState.JOINED and not joining.knocking:
+    if join_status.state is not JoinState.JOINED and not join_status.knocking:
         raise ReportedFailure(
             "not connected yet",
-            f"your daemon goes on trying until {format_time(joining.expires)}; {typed('join')} "
+            f"your daemon goes on trying until {format_time(join_status.expires)}; {typed('join')} "
             "shows the state"
             "; if the inviter has left, ask for a new invitation",
         )
@@ -158,8 +158,8 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
 
 def _print_team_welcome(app: App, circle: Circle) -> None:
     name = sanitized(circle.name)
-    others = count(len(circle.members) - circle.owner_left, "other person", "other people")
-    app.say(f"You are in {name} now, with {others}")
+    other_members_text = count(len(circle.members) - circle.owner_left, "other person", "other people")
+    app.say(f"You are in {name} now, with {other_members_text}")
     app.note(f"its items are on their way: {typed('list --team {}', circle.name)}")
     note_team_searches(app, circle)
     if circle.reader:

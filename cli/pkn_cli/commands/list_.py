@@ -139,8 +139,8 @@ def show_trash(app: App, team: str | None, limit: int) -> None:
         for item in listing.items
     ]
     print_table(["item", "title", team_column_header(), "trashed", "by"], rows, flexible=1)
-    more = "" if listing.cursor is None else "--limit N shows more; "
-    app.note(f"{more}to bring one back: {typed('trash restore ITEM')}")
+    limit_hint = "" if listing.cursor is None else "--limit N shows more; "
+    app.note(f"{limit_hint}to bring one back: {typed('trash restore ITEM')}")
 
 
 def _tree_request(item_filter: ListFilter, folder: str, limit: int) -> TreeRequest:

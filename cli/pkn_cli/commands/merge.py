@@ -73,13 +73,13 @@ def merge(
     if decline:
         if len(others) > 1 or source or title or discard:
             raise click.UsageError("--decline takes one suggestion alone")
-        declined = app.call_for_result(DECLINE.of(others[0] if others else item))
-        app.say(f"declined the suggestion by {name_of(declined, own=declined.own)}")
+        declined_suggestion = app.call_for_result(DECLINE.of(others[0] if others else item))
+        app.say(f"declined the suggestion by {name_of(declined_suggestion, own=declined_suggestion.own)}")
         return
     if discard:
         if source or title:
             raise click.UsageError("--discard keeps the text and the title as they are")
-        _discard_unmerged(app, item, others)
+        _discard_unmerged_versions(app, item, others)
         return
     request = MergeRequest(others, _read_merged_text(source), title)
     reply, merged = _request_merge(app, item, request)
@@ -97,12 +97,12 @@ def merge(
         )
 
 
-def _discard_unmerged(app: App, item: str, others: tuple[str, ...]) -> None:
-    local_only = ShowOptions(fetch=False)
-    detail = app.client.call(ITEM.of(app.client.call(ITEM.of(item), local_only).item), local_only)
+def _discard_unmerged_versions(app: App, item: str, others: tuple[str, ...]) -> None:
+    no_fetch_options = ShowOptions(fetch=False)
+    detail = app.client.call(ITEM.of(app.client.call(ITEM.of(item), no_fetch_options).item), no_fetch_options)
     unmerged_ids = set(detail.heads).difference(detail.shown)
     discarded_ids = {
-        app.client.call(ITEM.of(reference), local_only).id for reference in others
+        app.client.call(ITEM.of(reference), no_fetch_options).id for reference in others
     } or unmerged_ids
     if not discarded_ids or not discarded_ids <= unmerged_ids:
         hint = f"to see its versions: {typed('history {}', short_ref(item))}"
@@ -112,17 +112,17 @@ def _discard_unmerged(app: App, item: str, others: tuple[str, ...]) -> None:
         for version_id in (*detail.shown, *sorted(discarded_ids))
     ]
     if detail.text_state is TextState.WHOLE:
-        merged = app.client.call(MERGE.of(detail.item), MergeRequest(tuple(refs), detail.text))
+        merge_result = app.client.call(MERGE.of(detail.item), MergeRequest(tuple(refs), detail.text))
     else:
         # An edit of several files starts from the newest. A restore discards all files beside one.
         covered_ids = (*detail.shown, *sorted(discarded_ids)) if detail.heads[0] == detail.id else ()
         restored = app.client.call(EDIT.of(refs[0]), EditRequest(restore=True, shown=covered_ids))
-        merged = Merged(detail.item, covered_ids or detail.heads, published=restored)
+        merge_result = Merged(detail.item, covered_ids or detail.heads, published=restored)
     if app.json:
-        app.print_json(to_json(merged))
-    elif merged.published is not None:
-        print_published(app, merged.published)
-        app.note(f"discarded {count(len(merged.merged) - len(detail.shown), 'version')}")
+        app.print_json(to_json(merge_result))
+    elif merge_result.published is not None:
+        print_published(app, merge_result.published)
+        app.note(f"discarded {count(len(merge_result.merged) - len(detail.shown), 'version')}")
 
 
 def _read_merged_text(source: str | None) -> str | None:

@@ -159,11 +159,11 @@ def _print_news_reply(app: App, latest_news: News, *, following: bool) -> None:
     for truster in latest_news.trusting:
         name = claimed_name(truster.name) if truster.name else key_ref(truster.id)
         app.say_wrapped(f"{name} trusts you; to trust them back: {typed('trust {}', key_ref(truster.id))}")
-    numbered = not following and remember_items(
+    show_line_numbers = not following and remember_items(
         app.home, [listed_id(line.item) for line in latest_news.lines]
     )
     for number, line in enumerate(latest_news.lines, 1):
-        print_news(line, line_number(number, len(latest_news.lines)) if numbered else "")
+        print_news(line, line_number(number, len(latest_news.lines)) if show_line_numbers else "")
 
 
 def _print_member_changes(app: App, changes: Sequence[MemberChange]) -> None:

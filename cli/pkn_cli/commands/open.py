@@ -28,7 +28,7 @@ _MAX_COPY_AGE_SECONDS = 24 * 3600
 
 A younger copy may still be open in another program.
 """
-_SAFE_SUFFIXES = {
+_SAFE_SUFFIXES_BY_TYPE = {
     "application/pdf": (".pdf",),
     "application/ogg": (".ogg", ".oga", ".ogv"),
     "application/epub+zip": (".epub",),
@@ -116,7 +116,7 @@ def _choose_file_name(item: str, detail: ItemDetail) -> str:
         raise Failure(
             "no-payload", f"'{detail.title}' has no content", f"to read it: {typed('show {}', item)}"
         )
-    suffixes = _SAFE_SUFFIXES.get((detail.media_type or "").partition(";")[0].strip())
+    suffixes = _SAFE_SUFFIXES_BY_TYPE.get((detail.media_type or "").partition(";")[0].strip())
     if suffixes is None:
         raise Failure(
             "could-run",

@@ -17,7 +17,7 @@ from pkn_cli.output.tables import print_fields, print_table
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, PeerAddress, Peers, PeerState
 
-_ANNOUNCEMENT_TEXTS = {
+_TEXT_BY_ANNOUNCEMENT_STATE = {
     Announcement.OFF: "off ({command} turns it on)",
     Announcement.WAITING: "sent; no result yet",
     Announcement.SEEN: "sent; this does not show that the network passes it on",
@@ -44,7 +44,7 @@ def peers(app: App, device: str | None) -> None:
     if device is None:
         listing = app.call_for_result(PEERS)
         _print_peers(app, listing)
-        _print_obstacles(app, listing)
+        _print_connection_problems(app, listing)
         return
     try:
         print_peer(app.call_for_result(PEER.of(device)))
@@ -59,7 +59,9 @@ def peers(app: App, device: str | None) -> None:
 def _print_peers(app: App, listing: Peers) -> None:
     if not listing.peers:
         announcement_text = (
-            "off, by the setting hidden" if listing.hidden else _ANNOUNCEMENT_TEXTS[listing.announcement]
+            "off, by the setting hidden"
+            if listing.hidden
+            else _TEXT_BY_ANNOUNCEMENT_STATE[listing.announcement]
         )
         app.say("No peers yet.")
         hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's machine"
@@ -99,7 +101,7 @@ def _print_peers(app: App, listing: Peers) -> None:
         app.say_wrapped(sanitized(f"From the internet: {listing.reach.summary}{advice}"))
 
 
-def _print_obstacles(app: App, listing: Peers) -> None:
+def _print_connection_problems(app: App, listing: Peers) -> None:
     """Print connection problems and advice to standard error, so that scripts get only the table."""
     if advice := advice_on_strangers(listing.peers):
         app.note(advice)

@@ -30,8 +30,8 @@ from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ITEMS, ListFilter
 
-_URL = re.compile(r"https?://\S+", re.IGNORECASE)
-_OTHER_DASHES = "\u2212\u2043\u02d7\u2796\u2500\xad"
+_URL_PATTERN = re.compile(r"https?://\S+", re.IGNORECASE)
+_DASH_LOOKALIKE_CHARS = "\u2212\u2043\u02d7\u2796\u2500\xad"
 """Characters that look like dashes but are not in Unicode's category of dashes, such as the minus sign."""
 _MAX_COUNTED_FILES = 100_000
 # Errors that would make all the remaining files fail too.
@@ -104,7 +104,7 @@ def publish(
         raise click.UsageError("--text takes some words in quotes, and no WHAT")
     if len(what) > 1 and title is not None:
         raise click.UsageError("--title needs exactly one WHAT")
-    if note is not None and not (what and all(map(_URL.fullmatch, what))):
+    if note is not None and not (what and all(map(_URL_PATTERN.fullmatch, what))):
         raise click.UsageError("--note is for bookmarks: give a URL")
     _check_mistyped_audience(app, what)
     base_request = PublishRequest(
@@ -138,8 +138,8 @@ def publish(
             failed_count += 1
             print_failure(failure, as_json=app.json, about=name)
     if failed_count:
-        rest = "; the rest is published" if failed_count < len(what) else ""
-        raise ReportedFailure(f"{failed_count} of {len(what)} could not be published{rest}")
+        rest_published_clause = "; the rest is published" if failed_count < len(what) else ""
+        raise ReportedFailure(f"{failed_count} of {len(what)} could not be published{rest_published_clause}")
 
 
 def _check_mistyped_audience(app: App, arguments: tuple[str, ...]) -> None:
@@ -148,7 +148,9 @@ def _check_mistyped_audience(app: App, arguments: tuple[str, ...]) -> None:
     Without this check, the files among the arguments would be published to the wrong readers.
     """
     missing = [
-        word for word in arguments if word != "-" and not (os.path.lexists(word) or _URL.fullmatch(word))
+        word
+        for word in arguments
+        if word != "-" and not (os.path.lexists(word) or _URL_PATTERN.fullmatch(word))
     ]
     if len(missing) == len(arguments):
         return
@@ -164,7 +166,7 @@ def _check_mistyped_audience(app: App, arguments: tuple[str, ...]) -> None:
 
 def _begins_with_dash(word: str) -> bool:
     first = word.lstrip(" \xa0\u200b\u2060\ufeff")[:1]
-    return bool(first) and (unicodedata.category(first) == "Pd" or first in _OTHER_DASHES)
+    return bool(first) and (unicodedata.category(first) == "Pd" or first in _DASH_LOOKALIKE_CHARS)
 
 
 def _is_audience(app: App, word: str) -> bool:
@@ -193,10 +195,10 @@ def _publish_source(app: App, request: PublishRequest, source: dict[str, str]) -
         # More files may follow, so the command goes on.
         app.print_json(reply)
         return
-    published = read(Published, reply)
-    print_published(app, published)
-    if published.item != published.id and not published.unchanged:
-        history_command = typed("history {}", item_ref(published.item))
+    published_item = read(Published, reply)
+    print_published(app, published_item)
+    if published_item.item != published_item.id and not published_item.unchanged:
+        history_command = typed("history {}", item_ref(published_item.item))
         app.note(f"it was published before; this is its next version: {history_command}")
 
 
@@ -244,7 +246,7 @@ def _parse_source(argument: str, all_arguments: tuple[str, ...]) -> dict[str, st
         )
     if os.path.lexists(path):
         return {"path": path}
-    if _URL.fullmatch(argument):
+    if _URL_PATTERN.fullmatch(argument):
         return {"url": argument}
     note_text = argument if any(map(os.path.lexists, all_arguments)) else " ".join(all_arguments)
     audience = click.get_current_context().params["audience"]

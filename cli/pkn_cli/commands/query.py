@@ -115,7 +115,7 @@ def query(
     result = app.read_result(QueryResult, _wait_for_final_result(app, request))
     _print_result(app, result, local=local, timeout=timeout)
     if scope is Scope.HORIZON and circle is None and not result.peers_asked:
-        _advise_on_strangers(app)
+        _print_advice_on_strangers(app)
     if result.meaning_problem:
         app.note(sanitized(result.meaning_problem))
     elif result.meaning_may_help:
@@ -123,10 +123,10 @@ def query(
 
         app.note(meaning_search_hint())
     if result.offered_teams and can_ask() and is_terminal(sys.stdout):
-        _offer_team_searches(app, result.offered_teams)
+        _ask_to_search_teams(app, result.offered_teams)
 
 
-def _advise_on_strangers(app: App) -> None:
+def _print_advice_on_strangers(app: App) -> None:
     from pkn_cli.output.people import advice_on_strangers
     from pkn_protocol.control.people import NETWORK
 
@@ -136,7 +136,7 @@ def _advise_on_strangers(app: App) -> None:
             app.note(advice)
 
 
-def _offer_team_searches(app: App, teams: tuple[str, ...]) -> None:
+def _ask_to_search_teams(app: App, teams: tuple[str, ...]) -> None:
     from pkn_protocol.control.circles import COLLEAGUES_SEE, SET_SEARCHES, SearchesRequest
 
     app.note(f"Your searches can go to your colleagues too. {COLLEAGUES_SEE}")
@@ -194,9 +194,9 @@ def _print_result(app: App, result: QueryResult, *, local: bool, timeout: float)
         )
     elif gaps:
         app.note(gaps)
-    misses_colleagues = result.colleagues_missed or result.teams_off
-    if (misses_colleagues and not result.hits) or (
-        (misses_colleagues or result.asked) and is_terminal(sys.stdout)
+    colleagues_not_searched = result.colleagues_missed or result.teams_off
+    if (colleagues_not_searched and not result.hits) or (
+        (colleagues_not_searched or result.asked) and is_terminal(sys.stdout)
     ):
         app.note(sanitized("; ".join(result.reach())))
     corrections = _describe_corrections(result)

@@ -69,11 +69,11 @@ def list_questions(app: App, every: bool, circle: str | None, limit: int) -> Non
 def _print_row(question: Question) -> None:
     reference = item_ref(question.item)
     asker = "" if question.conversation.own else f"{question.asker_in_words}, "
-    facts = sanitized(f"({question.state}, {asker}{format_age(question.active)})")
+    details_text = sanitized(f"({question.state}, {asker}{format_age(question.active)})")
     title = title_of(question.title)
     if width := terminal_width():
-        title = clip(title, max(width - display_width(f"{reference}    {facts}"), _MIN_TITLE_WIDTH))
-    click.echo(f"{accent(reference)}  {title}  {dim(facts)}")
+        title = clip(title, max(width - display_width(f"{reference}    {details_text}"), _MIN_TITLE_WIDTH))
+    click.echo(f"{accent(reference)}  {title}  {dim(details_text)}")
     for line in filter(None, (_format_hint(question), next_command(question))):
         click.echo(dim(f"  {sanitized(line)}"))
 
@@ -99,9 +99,9 @@ def close(app: App, question: str) -> None:
 
     Its readers see "Closed.", and so do the people to whom it was passed on. The answers stay.
     """
-    closed = app.call_for_result(CLOSE.of(question))
-    _print_outcome(app, closed, "is closed")
-    app.note(f"to open it again: {typed('questions reopen {}', item_ref(closed.item))}")
+    closed_question = app.call_for_result(CLOSE.of(question))
+    _print_outcome(app, closed_question, "is closed")
+    app.note(f"to open it again: {typed('questions reopen {}', item_ref(closed_question.item))}")
 
 
 @questions.command(
@@ -112,8 +112,8 @@ def close(app: App, question: str) -> None:
 @click.argument("question")
 def reopen(app: App, question: str) -> None:
     """Open your closed question again."""
-    reopened = app.call_for_result(REOPEN.of(question))
-    _print_outcome(app, reopened, f"is {sanitized(reopened.state)}")
+    reopened_question = app.call_for_result(REOPEN.of(question))
+    _print_outcome(app, reopened_question, f"is {sanitized(reopened_question.state)}")
 
 
 @questions.command(
@@ -126,5 +126,5 @@ def skip(app: App, question: str, undo: bool) -> None:
 
     This holds on all your computers. Nobody else learns of it.
     """
-    skipped = app.call_for_result((UNSKIP if undo else SKIP).of(question))
-    _print_outcome(app, skipped, "is no longer skipped" if undo else "is off your list")
+    updated_question = app.call_for_result((UNSKIP if undo else SKIP).of(question))
+    _print_outcome(app, updated_question, "is no longer skipped" if undo else "is off your list")

@@ -55,7 +55,7 @@ def repair(app: App, yes: bool) -> None:
         return
     if not yes:
         _confirm_repair(report["problem"])
-    with _repair_lock(app):
+    with _hold_repair_lock(app):
         report = _stop_and_repair(app)
         failure: Failure | None = None
         try:
@@ -70,7 +70,7 @@ def repair(app: App, yes: bool) -> None:
 
 
 @contextmanager
-def _repair_lock(app: App) -> Iterator[None]:
+def _hold_repair_lock(app: App) -> Iterator[None]:
     """Hold this home's repair lock, waiting for any other repair to end.
 
     Otherwise one repair would stop the daemon that the other is starting.
@@ -145,7 +145,7 @@ def _print_report(app: App, report: JsonObject) -> None:
     app.say(f"The database was damaged ({sanitized(report['problem'])}) and is repaired")
     if report["saved"] is None:
         return
-    app.say(f"{count(report['items'], 'item')} recovered: {_describe_sources(report)}")
+    app.say(f"{count(report['items'], 'item')} recovered: {_describe_recovered_records(report)}")
     for number, owner in ((report["missing_own"], "yours"), (report["missing_others"], "others")):
         if number:
             app.say(f"{count(number, 'record')} of {owner} cannot be read; pknd asks your peers for them")
@@ -154,15 +154,15 @@ def _print_report(app: App, report: JsonObject) -> None:
     _print_names("Items without their text", report["texts"])
     _print_names("Missing items that you can import again", report["sources"])
     if report["trust_as_of"] is not None:
-        as_of = format_time(report["trust_as_of"])
-        app.say(f"Your list of trusted people is from {as_of}; to check it: {typed('people')}")
+        trust_list_time = format_time(report["trust_as_of"])
+        app.say(f"Your list of trusted people is from {trust_list_time}; to check it: {typed('people')}")
     elif report["set_up_as_of_backup"]:
         app.say(f"Your list of trusted people may be out of date; to check it: {typed('people')}")
     app.say(f"The damaged files are in {sanitized(report['saved'])}")
     app.say("They still contain retracted texts: delete them when nothing is missing any more")
 
 
-def _describe_sources(report: JsonObject) -> str:
+def _describe_recovered_records(report: JsonObject) -> str:
     salvaged_text = f"{count(report['salvaged'], 'record')} read from the damaged file"
     if report["backup"] is None:
         return f"{salvaged_text}; there was no backup"

@@ -24,28 +24,28 @@ def restart(app: App) -> None:
     """
     try:
         options = running_options(app)
-        stopped = True
+        was_stopped = True
     except NotRunning as failure:
         if isinstance(failure, Starting) or is_new_home(app.home):
             raise
         options = last_options(app, for_up=True)
-        stopped = False
+        was_stopped = False
     # A mistake in the file must not leave the user without a daemon.
     settings_offline(app, "list")
-    if (unit := system_unit_of(app.home)) and (not stopped or _is_active(unit.stem)):
+    if (unit := system_unit_of(app.home)) and (not was_stopped or _is_systemd_unit_active(unit.stem)):
         reply = restart_system_unit(app, unit.stem)
-        started = True
+        was_started = True
     else:
         stop_daemon(app)
-        reply, started = start_daemon(app, options)
+        reply, was_started = start_daemon(app, options)
         if unit:
             app.note(f"systemd does not watch this run; use: {take_over_command(unit)}")
-    status = app.read_result(Status, {**reply, "stopped": stopped, "started": started})
+    status = app.read_result(Status, {**reply, "stopped": was_stopped, "started": was_started})
     addresses = ", ".join(status.listen) or "no address"
-    app.say(sanitized(f"pknd {status.version} has {'re' * stopped}started, and listens on {addresses}"))
+    app.say(sanitized(f"pknd {status.version} has {'re' * was_stopped}started, and listens on {addresses}"))
 
 
-def _is_active(unit: str) -> bool:
+def _is_systemd_unit_active(unit: str) -> bool:
     try:
         run_manager("systemctl", "is-active", unit)
     except Failure:

@@ -51,11 +51,11 @@ def restore(app: App, file: str, yes: bool) -> None:
             file, f"to bring a page back from the trash: {trash_command}", noun="backup file"
         )
     path = input_path_for_daemon(file)
-    replace = yes
+    may_replace = yes
     secret = ""
     while True:
         try:
-            report = _restore(app, path, replace=replace, secret=secret)
+            report = _restore(app, path, replace=may_replace, secret=secret)
             break
         except Failure as failure:
             if failure.code == "secret-needed" and not secret:
@@ -65,7 +65,7 @@ def restore(app: App, file: str, yes: bool) -> None:
                     f"{app.home} is not empty. Move its data aside and restore?",
                     otherwise="nothing was restored",
                 )
-                replace = True
+                may_replace = True
             elif failure.code == "wrong-words" and can_ask():
                 click.echo(sanitized(f"{failure.message}; {failure.hint}"), err=True)
                 secret = _ask_for_secret("")

@@ -41,5 +41,5 @@ def share(app: App, item: str, audience: str, note: str, onward: bool) -> None:
 
     An entry of a feed is shared as a bookmark: address, title, a short excerpt and your note.
     """
-    shared = app.call_for_result(SHARE.of(item), ShareRequest(audience, note, onward))
-    print_remark(app, shared, "passed on" if shared.kind == "question" else "shared")
+    share_remark = app.call_for_result(SHARE.of(item), ShareRequest(audience, note, onward))
+    print_remark(app, share_remark, "passed on" if share_remark.kind == "question" else "shared")

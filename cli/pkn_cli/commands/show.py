@@ -38,7 +38,7 @@ from pkn_protocol.file_formats import document_format
 
 _DEFAULT_TIMEOUT_SECONDS = 5.0
 # Code of an error that the item's detail explains better.
-_LOST_ORIGINAL_CODE = "original-changed"
+_SOURCE_CHANGED_ERROR_CODE = "original-changed"
 """Error code for an item whose source file has changed since the item was published."""
 _FULL_ID_PATTERN = re.compile("[a-z2-7]{52}")
 # HTML source is not shown.
@@ -87,7 +87,7 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         else:
             raise
     detail = read(ItemDetail, reply)
-    if not local and _should_ask_go_between(detail) and split_version(item)[1] is None:
+    if not local and _should_fetch_via_intermediary(detail) and split_version(item)[1] is None:
         reply = app.client.json(ITEM.of(detail.item if detail.heads == (detail.id,) else item), fetch_options)
         detail = read(ItemDetail, reply)
     if not local and _is_text_missing(detail):
@@ -165,11 +165,11 @@ def _print_paging_hints(app: App, detail: ItemDetail, page: int) -> None:
     ):
         if shown_count < total:
             advice = typed("show {} --page {}", shown_version_ref(detail), next_page)
-            older_hint = f"; for older ones: {advice}" if (next_page - 1) * PAGE_LENGTH < total else ""
-            app.note(f"there are {total} {noun}{older_hint}")
+            next_page_hint = f"; for older ones: {advice}" if (next_page - 1) * PAGE_LENGTH < total else ""
+            app.note(f"there are {total} {noun}{next_page_hint}")
 
 
-def _should_ask_go_between(detail: ItemDetail) -> bool:
+def _should_fetch_via_intermediary(detail: ItemDetail) -> bool:
     """Tell whether to ask a go-between for updates to an item, or for the items that it links to.
 
     A go-between is a friend or colleague whose computer supplies items from people further away.
@@ -196,7 +196,7 @@ def _fetch_text(app: App, item: str, timeout_s: float) -> None:
                     )
         except Failure as failure:
             status_line.close()
-            if failure.code != _LOST_ORIGINAL_CODE:
+            if failure.code != _SOURCE_CHANGED_ERROR_CODE:
                 app.note(failure.message)
 
 

@@ -20,11 +20,13 @@ from pkn_cli.text_input import text_from_arguments
 from pkn_protocol.control import sign_offs
 
 _OUTPUT_HELP = "a reference, the item's title, and what was done."
-_by_option = click.option("--by", metavar="YYYY-MM-DD", help="Ask them to read it by this day.")
+_due_date_option = click.option("--by", metavar="YYYY-MM-DD", help="Ask them to read it by this day.")
 _people_option = click.option(
     "--person", "people", multiple=True, metavar="NAME", help="Only this member; repeatable."
 )
-_again_option = click.option("--again", is_flag=True, help="Ask those who have signed the same text, too.")
+_ask_again_option = click.option(
+    "--again", is_flag=True, help="Ask those who have signed the same text, too."
+)
 _share_option = click.option(
     "--share", is_flag=True, help="Give the present text to newer members who lack it."
 )
@@ -43,7 +45,7 @@ def signoff() -> None:
 @signoff.command("request", prints=_OUTPUT_HELP, examples=["pkn signoff request Safety --by 2027-03-19"])
 @click.argument("item")
 @click.argument("text", nargs=-1)
-@options.combined(_by_option, _people_option, _again_option)
+@options.combined(_due_date_option, _people_option, _ask_again_option)
 def ask(
     app: App, item: str, text: tuple[str, ...], by: str | None, people: tuple[str, ...], again: bool
 ) -> None:
@@ -51,7 +53,7 @@ def ask(
     note = text_from_arguments(text, "text") if text else ""
     sign_off = app.call_for_result(
         sign_offs.ASK.of(item),
-        sign_offs.AskRequest(people, by, note, again, _require_read_versions(app, item)),
+        sign_offs.AskRequest(people, by, note, again, _get_versions_to_sign(app, item)),
     )
     _print_outcome(
         app,
@@ -65,7 +67,7 @@ def ask(
 def sign(app: App, item: str) -> None:
     """Sign that you have read this version."""
     sign_off = app.call_for_result(
-        sign_offs.SIGN.of(item), sign_offs.SignRequest(_require_read_versions(app, item))
+        sign_offs.SIGN.of(item), sign_offs.SignRequest(_get_versions_to_sign(app, item))
     )
     _print_outcome(app, sign_off, f"signed as read: {sign_off.text.words}")
 
@@ -75,7 +77,7 @@ def sign(app: App, item: str) -> None:
 def approve(app: App, item: str) -> None:
     """Approve this version, as an admin."""
     sign_off = app.call_for_result(
-        sign_offs.APPROVE.of(item), sign_offs.SignRequest(_require_read_versions(app, item))
+        sign_offs.APPROVE.of(item), sign_offs.SignRequest(_get_versions_to_sign(app, item))
     )
     _print_outcome(app, sign_off, f"approved {sign_off.text.words}")
 
@@ -114,30 +116,30 @@ def list_signatures(app: App, item: str | None, request: str | None) -> None:
         )
     elif request is not None:
         raise click.UsageError("--request needs ITEM")
-    elif waiting := app.call_for_result(sign_offs.TO_READ).requests:
-        print_read_requests(app, waiting)
+    elif pending_read_requests := app.call_for_result(sign_offs.TO_READ).requests:
+        print_read_requests(app, pending_read_requests)
     else:
         app.note(f"no request waits for you; to see who has signed a page: {typed('signoff list ITEM')}")
 
 
-def _require_read_versions(app: App, item: str) -> tuple[str, ...]:
+def _get_versions_to_sign(app: App, item: str) -> tuple[str, ...]:
     """Return the ids of the item's versions that the user would sign.
 
     Raises:
         Failure: the user has not read or written these versions, and has not named them in the command.
     """
-    to_sign = app.client.call(sign_offs.TO_SIGN.of(item))
-    if to_sign.is_known:
-        return to_sign.text.versions
-    ref = item_ref(to_sign.item)
-    earlier = to_sign.earlier
+    text_to_sign = app.client.call(sign_offs.TO_SIGN.of(item))
+    if text_to_sign.is_known:
+        return text_to_sign.text.versions
+    ref = item_ref(text_to_sign.item)
+    earlier = text_to_sign.earlier
     next_step = f"read it, and try again: {typed('show {}', ref)}"
     if earlier is None or not earlier.numbers:
-        raise Failure("conflict", f"you have not read {to_sign.text.words} on this machine", next_step)
-    if len(earlier.numbers) == len(to_sign.text.numbers) == 1:
+        raise Failure("conflict", f"you have not read {text_to_sign.text.words} on this machine", next_step)
+    if len(earlier.numbers) == len(text_to_sign.text.numbers) == 1:
         next_step = f"read the changes, and try again: {typed('diff {} {}', ref, earlier.numbers[0])}"
     raise Failure(
-        "conflict", f"you read {earlier.words}, and it has changed to {to_sign.text.words}", next_step
+        "conflict", f"you read {earlier.words}, and it has changed to {text_to_sign.text.words}", next_step
     )
 
 
@@ -152,7 +154,7 @@ def _print_outcome(app: App, sign_off: sign_offs.SignOffWritten, outcome: str) -
         app.note(sharing_advice(sign_off.item))
 
 
-_ACTION_FLAGS = {
+_SUBCOMMAND_BY_ACTION_FLAG = {
     "read": (sign, ()),
     "approve": (approve, ()),
     "please-read": (ask, ("by", "person", "again")),
@@ -164,10 +166,10 @@ _ACTION_FLAGS = {
 Each flag maps to the subcommand of `pkn signoff` that replaces it, and to the options that it accepts.
 """
 comment_options = options.hidden(
-    *(click.option(f"--{act}", is_flag=True) for act in _ACTION_FLAGS),
-    _by_option,
+    *(click.option(f"--{act}", is_flag=True) for act in _SUBCOMMAND_BY_ACTION_FLAG),
+    _due_date_option,
     _people_option,
-    _again_option,
+    _ask_again_option,
     _share_option,
     _request_option,
 )
@@ -185,21 +187,23 @@ def run_comment_options(
     ]
     if not used_flags:
         return False
-    action = next((flag for flag in used_flags if flag in _ACTION_FLAGS), None)
+    action = next((flag for flag in used_flags if flag in _SUBCOMMAND_BY_ACTION_FLAG), None)
     if action is None:
         fitting_actions = " or ".join(
-            f"--{action_flag}" for action_flag, (_, flags) in _ACTION_FLAGS.items() if used_flags[0] in flags
+            f"--{action_flag}"
+            for action_flag, (_, flags) in _SUBCOMMAND_BY_ACTION_FLAG.items()
+            if used_flags[0] in flags
         )
         raise click.UsageError(f"--{used_flags[0]} needs {fitting_actions}")
     if conflicting_flag := next(
-        (flag for flag in used_flags if flag not in (action, *_ACTION_FLAGS[action][1])), None
+        (flag for flag in used_flags if flag not in (action, *_SUBCOMMAND_BY_ACTION_FLAG[action][1])), None
     ):
         raise click.UsageError(f"--{action} and --{conflicting_flag} cannot be used together")
     if has_other_marks or (text and action != "please-read"):
         raise click.UsageError(
             f"--{action} is no comment, and takes {'no other mark' if has_other_marks else 'no TEXT'}"
         )
-    subcommand = _ACTION_FLAGS[action][0]
+    subcommand = _SUBCOMMAND_BY_ACTION_FLAG[action][0]
     values = {**option_values, "item": item, "text": text}
     arguments = {param.name: values[param.name] for param in subcommand.params if param.name in values}
     click.get_current_context().invoke(subcommand, **arguments)

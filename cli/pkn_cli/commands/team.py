@@ -120,7 +120,7 @@ def list_circles(app: App) -> None:
         app.note(f"no teams yet; to make one: {typed('team new NAME PERSON...')}")
     note_waiting_joins(app, teams_only=True)
     for circle in circles:
-        _print_continuations(app, circle)
+        _print_team_continuation_offers(app, circle)
         if not (circle.joined or circle.continuations):
             join_command = typed("team join {}", circle.name)
             app.note(
@@ -143,10 +143,10 @@ def show(app: App, name: str) -> None:
     circle = app.call_for_result(CIRCLE.of(name))
     _print_circle(app, circle)
     people = circle.members if circle.owner_left else (circle.owner, *circle.members)
-    if last_contacts := [
+    if last_heard_texts := [
         f"{_member_name(member)} {ago(member.last_heard)}" for member in people if member.last_heard
     ]:
-        app.note(f"last heard: {', '.join(last_contacts)}")
+        app.note(f"last heard: {', '.join(last_heard_texts)}")
     if circle.mailbox and circle.joined:
         app.note(f"its mailbox: {circle.mailbox}")
         print_guest_requests(app, mailbox_state := app.client.call(MAILBOX.of(name)))
@@ -230,11 +230,11 @@ def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     of it. On a terminal, the command asks first. To undo it: pkn team role.
     """
     if not yes and can_ask() and (circle := app.client.call(CIRCLE.of(name))).admin:
-        has_readers = any(member.reader for member in (circle.owner, *circle.members))
-        withheld_warning = " A reader's withheld changes then count." if has_readers else ""
+        has_read_only_members = any(member.reader for member in (circle.owner, *circle.members))
+        withheld_changes_warning = " A reader's withheld changes then count." if has_read_only_members else ""
         confirm(
             f"An admin reads all of {sanitized(circle.name)}, and can remove anybody, you "
-            f"too.{withheld_warning}"
+            f"too.{withheld_changes_warning}"
             f" Give that right to {sanitized(', '.join(people))}?",
             otherwise="nothing was changed",
         )
@@ -309,15 +309,15 @@ def mailbox(
 
     After you have restored your identity from the 24 words, the same command brings the team back.
     """
-    is_setting_place = place is not None or hint is not None
-    if is_setting_place + off + end > 1:
+    is_setting_location = place is not None or hint is not None
+    if is_setting_location + off + end > 1:
         raise click.UsageError("--off and --end cannot be used with PLACE, --hint or each other")
     if guest := admit or decline:
-        if is_setting_place or off or end or (admit and decline):
+        if is_setting_location or off or end or (admit and decline):
             raise click.UsageError("--admit and --decline take no PLACE and no other option")
         app.call_for_result(DECIDE_GUEST.of(name), GuestDecision(guest, bool(admit)))
         app.say(f"You have {'admitted' if admit else 'declined'} {sanitized(guest)}")
-    elif is_setting_place:
+    elif is_setting_location:
         print_mailbox(
             app,
             use_mailbox(
@@ -489,7 +489,7 @@ def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     _print_change(app, send_with_confirmation(send, yes=yes, question="Continue it?"))
 
 
-def _print_continuations(app: App, circle: Circle) -> None:
+def _print_team_continuation_offers(app: App, circle: Circle) -> None:
     """Print each offer to continue the team under a new admin, with the commands to join or decline.
 
     If there is no offer and no admin is left, print the command with which the user becomes the new admin.
@@ -522,14 +522,14 @@ def _print_change(app: App, circle: Circle, ending_verb: str = "") -> None:
 
 def _print_circle(app: App, circle: Circle) -> None:
     people = count(len(circle.members) + (not circle.owner_left), "person", "people")
-    contents = pages_and_files(circle.pages, circle.files) or count(circle.items, "item")
-    app.say(f"{sanitized(circle.name)}: {people}, {contents} here")
+    item_counts_text = pages_and_files(circle.pages, circle.files) or count(circle.items, "item")
+    app.say(f"{sanitized(circle.name)}: {people}, {item_counts_text} here")
     rows = [[_founder_label(circle), _owner_name(circle), "" if circle.mine else key_ref(circle.owner.id)]]
     rows += [[_role_label(member), _member_name(member), key_ref(member.id)] for member in circle.members]
     print_table(["", "person", "key"], rows, flexible=1)
     for line in section_lines(circle):
         app.note(line)
-    _print_continuations(app, circle)
+    _print_team_continuation_offers(app, circle)
     for member in circle.returning:
         key = key_ref(member.id)
         app.note(

@@ -57,7 +57,7 @@ def restore(app: App, trashed: tuple[str, ...]) -> None:
 
 def restore_items(app: App, items: tuple[str, ...]) -> None:
     pages = {
-        page.item: page for page in (_find_trashed(app, resolve_typed_item(app, item)) for item in items)
+        page.item: page for page in (_find_trashed_item(app, resolve_typed_item(app, item)) for item in items)
     }
     replies = [app.client.json(EDIT.of(item), EditRequest(restore=True)) for item in pages]
     if app.json:
@@ -67,7 +67,7 @@ def restore_items(app: App, items: tuple[str, ...]) -> None:
         app.say(f"{item_ref(page.item)}  {title_of(page.title)}  is out of the trash")
 
 
-def _find_trashed(app: App, item: str) -> ItemDetail:
+def _find_trashed_item(app: App, item: str) -> ItemDetail:
     try:
         page = app.client.call(ITEM.of(item), ShowOptions(fetch=False, trash=True))
     except Failure as failure:

@@ -45,36 +45,36 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
     PETNAME is your name for them (default: the name that they gave themselves). Undo: pkn untrust.
     """
     should_ask = not yes and can_ask()
-    candidate = _find_person(app, person, accept_claimed_name=should_ask)
-    if should_ask and candidate.trust is not Trust.TRUSTED:
-        _confirm_fingerprint(app, candidate)
+    person_to_trust = _find_person(app, person, accept_claimed_name=should_ask)
+    if should_ask and person_to_trust.trust is not Trust.TRUSTED:
+        _confirm_fingerprint(app, person_to_trust)
     petname_holder = None if petname is None else _find_by_petname(app, petname)
     show_leads_notice(app, may_ask=not yes)
     # The full id: the user confirmed this person, and no other.
-    trusted = app.call_for_result(TRUST.of(candidate.id), TrustRequest(petname))
-    print_person(trusted, show_key=False)
-    if candidate.trust is Trust.BLOCKED:
+    trusted_person = app.call_for_result(TRUST.of(person_to_trust.id), TrustRequest(petname))
+    print_person(trusted_person, show_key=False)
+    if person_to_trust.trust is Trust.BLOCKED:
         app.note("they were blocked, and no longer are")
-    if candidate.trust is not Trust.TRUSTED and not should_ask:
+    if person_to_trust.trust is not Trust.TRUSTED and not should_ask:
         app.note("they can read everything that you publish to trusted people, earlier items included")
         app.note(old_versions_note())
-    if candidate.trust is not Trust.TRUSTED and not trusted.granted:
+    if person_to_trust.trust is not Trust.TRUSTED and not trusted_person.granted:
         app.note("you get what they publish to trusted people once they trust you too")
-    if candidate.trust is not Trust.TRUSTED and not trusted.vouched:
+    if person_to_trust.trust is not Trust.TRUSTED and not trusted_person.vouched:
         app.note(
             "if you vouch for them, your other friends keep their public notes and get their public "
-            f"questions; everybody can see a vouch: {typed('vouch {}', key_ref(trusted.id))}"
+            f"questions; everybody can see a vouch: {typed('vouch {}', key_ref(trusted_person.id))}"
         )
     if (
         petname_holder is not None
-        and petname_holder.id != trusted.id
-        and trusted.petname == petname_holder.petname
+        and petname_holder.id != trusted_person.id
+        and trusted_person.petname == petname_holder.petname
     ):
         app.note(f"{key_ref(petname_holder.id)} no longer has that name; you do not trust that person")
-    if not trusted.petname:
-        app.note(f"to give them a name: {typed('trust {} NAME', key_ref(trusted.id))}")
-    elif petname is None and candidate.petname is None:
-        app.note(f"to change the name: {typed('trust {} NAME', key_ref(trusted.id))}")
+    if not trusted_person.petname:
+        app.note(f"to give them a name: {typed('trust {} NAME', key_ref(trusted_person.id))}")
+    elif petname is None and person_to_trust.petname is None:
+        app.note(f"to change the name: {typed('trust {} NAME', key_ref(trusted_person.id))}")
 
 
 def _find_person(app: App, reference: str, *, accept_claimed_name: bool) -> Person:

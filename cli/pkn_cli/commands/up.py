@@ -75,8 +75,8 @@ def up(
             "--join takes your identity from the other machine: leave out --name, --recover and --new-key"
         )
     options = _build_daemon_options(name, listen, no_mdns)
-    is_plain_start = name is None and invitation is None and not (recover or new_key)
-    if web and app.json and is_plain_start and is_new_home(app.home):
+    has_no_identity_options = name is None and invitation is None and not (recover or new_key)
+    if web and app.json and has_no_identity_options and is_new_home(app.home):
         # No browser is opened, which would start the web interface.
         options.append("--web")
     _start(app, options, recover=recover, new_key=new_key, invitation=invitation, browser_asks_name=web)

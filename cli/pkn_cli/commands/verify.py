@@ -29,8 +29,8 @@ from pkn_protocol.control.work import VERIFY, BadThing, VerifyRequest, VerifySum
 from pkn_protocol.sign_offs.file_kinds import HEADER_BYTES, is_proof_file, is_readers_table
 
 _TITLE_COLUMNS = 30
-_NO_ITEM_CODES = (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE)
-_MARK_LABELS = {READ: "read it", APPROVED: "approved"}
+_ITEM_NOT_FOUND_CODES = (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE)
+_SIGN_OFF_LABELS = {READ: "read it", APPROVED: "approved"}
 
 
 @command(
@@ -69,7 +69,7 @@ def verify(app: App, item: str | None, text: bool) -> None:
         reply = run_with_progress(app, VERIFY, VerifyRequest(item), "verifying")
     except Failure as failure:
         # An item's title may be the name of a file in the folder, so the item comes first.
-        if item is None or not (isinstance(failure, NotRunning) or failure.code in _NO_ITEM_CODES):
+        if item is None or not (isinstance(failure, NotRunning) or failure.code in _ITEM_NOT_FOUND_CODES):
             raise
         if file_start is not None:
             raise _not_an_export_failure(item, file_start, failure) from None
@@ -158,7 +158,7 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
         return
     rows = [
         [
-            _MARK_LABELS.get(signature.mark, "asked"),
+            _SIGN_OFF_LABELS.get(signature.mark, "asked"),
             format_time(signature.time),
             signature.key,
             _describe_signer(signature),

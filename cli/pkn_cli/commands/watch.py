@@ -120,7 +120,7 @@ def watch_for(
         if is_query:
             raise click.UsageError("--page takes no words, filters, --save or --ready")
         watched = app.call_for_result(BEGIN_WATCHING, _build_watched_request(item, folder, circle, author))
-        app.say(f"watching {_describe_watched(watched)}; {typed('news')} shows its changes")
+        app.say(f"watching {_describe_watched_target(watched)}; {typed('news')} shows its changes")
         return
     request = WatchRequest(
         query=" ".join(words),
@@ -138,8 +138,8 @@ def watch_for(
     if name is not None and ready:
         raise click.UsageError("--save and --ready cannot be used together")
     if name is not None:
-        saved = app.call_for_result(SAVE_WATCH.of(name), request)
-        app.say(f"{sanitized(saved.name)} is saved; {typed('news')} shows its matches")
+        saved_watch = app.call_for_result(SAVE_WATCH.of(name), request)
+        app.say(f"{sanitized(saved_watch.name)} is saved; {typed('news')} shows its matches")
         app.note("it checks what arrives on this computer, and asks no other")
         return
     _print_matches(app, request, ready=ready)
@@ -155,7 +155,7 @@ def _build_watched_request(
     return WatchedRequest(item, folder, circle, author)
 
 
-def _describe_watched(watched: Watched) -> str:
+def _describe_watched_target(watched: Watched) -> str:
     if watched.item is not None:
         return f'"{title_of(watched.title)}"'
     folder_text = "all" if watched.folder == "/" else f'the folder "{watched.folder[1:]}"'
@@ -176,8 +176,8 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
             case "missed" if app.json:
                 click.echo(json.dumps({"missed": event.get("missed")}), err=True)
             case "missed":
-                missed = int(event.get("missed") or 0)
-                app.note(f"{count(missed, 'match', 'matches')} came too fast to be shown")
+                missed_match_count = int(event.get("missed") or 0)
+                app.note(f"{count(missed_match_count, 'match', 'matches')} came too fast to be shown")
         sys.stdout.flush()
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {typed('up')}, and then run this command again"
@@ -212,13 +212,13 @@ def list_watches(app: App) -> None:
             ["page", "title", "folder", "in", "since"],
             [
                 [
-                    "(folder)" if watched.item is None else item_ref(watched.item),
-                    watched.title + " (in the trash)" * watched.trashed,
-                    watched.folder,
-                    watched.circle or watched.author_name or "",
-                    ago(watched.made),
+                    "(folder)" if watched_target.item is None else item_ref(watched_target.item),
+                    watched_target.title + " (in the trash)" * watched_target.trashed,
+                    watched_target.folder,
+                    watched_target.circle or watched_target.author_name or "",
+                    ago(watched_target.made),
                 ]
-                for watched in listing.watched
+                for watched_target in listing.watched
             ],
             flexible=1,
             droppable=(4,),
@@ -279,7 +279,7 @@ def remove(
     if (name is None) == (request == WatchedRequest()):
         raise click.UsageError("give either the NAME of a saved question, or --page or --folder")
     if name is None:
-        app.say(f"no longer watching {_describe_watched(app.call_for_result(END_WATCHING, request))}")
+        app.say(f"no longer watching {_describe_watched_target(app.call_for_result(END_WATCHING, request))}")
         return
     removed = app.call_for_result(REMOVE_WATCH.of(name))
     question = " ".join(part for part in (sanitized(removed.query), _format_filters(removed)) if part)

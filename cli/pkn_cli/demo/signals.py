@@ -25,10 +25,10 @@ def interrupt_on_signals() -> AbstractContextManager[None]:
 @contextmanager
 def defer_interrupts() -> Iterator[None]:
     """Put off an interruption until the block has ended."""
-    received: list[int] = []
-    with _with_signal_handler(lambda number, _: received.append(number)):
+    received_signals: list[int] = []
+    with _with_signal_handler(lambda number, _: received_signals.append(number)):
         yield
-    if received:
+    if received_signals:
         raise KeyboardInterrupt
 
 

@@ -8,8 +8,8 @@ from pkn_cli.demo.people import Person, run_in_parallel, wait_for
 
 NAMES = ("Ada", "Chiara", "Bruno")
 INTRODUCTION = "Chiara is a friend of Ada and of Bruno. Ada has never heard of Bruno."
-_NOTE = "The key is behind the windsock."
-_QUERY = ("dandelion", "parachute", "--limit", "1")
+_DEMO_NOTE_TEXT = "The key is behind the windsock."
+_DEMO_QUERY_ARGUMENTS = ("dandelion", "parachute", "--limit", "1")
 """Arguments of a query on a subject that only Bruno has written about."""
 
 
@@ -24,16 +24,16 @@ def prepare(ada: Person, chiara: Person, bruno: Person) -> None:
         friend.pkn("connect", address, show=False)
 
     run_in_parallel((ada, bruno), befriend_chiara)
-    wait_for("Bruno's note to reach Ada", lambda: _has_hits(ada, *_QUERY))
+    wait_for("Bruno's note to reach Ada", lambda: _query_finds_hits(ada, *_DEMO_QUERY_ARGUMENTS))
 
 
 def play(ada: Person, chiara: Person, run_command: Callable[..., object]) -> None:
     """Play the story. `run_command` runs a person's command and shows it."""
     run_command(chiara, "peers")
-    run_command(ada, "publish", "-m", _NOTE)
-    wait_for("Ada's note to reach Chiara", lambda: _has_hits(chiara, "windsock", "--local"))
+    run_command(ada, "publish", "-m", _DEMO_NOTE_TEXT)
+    wait_for("Ada's note to reach Chiara", lambda: _query_finds_hits(chiara, "windsock", "--local"))
     run_command(chiara, "query", "windsock")
-    run_command(ada, "query", *_QUERY)
+    run_command(ada, "query", *_DEMO_QUERY_ARGUMENTS)
 
 
 def _start_with_sample_notes(person: Person) -> None:
@@ -41,5 +41,5 @@ def _start_with_sample_notes(person: Person) -> None:
     person.import_sample_notes(show=False)
 
 
-def _has_hits(person: Person, *query: str) -> bool:
+def _query_finds_hits(person: Person, *query: str) -> bool:
     return bool(person.json("query", *query)["hits"])

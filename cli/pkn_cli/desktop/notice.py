@@ -24,10 +24,10 @@ def notify(title: str, text: str) -> None:
 
 async def _show_notification(title: str, text: str) -> None:
     notifier = system.notifier()
-    clicked = asyncio.Event()
+    click_event = asyncio.Event()
     try:
         await notifier.connect()
-        await notifier.show(title, text, clicked.set)
-        await asyncio.wait_for(clicked.wait(), _DISPLAY_SECONDS)
+        await notifier.show(title, text, click_event.set)
+        await asyncio.wait_for(click_event.wait(), _DISPLAY_SECONDS)
     finally:
         await notifier.close()

@@ -44,25 +44,25 @@ def open_pkn(app: App, file: Path | None) -> None:
     Raises:
         Failure: no browser opened the tab, so the user has seen nothing.
     """
-    with _debounce_click(app.home) as is_first:
-        if is_first or file:
+    with _debounce_click(app.home) as is_first_click:
+        if is_first_click or file:
             with Tab(_STARTING_VIEW) as tab:
-                tab.end_with(_start_and_get_outcome(app, file, tab))
+                tab.end_with(_start_daemon_for_tab(app, file, tab))
 
 
-def _start_and_get_outcome(app: App, file: Path | None, tab: Tab) -> str | View:
+def _start_daemon_for_tab(app: App, file: Path | None, tab: Tab) -> str | View:
     """Start the daemon, and return the address that the tab is to open, or a view of the error."""
     try:
         invitation = None if file is None else read_invitation_file(file)
     except Failure as error:
         advice = "Save the file from the mail again, or ask your colleague for a new invitation."
         return View("This invitation does not open.", describe_error(error), advice)
-    slow_after = time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
+    slow_start_deadline = time.monotonic() + START_TIMEOUT_SECONDS  # noqa: TID251
 
     def show_progress(upgrade_progress: str) -> None:
         if upgrade_progress:
             tab.show(View(_STARTING_VIEW.heading, _UPGRADING_TEXT, detail=upgrade_progress))
-        elif time.monotonic() > slow_after:  # noqa: TID251
+        elif time.monotonic() > slow_start_deadline:  # noqa: TID251
             tab.show(_SLOW_START_VIEW)
 
     try:
@@ -89,8 +89,8 @@ def describe_error(error: Exception) -> str:
 
 
 def _capitalise(text: str) -> str:
-    is_name = text.startswith("pkn") or not text.partition(" ")[0].isalpha()
-    return text if is_name else text[0].upper() + text[1:]
+    starts_with_name = text.startswith("pkn") or not text.partition(" ")[0].isalpha()
+    return text if starts_with_name else text[0].upper() + text[1:]
 
 
 @contextmanager
@@ -105,15 +105,15 @@ def _debounce_click(home: Path) -> Iterator[bool]:
             if system.is_own(file):
                 system.lock_file(descriptor)
                 stack.callback(system.delete, file)
-            is_first = True
+            is_first_click = True
         except BlockingIOError:
-            is_first = False
+            is_first_click = False
         except OSError:
-            is_first = True  # Two tabs are better than none.
+            is_first_click = True  # Two tabs are better than none.
         release_timer = threading.Timer(_DOUBLE_CLICK_SECONDS, stack.close)
         release_timer.start()
         try:
-            yield is_first
+            yield is_first_click
         finally:
             release_timer.cancel()
             release_timer.join()

@@ -52,7 +52,7 @@ class View(NamedTuple):
     detail: str = ""
 
 
-_USED_ADDRESS_VIEW = View("This address has been used.", "Click the pkn icon again.")
+_LINK_ALREADY_USED_VIEW = View("This address has been used.", "Click the pkn icon again.")
 
 
 class Tab:
@@ -63,7 +63,7 @@ class Tab:
         self._last_sent_view: View | None = None
         self._outcome: str | View | None = None
         self._changed = threading.Condition()
-        self._finished = threading.Event()
+        self._outcome_sent_event = threading.Event()
         # Other users can read the browser's command line, so the address there opens once.
         self._one_time_path: str | None = f"/{secrets.token_urlsafe(16)}"
         self._path = f"/{secrets.token_urlsafe(16)}"
@@ -95,7 +95,7 @@ class Tab:
         with self._changed:
             self._outcome = outcome
             self._changed.notify_all()
-        self._finished.wait(_BROWSER_TIMEOUT_SECONDS)
+        self._outcome_sent_event.wait(_BROWSER_TIMEOUT_SECONDS)
         if self._one_time_path is None:
             return
         if isinstance(outcome, View):
@@ -108,7 +108,7 @@ class Tab:
                 self._one_time_path = None
                 return request.redirect(self._path)
             if not _matches_secret(request.path, self._path):
-                return request.send_page(_USED_ADDRESS_VIEW, HTTPStatus.NOT_FOUND)
+                return request.send_page(_LINK_ALREADY_USED_VIEW, HTTPStatus.NOT_FOUND)
             # The browser keeps the last page on the screen while it waits for the next.
             self._changed.wait_for(
                 lambda: self._outcome is not None or self._last_sent_view not in (None, self._view),
@@ -121,11 +121,11 @@ class Tab:
                 request.send_page(self._outcome, HTTPStatus.OK)
             else:
                 request.redirect(self._outcome)
-            return self._finished.set()
+            return self._outcome_sent_event.set()
 
     def _open_browser(self) -> None:
         if not webbrowser.open(f"http://{_HOST}:{self._server.server_address[1]}{self._one_time_path}"):
-            self._finished.set()
+            self._outcome_sent_event.set()
 
 
 def _matches_secret(path: str, secret: str | None) -> bool:

@@ -55,7 +55,7 @@ def explain_removal() -> Finding:
 
 def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
     """Check whether peers can find and reach this machine."""
-    online = count(sum(peer.state is PeerState.ONLINE for peer in listing.peers), "peer")
+    online_peers_text = count(sum(peer.state is PeerState.ONLINE for peer in listing.peers), "peer")
     hosts = [address.rpartition(":")[0].strip("[]") for address in listing.listen]
     reachable_hosts = [host for host in hosts if not _is_loopback(host)]
     if not reachable_hosts:
@@ -65,7 +65,7 @@ def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding
             hint=f"connect to a network; {typed('config get listen')} shows the setting",
         )
     else:
-        yield Finding("network", f"{', '.join(listing.listen)}; {online} online")
+        yield Finding("network", f"{', '.join(listing.listen)}; {online_peers_text} online")
     if listing.hidden:
         yield Finding("mDNS", "by the setting hidden, your daemon does not announce itself")
     elif listing.announcement is Announcement.NOT_SEEN and reachable_hosts:

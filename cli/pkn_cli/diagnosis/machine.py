@@ -24,7 +24,7 @@ from pkn_system.home import (
     network_drive_warning,
 )
 
-_CLOCK_SLACK_SECONDS = 3600
+_CLOCK_TOLERANCE_SECONDS = 3600
 
 
 def explain_not_running(home: Path, failure: NotRunning) -> Finding:
@@ -82,7 +82,7 @@ def check_clock(home: Path) -> Finding:
     """Check that the clock has not gone back since the daemon last wrote."""
     last_write = max((path.stat().st_mtime for path in home.iterdir()), default=0)
     now = time.time()  # noqa: TID251
-    if last_write > now + _CLOCK_SLACK_SECONDS:
+    if last_write > now + _CLOCK_TOLERANCE_SECONDS:
         now_text, last_write_text = (format_time(int(timestamp * 1000)) for timestamp in (now, last_write))
         return Finding(
             "clock",

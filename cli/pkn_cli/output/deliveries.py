@@ -31,21 +31,21 @@ def note_delivery_state(app: App, undelivered: Undelivered | None) -> None:
 
 def note_deletions(app: App) -> None:
     """Report the user's undelivered deletions, unless a connected reader is about to fetch them."""
-    undelivered = [] if app.json else [group for group in _list_undelivered(app) if group.deletions]
+    undelivered = [] if app.json else [group for group in _list_undelivered_groups(app) if group.deletions]
     note_undelivered(app, undelivered, "readers keep their copies until they hear of it, so keep pkn running")
 
 
 def add_undelivered_changes(app: App, reply: Any) -> Any:
     """With `--json`, add to a reply the deletions and membership changes that have reached nobody yet."""
     undelivered = (
-        [group for group in _list_undelivered(app) if group.deletions or group.member_changes]
+        [group for group in _list_undelivered_groups(app) if group.deletions or group.member_changes]
         if app.json
         else []
     )
     return reply | {"undelivered_changes": list(map(to_json, undelivered))} if undelivered else reply
 
 
-def _list_undelivered(app: App) -> list[Undelivered]:
+def _list_undelivered_groups(app: App) -> list[Undelivered]:
     """Ask the daemon for the undelivered changes that no connected reader is about to fetch."""
     try:
         return [group for group in app.client.call(DELIVER).undelivered if not group.online]

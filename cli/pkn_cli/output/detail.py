@@ -161,39 +161,39 @@ def _header_lines(item: ItemDetail) -> Iterator[str]:
         "" if item.attached_to is None else f"attached to {title_of(item.attached_to.title)}",
         *(f"#{sanitized(tag)}" for tag in item.tags),
     ]
-    first, *other_lines = _wrap_to_terminal(" · ".join(filter(None, parts)))
-    yield accent(reference) + dim(first.removeprefix(reference))
+    first_line, *other_lines = _wrap_to_terminal(" · ".join(filter(None, parts)))
+    yield accent(reference) + dim(first_line.removeprefix(reference))
     yield from map(dim, other_lines)
     for verdict in item.verdicts:
         yield from _wrap_to_terminal(
             describe_verdict(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else "")
         )
-    is_finished = item.conversation is not None and item.conversation.state in ("solved", "closed")
-    steps = () if is_finished else passing_lines(item.passing, reference, own=is_own)
+    is_solved_or_closed = item.conversation is not None and item.conversation.state in ("solved", "closed")
+    forwarding_lines = () if is_solved_or_closed else passing_lines(item.passing, reference, own=is_own)
     for line in (
         *sign_off_lines(item),
         *question_state_lines(item.conversation),
-        *steps,
+        *forwarding_lines,
         *origin_lines(item.origin),
     ):
         yield from _wrap_to_terminal(line)
     if item.url:
         yield sanitized(item.url)
-    heads = ", ".join(map(item_ref, item.heads))
+    current_version_refs = ", ".join(map(item_ref, item.heads))
     if item.heads and item.id not in item.heads:
-        yield from _wrap_to_terminal(f"this is an earlier version; the current one is {heads}")
+        yield from _wrap_to_terminal(f"this is an earlier version; the current one is {current_version_refs}")
     else:
         for line in conflict_lines(item):
             yield from _wrap_to_terminal(line)
     if item.ended:
         yield from _wrap_to_terminal("moved to other readers" if item.ended == "moved" else "erased for good")
     elif item.trashed is not None:
-        by_text = (
+        trashed_by_text = (
             "" if item.trashed_by is None else f" by {name_of(item.trashed_by, own=item.trashed_by.own)}"
         )
-        yield from _wrap_to_terminal(f"moved to the trash{by_text}, {ago(item.trashed)}")
+        yield from _wrap_to_terminal(f"moved to the trash{trashed_by_text}, {ago(item.trashed)}")
     if item.size and not item.have_payload:
-        yield from _wrap_to_terminal(_describe_location(item))
+        yield from _wrap_to_terminal(_describe_content_location(item))
 
 
 def format_play_time(duration_ms: int) -> str:
@@ -233,25 +233,29 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
         f"{ago(share.time)}{f': {sanitized(share.note)}' if share.note else ''}"
         for share in item.shares
     ]
-    yield from _list_field("shared by", shares, show_all)
+    yield from _build_multiline_field("shared by", shares, show_all)
     if item.cut_from is not None:
-        yield from _list_field("cut from", [_format_reference(item.cut_from)], show_all)
+        yield from _build_multiline_field("cut from", [_format_reference(item.cut_from)], show_all)
     elif item.speaker is None:
         yield "cut from", item_ref(item.derived_from) if item.derived_from else ""
-    yield from _list_field("cuttings", [_format_reference(cutting) for cutting in item.cuttings], show_all)
-    yield from _list_field(
+    yield from _build_multiline_field(
+        "cuttings", [_format_reference(cutting) for cutting in item.cuttings], show_all
+    )
+    yield from _build_multiline_field(
         "transcript",
         [_format_reference(transcript) for transcript in item.transcripts if transcript.id != item.item],
         show_all,
     )
-    yield from _list_field("annexes", [_format_reference(annex) for annex in item.annexes], show_all)
+    yield from _build_multiline_field(
+        "annexes", [_format_reference(annex) for annex in item.annexes], show_all
+    )
     # Each item once.
     listed_ids = {cutting.id for cutting in item.cuttings}
     links = [link for link in item.backlinks if link.id not in listed_ids]
     link_rows = [_format_reference(link) for link in links if all_links or not link.stranger]
-    yield from _list_field("linked by", link_rows, all_links, total=len(links))
+    yield from _build_multiline_field("linked by", link_rows, all_links, total=len(links))
     listed_ids |= {link.id for link in links}
-    yield from _list_field(
+    yield from _build_multiline_field(
         "related",
         [_format_reference(related) for related in item.related if related.id not in listed_ids],
         show_all,
@@ -266,7 +270,10 @@ def _record_fields(item: ItemDetail) -> Iterator[Field]:
     yield "written", format_time(item.time)
     yield "dated", "" if item.dated is None else format_date(item.dated)
     yield "expires", "" if item.expires is None else format_time(item.expires)
-    yield "content", ", ".join([*filter(None, content), _describe_location(item)]) if item.size else ""
+    yield (
+        "content",
+        ", ".join([*filter(None, content), _describe_content_location(item)]) if item.size else "",
+    )
     yield "language", sanitized(item.lang or "")
     yield "file", sanitized(item.name or "")
     yield "links to", ", ".join(map(item_ref, item.links))
@@ -275,12 +282,12 @@ def _record_fields(item: ItemDetail) -> Iterator[Field]:
     yield "signature", "good" if item.verified else "not checked"
 
 
-def _describe_location(item: ItemDetail) -> str:
+def _describe_content_location(item: ItemDetail) -> str:
     """Say whether the content is on this machine, or how many peers have it."""
     if item.have_payload:
         return "on this machine"
-    holders = count(len(item.sources), "peer") if item.sources else "no known peer"
-    return f"not on this machine, held by {holders}"
+    holding_peers_text = count(len(item.sources), "peer") if item.sources else "no known peer"
+    return f"not on this machine, held by {holding_peers_text}"
 
 
 def _format_ratings(item: ItemDetail, show_all: bool) -> str:
@@ -301,12 +308,14 @@ def _format_ratings(item: ItemDetail, show_all: bool) -> str:
 
 def _join_names(names: Sequence[str], show_all: bool, *, total: int = 0) -> str:
     """Join the first few names, or all names with `show_all`, and append the number of the rest."""
-    listed = names if show_all else names[:_MAX_FIELD_ENTRIES]
-    hidden_count = max(total, len(names)) - len(listed)
-    return ", ".join([*listed, *([f"{hidden_count} more"] if hidden_count else [])])
+    listed_names = names if show_all else names[:_MAX_FIELD_ENTRIES]
+    hidden_count = max(total, len(names)) - len(listed_names)
+    return ", ".join([*listed_names, *([f"{hidden_count} more"] if hidden_count else [])])
 
 
-def _list_field(name: str, rows: Sequence[str], show_all: bool, *, total: int = 0) -> Iterator[Field]:
+def _build_multiline_field(
+    name: str, rows: Sequence[str], show_all: bool, *, total: int = 0
+) -> Iterator[Field]:
     """Yield a field with one line for each row, cut to the terminal's width, and count the rows left out."""
     width = terminal_width()
     lines = [row if width is None else clip(row, width - _FIELD_NAME_WIDTH) for row in rows]
@@ -319,8 +328,8 @@ def _list_field(name: str, rows: Sequence[str], show_all: bool, *, total: int = 
 
 
 def _format_reference(item: Reference | Cutting) -> str:
-    by_text = f", by {name_of(item, own=item.own)}" if isinstance(item, Cutting) else ""
-    return f"{item_ref(item.id)}  {title_of(item.title)}{by_text}"
+    author_suffix = f", by {name_of(item, own=item.own)}" if isinstance(item, Cutting) else ""
+    return f"{item_ref(item.id)}  {title_of(item.title)}{author_suffix}"
 
 
 def _thread_lines(
@@ -336,14 +345,14 @@ def _thread_lines(
 
     `noun` is the word for them: "comment" or "answer".
     """
-    ordered = list(in_threads(without_decisions(comments), verdicts))
-    if not (comments := [comment for _, comment in ordered]):
+    comments_in_thread_order = list(in_threads(without_decisions(comments), verdicts))
+    if not (comments := [comment for _, comment in comments_in_thread_order]):
         return
     yield ""
     yield dim(f"── {count(len(comments), noun)}")
     visible_ids = {comment.id for comment in comments} if show_all else unfolded(comments)
     visible_ids.update(verdict.answer for verdict in verdicts if verdict.answer)
-    for depth, comment in ordered:
+    for depth, comment in comments_in_thread_order:
         if comment.id in visible_ids:
             yield ""
             indent = min(depth, _MAX_REPLY_DEPTH) * _INDENT
@@ -353,9 +362,9 @@ def _thread_lines(
             if can_decide and comment.suggestion is not None and comment.suggestion.state == "open":
                 yield dim(f"to accept it: {typed('merge {}', item_ref(comment.id))}; or add --decline")
     if folded := [comment for comment in comments if comment.id not in visible_ids]:
-        strangers = sum(map(is_by_stranger, folded))
-        count_text = f", {strangers}" if strangers < len(folded) else ""
-        strangers_text = f"{count_text} by strangers" if strangers else ""
+        stranger_comment_count = sum(map(is_by_stranger, folded))
+        count_text = f", {stranger_comment_count}" if stranger_comment_count < len(folded) else ""
+        strangers_text = f"{count_text} by strangers" if stranger_comment_count else ""
         yield ""
         yield dim(f"{count(len(folded), f'more {noun}' if visible_ids else noun)}{strangers_text}: --all")
 
@@ -380,23 +389,23 @@ def _note_lines(
 
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     name = name_with_speaker(comment.speaker, name_of(comment, own=comment.own))
-    relation = (
+    relationship_text = (
         f"through {sanitized(comment.through)}" if comment.through else distance_label(comment.distance)
     )
     is_near = comment.own or comment.distance == 1 or comment.in_circle
-    facts = [
+    detail_parts = [
         "",
-        *([] if is_near else [relation]),
+        *([] if is_near else [relationship_text]),
         ago(comment.time),
         *([] if comment.edited is None else ["edited"]),
         *filter(None, [sanitized(label)]),
         item_ref(comment.id),
     ]
-    facts_text = " · ".join(facts)
+    details_text = " · ".join(detail_parts)
     width = terminal_width()
     if width is not None:
-        name = clip(name, max(width - indent - len(facts_text), _INDENT))
-    yield f"{'':{indent}}{bold(name)}{dim(facts_text)}"
+        name = clip(name, max(width - indent - len(details_text), _INDENT))
+    yield f"{'':{indent}}{bold(name)}{dim(details_text)}"
     if (quote := comment.quote) is not None:
         quote_text = f"on “{quote.exact}”"
         quote_text += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(

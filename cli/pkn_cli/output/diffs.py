@@ -12,7 +12,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_use_colour, dim
 from pkn_protocol.control.comments import SuggestedChange
 
-_WORD = re.compile(r"\w+|\s+|[^\w\s]")
+_DIFF_TOKEN_PATTERN = re.compile(r"\w+|\s+|[^\w\s]")
 _MAX_DIFF_WORDS = 4_000
 """Size limit of a change that is coloured word by word. A longer change is coloured by lines."""
 
@@ -57,18 +57,20 @@ def diff_lines(diff: str) -> Iterator[str]:
 
 def _word_diff_lines(old: str, new: str) -> Iterator[str]:
     """Yield one change: removed words struck out in red, new words in green."""
-    before = _WORD.findall(old)
-    after = _WORD.findall(new)
+    before = _DIFF_TOKEN_PATTERN.findall(old)
+    after = _DIFF_TOKEN_PATTERN.findall(new)
     if max(len(before), len(after)) > _MAX_DIFF_WORDS:
         before = [old]
         after = [new]
     pieces: list[str] = []
-    for tag, a_from, a_to, b_from, b_to in SequenceMatcher(None, before, after, autojunk=False).get_opcodes():
-        if tag == "equal":
-            pieces.append("".join(before[a_from:a_to]))
+    for diff_operation, old_start, old_end, new_start, new_end in SequenceMatcher(
+        None, before, after, autojunk=False
+    ).get_opcodes():
+        if diff_operation == "equal":
+            pieces.append("".join(before[old_start:old_end]))
             continue
-        pieces.append(_style_lines("".join(before[a_from:a_to]), fg="red", strikethrough=True))
-        pieces.append(_style_lines("".join(after[b_from:b_to]), fg="green"))
+        pieces.append(_style_lines("".join(before[old_start:old_end]), fg="red", strikethrough=True))
+        pieces.append(_style_lines("".join(after[new_start:new_end]), fg="green"))
     if old or new:
         yield from "".join(pieces).split("\n")
 

@@ -23,9 +23,11 @@ def failed_rows(failed: Sequence[FailedFile], format_path: Callable[[str], str])
     rows: list[list[str]] = []
     for problem, paths in ordered[:_MAX_PROBLEMS]:
         rows += [[format_path(path), problem] for path in paths[:_MAX_FILES_PER_PROBLEM]]
-        rows += _remainder_rows(len(paths) - _MAX_FILES_PER_PROBLEM, problem)
-    return rows + _remainder_rows(sum(len(paths) for _, paths in ordered[_MAX_PROBLEMS:]), "other problems")
+        rows += _build_n_more_rows(len(paths) - _MAX_FILES_PER_PROBLEM, problem)
+    return rows + _build_n_more_rows(
+        sum(len(paths) for _, paths in ordered[_MAX_PROBLEMS:]), "other problems"
+    )
 
 
-def _remainder_rows(remaining: int, problem: str) -> list[list[str]]:
+def _build_n_more_rows(remaining: int, problem: str) -> list[list[str]]:
     return [[f"{remaining:,} more", problem]] if remaining > 0 else []

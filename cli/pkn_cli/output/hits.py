@@ -54,16 +54,16 @@ def print_hit(rank: int, hit: Hit) -> None:
     the user, its age and its tags. The matching passage follows.
     """
     _print_headline(rank, hit)
-    for line in wrap(_SEPARATOR.join(_list_facts(hit)), prose_width() - len(_INDENT)):
+    for line in wrap(_SEPARATOR.join(_list_hit_details(hit)), prose_width() - len(_INDENT)):
         click.echo(f"{_INDENT}{dim(line)}")
-    text, marks = (hit.passage, hit.marks) if hit.passage else (hit.excerpt, ())
-    for line in highlight_passage(text or "", marks):
+    text, highlight_spans = (hit.passage, hit.marks) if hit.passage else (hit.excerpt, ())
+    for line in highlight_passage(text or "", highlight_spans):
         click.echo(f"{_INDENT}{line}")
     for comment in hit.remarks[:1]:
         for line in _comment_lines(comment):
             click.echo(f"{_INDENT}{line}")
     if hit.variants:
-        click.echo(f"{_INDENT}{dim(_describe_variants(hit.variants))}")
+        click.echo(f"{_INDENT}{dim(_describe_duplicates_of_hit(hit.variants))}")
     if hit.explain is not None:
         factors = ", ".join(f"{sanitized(name)} {value:.3g}" for name, value in hit.explain.items())
         if hit.text_parts:
@@ -78,11 +78,11 @@ def _comment_lines(comment: FoundComment) -> list[str]:
     own = comment.own
     claimed = comment.author_claimed
     prefix = f"└ {author_name(comment.author, comment.author_name, claimed=claimed, own=own)}: "
-    marks = [Mark(mark.start + len(prefix), mark.end + len(prefix)) for mark in comment.marks]
-    return highlight_passage(prefix + comment.passage, marks)
+    highlight_spans = [Mark(mark.start + len(prefix), mark.end + len(prefix)) for mark in comment.marks]
+    return highlight_passage(prefix + comment.passage, highlight_spans)
 
 
-def _list_facts(hit: Hit) -> list[str]:
+def _list_hit_details(hit: Hit) -> list[str]:
     parts = [writers_of(hit), *relationship_labels(hit)]
     if hit.doubted:
         parts.append("summaries found false")
@@ -104,7 +104,7 @@ def _list_facts(hit: Hit) -> list[str]:
     return parts
 
 
-def _describe_variants(variants: Sequence[Variant]) -> str:
+def _describe_duplicates_of_hit(variants: Sequence[Variant]) -> str:
     """Describe the other items that have a search result's text, and say how to see them.
 
     They are counted by kind, such as exact copies and cuttings (items made from a part of another item).

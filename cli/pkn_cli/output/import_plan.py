@@ -16,7 +16,7 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
 
 MAX_LISTED_FILES = 20
 """Maximum number of files that are listed singly for one audience. More are summarised by folder."""
-_MAX_LINES = 12
+_MAX_SUMMARY_LINES = 12
 _NAME_COLUMNS = 40
 _LARGE_FILE_BYTES = 10_000_000
 _PLAIN_NOTE_SUFFIXES = frozenset(NOTE_SUFFIXES) - {*note_suffixes("html"), ".asc"}
@@ -40,11 +40,11 @@ def plan_lines(plan: ImportSummary, roots: Sequence[str], columns: int) -> Itera
     yield from export_lines(plan)
     exports = {export.path for export in plan.exports}
     formatter = _PathFormatter(roots, columns, exports)
-    by_audience = defaultdict[str, list[PlannedFile]](list)
+    files_by_audience = defaultdict[str, list[PlannedFile]](list)
     for file in plan.files:
-        by_audience[file.audience].append(file)
-    for audience in dict.fromkeys((*_AUDIENCE_HEADINGS, *sorted(by_audience))):
-        if not (files := by_audience[audience]):
+        files_by_audience[file.audience].append(file)
+    for audience in dict.fromkeys((*_AUDIENCE_HEADINGS, *sorted(files_by_audience))):
+        if not (files := files_by_audience[audience]):
             continue
         yield (
             f"{_AUDIENCE_HEADINGS.get(audience, f'To {sanitized(audience)}')}, "
@@ -80,7 +80,7 @@ def _file_lines(files: Iterable[PlannedFile], formatter: _PathFormatter) -> Iter
 def _folder_summary_lines(files: Sequence[PlannedFile], formatter: _PathFormatter) -> Iterator[str]:
     """Yield each top folder with its number of files, then a line for each unusual file."""
     folders = Counter(formatter.top_folder(file.path) for file in files)
-    limit = _MAX_LINES if len(folders) <= _MAX_LINES else _MAX_LINES - 1
+    limit = _MAX_SUMMARY_LINES if len(folders) <= _MAX_SUMMARY_LINES else _MAX_SUMMARY_LINES - 1
     listed_folders = sorted(folders.most_common(limit))
     for folder, number in listed_folders:
         yield formatter.folder_row(folder or "not in a folder", number)
@@ -91,23 +91,23 @@ def _folder_summary_lines(files: Sequence[PlannedFile], formatter: _PathFormatte
     other_suffixes = {
         suffix: number for suffix, number in suffix_counts.items() if suffix not in _PLAIN_NOTE_SUFFIXES
     }
-    unusual = {file.path: file.why for file in files if file.why}
+    remarks_by_path = {file.path: file.why for file in files if file.why}
     for file in files:
-        if (large_size := _format_size_if_large(file.path)) is not None:
-            unusual[file.path] = ", ".join(filter(None, (file.why, large_size)))
-    if sum(other_suffixes.values()) <= _MAX_LINES:
-        non_notes = [file.path for file in files if PurePath(file.path).suffix.lower() in other_suffixes]
-        unusual = {**dict.fromkeys(non_notes, "no note"), **unusual}
+        if (large_size_text := _format_size_if_large(file.path)) is not None:
+            remarks_by_path[file.path] = ", ".join(filter(None, (file.why, large_size_text)))
+    if sum(other_suffixes.values()) <= _MAX_SUMMARY_LINES:
+        non_note_paths = [file.path for file in files if PurePath(file.path).suffix.lower() in other_suffixes]
+        remarks_by_path = {**dict.fromkeys(non_note_paths, "no note"), **remarks_by_path}
     elif other_suffixes:
         listed = sorted(other_suffixes.items(), key=lambda pair: -pair[1])
         parts = [f"{number} {sanitized(suffix) or 'without a suffix'}" for suffix, number in listed[:6]]
         yield from formatter.wrap_text(
             f"among them {', '.join(parts)}{' and others' if len(listed) > 6 else ''}"
         )
-    yield from _remark_lines(unusual, formatter)
+    yield from _format_paths_with_remarks(remarks_by_path, formatter)
 
 
-def _remark_lines(remarks: Mapping[str, str], formatter: _PathFormatter) -> Iterator[str]:
+def _format_paths_with_remarks(remarks: Mapping[str, str], formatter: _PathFormatter) -> Iterator[str]:
     """Yield the first few paths, each with the plan's note about it, and count the rest."""
     for path, remark in list(remarks.items())[:MAX_LISTED_FILES]:
         yield from formatter.file_lines(path, remark)
@@ -120,10 +120,10 @@ def left_out_lines(ignored: Sequence[IgnoredFile], formatter: _PathFormatter) ->
     if not ignored:
         return
     yield f"Left out, {count(len(ignored), 'file or folder', 'files and folders')}:"
-    listed = sorted((file for file in ignored if file.note != HIDDEN), key=lambda file: not file.secret)
-    yield from _remark_lines({file.path: file.note for file in listed}, formatter)
-    if hidden := len(ignored) - len(listed):
-        yield f"  {count(hidden, 'hidden file or folder', 'hidden files and folders')}"
+    listed_files = sorted((file for file in ignored if file.note != HIDDEN), key=lambda file: not file.secret)
+    yield from _format_paths_with_remarks({file.path: file.note for file in listed_files}, formatter)
+    if hidden_file_count := len(ignored) - len(listed_files):
+        yield f"  {count(hidden_file_count, 'hidden file or folder', 'hidden files and folders')}"
 
 
 def _format_file_count(number: int) -> str:
@@ -167,12 +167,12 @@ class _PathFormatter:
         if remark and display_width(name) + display_width(remark) + 3 <= width:
             yield f"  {name} ({remark})"
             return
-        yield f"  {_clip_start(name, width)}"
+        yield f"  {_truncate_from_left(name, width)}"
         yield from self.wrap_text(remark, indent="      ")
 
     def folder_row(self, name: str, file_count: int) -> str:
         width = min(_NAME_COLUMNS, self._columns - 16)
-        name = _clip_start(name, width)
+        name = _truncate_from_left(name, width)
         return f"  {name}{' ' * (width - display_width(name))}{_format_file_count(file_count):>14}"
 
     def wrap_text(self, text: str, *, indent: str = "  ") -> Iterator[str]:
@@ -180,7 +180,7 @@ class _PathFormatter:
             yield from (indent + line for line in wrap(text, self._columns - len(indent)))
 
 
-def _clip_start(text: str, width: int) -> str:
+def _truncate_from_left(text: str, width: int) -> str:
     """Shorten a path to `width` columns by removing its start.
 
     The end is kept, because that is where the paths of a list differ.

@@ -9,7 +9,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.amounts import pages_and_files
 from pkn_protocol.control.work import ImportAccount, Omission
 
-_MAX_NAMES = 5
+_MAX_LISTED_NAMES = 5
 
 
 def import_report_lines(account: ImportAccount | None, *, pages: bool) -> Iterator[str]:
@@ -34,8 +34,8 @@ def import_report_lines(account: ImportAccount | None, *, pages: bool) -> Iterat
 
 
 def _describe_omission(omission: Omission) -> str:
-    names = ", ".join(f'"{name}"' for name in omission.names[:_MAX_NAMES])
-    if len(omission.names) > _MAX_NAMES:
+    names = ", ".join(f'"{name}"' for name in omission.names[:_MAX_LISTED_NAMES])
+    if len(omission.names) > _MAX_LISTED_NAMES:
         names += ", more with --json"
     names_text = f" ({names})" if names else ""
     return sanitized(

@@ -12,7 +12,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.invitations import Invitation, InvitationState
 
-_RESERVED_LINES = 5
+_LINES_RESERVED_BESIDE_QR = 5
 """Terminal lines to keep free beside the QR code, for the invitation's text, the notes and the prompt."""
 
 
@@ -30,14 +30,14 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
     if invitation.state is not InvitationState.OPEN:
         app.say(sanitized(invitation.invitation))
         verb = "expired" if invitation.state is InvitationState.EXPIRED else "was used"
-        event = (
+        how_it_ended = (
             "was ended by a removal, departure or restore"
             if invitation.suspended
             else f"{verb} {ago(invitation.used or invitation.expires)}"
         )
-        app.note(f"it {event}; to make another one: {_invite_command(invitation)}")
+        app.note(f"it {how_it_ended}; to make another one: {_invite_command(invitation)}")
         return
-    qr_lines = [] if message else qr_code(invitation.invitation, reserved_lines=_RESERVED_LINES)
+    qr_lines = [] if message else qr_code(invitation.invitation, reserved_lines=_LINES_RESERVED_BESIDE_QR)
     for line in qr_lines:
         app.say(line)
     app.say(sanitized(message or invitation.invitation, lines=True).rstrip())

@@ -27,7 +27,7 @@ from pkn_cli.output.terminal import can_use_colour
 from pkn_cli.output.wrapping import find_line_starts
 from pkn_protocol.text.conflicts import BEGIN_MARKER, find_conflicts, split_lines
 
-_WIKI_LINK = re.compile(r"\[\[([^\[\]\n]+)\]\]")
+_WIKI_LINK_PATTERN = re.compile(r"\[\[([^\[\]\n]+)\]\]")
 _MAX_PROSE_COLUMNS = 96
 _MIN_COLUMNS = 24  # for text in lists and quotes; deeper ones are not indented
 _MAX_NESTING = 40
@@ -35,7 +35,7 @@ _HEADING_STYLES = {"h1": "bold underline", "h2": "bold", "h3": "bold italic"}
 _CODE_INDENT = "    "
 _MAX_HIGHLIGHT_CHARS = 20_000  # characters that are coloured
 _MIN_CELL_WIDTH = 9
-_MAX_CELLS = 10_000  # short lines below a wide head become wide rows, which take seconds to lay out
+_MAX_TABLE_CELLS = 10_000  # short lines below a wide head become wide rows, which take seconds to lay out
 _ALIGNMENTS: dict[str, JustifyMethod] = {"text-align:right": "right", "text-align:center": "center"}
 _PLAIN_TOKEN_TYPES = frozenset(
     {"paragraph_open", "paragraph_close", "inline", "text", "softbreak", "formula", "code_block"}
@@ -58,7 +58,7 @@ def render_markdown(
         tokens and (targets or any(map(_is_markup, tokens)))
     ):
         return None
-    if sum(token.type == "td_open" for token in tokens) > _MAX_CELLS:
+    if sum(token.type == "td_open" for token in tokens) > _MAX_TABLE_CELLS:
         return None
     _insert_link_refs(tokens, targets or {})
     nodes = SyntaxTreeNode(tokens).children
@@ -78,20 +78,20 @@ def _parse(text: str) -> list[Token]:
     if not conflicts:
         return _parser().parse(text)
     # To find the blocks, parse the first wording of each conflict, with a dummy word for its other lines.
-    stand_in_lines = list(lines)
+    placeholder_lines = list(lines)
     for conflict in conflicts:
         for index in set(range(conflict.begin, conflict.end)).difference(conflict.wordings[0]):
-            stand_in_lines[index] = "x\n"
+            placeholder_lines[index] = "x\n"
     env: dict[str, object] = {}
-    starts = {
+    block_start_lines = {
         token.map[0]
-        for token in _parser().parse("".join(stand_in_lines), env)
+        for token in _parser().parse("".join(placeholder_lines), env)
         if token.map and not token.level
     }
     conflict_lines = {index for conflict in conflicts for index in range(conflict.begin, conflict.end)}
     tokens = list[Token]()
     for begin, end in pairwise(
-        sorted({0, len(lines), *(index for index in starts if index - 1 not in conflict_lines)})
+        sorted({0, len(lines), *(index for index in block_start_lines if index - 1 not in conflict_lines)})
     ):
         part = "".join(lines[begin:end])
         if conflict_lines.isdisjoint(range(begin, end)):
@@ -119,7 +119,7 @@ class _Renderer:
     """Renderer of a text's Markdown blocks as lines of styled text."""
 
     def __init__(self, columns: int) -> None:
-        self._styled = can_use_colour()
+        self._use_colour = can_use_colour()
         self._console = Console(width=columns, color_system="standard", force_terminal=True)
         # Tables may be wider than lines that are read.
         self._extra_table_width = max(columns - _MAX_PROSE_COLUMNS, 0)
@@ -135,7 +135,7 @@ class _Renderer:
     def _to_ansi(self, line: Text) -> str:
         """Return a line with its styles as ANSI escape sequences. No escape sequence contains a URL."""
         line.rstrip()
-        if not self._styled:
+        if not self._use_colour:
             return line.plain
         return "".join(
             piece.style.render(piece.text) if isinstance(piece.style, Style) else piece.text
@@ -145,10 +145,10 @@ class _Renderer:
     def _render_blocks(self, nodes: Sequence[SyntaxTreeNode], width: int) -> list[Text]:
         """Lay out blocks with blank lines between them, except in tight lists."""
         lines: list[Text] = []
-        is_tight = True
+        omit_blank_line = True
         for node in nodes:
-            lines += [*([] if is_tight else [Text()]), *self._render_block(node, width)]
-            is_tight = node.hidden
+            lines += [*([] if omit_blank_line else [Text()]), *self._render_block(node, width)]
+            omit_blank_line = node.hidden
         return lines
 
     def _render_block(self, node: SyntaxTreeNode, width: int) -> list[Text]:
@@ -160,9 +160,9 @@ class _Renderer:
             case "bullet_list" | "ordered_list":
                 return self._render_list(node, width)
             case "blockquote":
-                bar = Text("│ ", DIM_STYLE)
+                quote_bar = Text("│ ", DIM_STYLE)
                 return _prefix_lines(
-                    bar, bar, self._render_blocks(node.children, _inner_width(width, 2)), width
+                    quote_bar, quote_bar, self._render_blocks(node.children, _inner_width(width, 2)), width
                 )
             case "fence" | "code_block":
                 return self._render_code(node, width)
@@ -174,26 +174,26 @@ class _Renderer:
                 return wrap_styled(Text(sanitized(node.content, lines=True, prose=True)), width)
 
     def _render_inline(self, node: SyntaxTreeNode) -> Text:
-        return inline_text(node, styled=self._styled)
+        return inline_text(node, styled=self._use_colour)
 
     def _render_heading(self, node: SyntaxTreeNode, width: int) -> list[Text]:
         text = self._render_inline(node)
-        if not self._styled:
+        if not self._use_colour:
             text = Text.assemble("#" * int(node.tag[1:]), " ", text)
         text.stylize(_HEADING_STYLES.get(node.tag, "italic"))
         return wrap_styled(text, width)
 
     def _render_list(self, node: SyntaxTreeNode, width: int) -> list[Text]:
-        first = int(node.attrs.get("start", 1))
-        number_width = len(str(first + len(node.children) - 1))
-        is_tight = all(inner.hidden for item in node.children for inner in item.children[:1])
+        first_number = int(node.attrs.get("start", 1))
+        number_width = len(str(first_number + len(node.children) - 1))
+        omit_blank_lines = all(inner.hidden for item in node.children for inner in item.children[:1])
         lines: list[Text] = []
-        for number, item in enumerate(node.children, first):
+        for number, item in enumerate(node.children, first_number):
             mark = f"{number:{number_width}}. " if node.type == "ordered_list" else "• "
             inner = self._render_blocks(item.children, _inner_width(width, len(mark)))
             if inner and (task := _TASK_CHECKBOX.match(inner[0].plain)):
                 mark, inner[0] = ("☐ " if task[1] == " " else "☑ "), inner[0][task.end() :]
-            if lines and not is_tight:
+            if lines and not omit_blank_lines:
                 lines.append(Text())
             lines += _prefix_lines(Text(mark, DIM_STYLE), Text(" " * len(mark)), inner or [Text()], width)
         return lines
@@ -202,7 +202,7 @@ class _Renderer:
         code = sanitized(node.content, lines=True, prose=True).rstrip("\n").expandtabs(4)
         language = node.info.split(" ")[0] if node.type == "fence" else ""
         text = Text(code)
-        if self._styled and language and len(code) <= _MAX_HIGHLIGHT_CHARS:
+        if self._use_colour and language and len(code) <= _MAX_HIGHLIGHT_CHARS:
             from pkn_cli.output.code import highlight_code
 
             text = highlight_code(code, sanitized(language))
@@ -280,6 +280,6 @@ def _insert_link_refs(tokens: Sequence[Token], targets: Mapping[str, str]) -> No
 
     for token in (child for block in tokens for child in block.children or ()):
         if token.type == "text":
-            token.content = _WIKI_LINK.sub(with_ref, token.content)
+            token.content = _WIKI_LINK_PATTERN.sub(with_ref, token.content)
         for name in {"href", "src"} & token.attrs.keys():
             token.attrs[name] = refs.get(unquote(str(token.attrs[name])), token.attrs[name])

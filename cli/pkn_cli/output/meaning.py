@@ -45,10 +45,10 @@ def offer_model_for_question(app: App, question: str) -> None:
 def meaning_state_line(state: MeaningState | None) -> str:
     if state is None or state.model == OFF:
         return ""
-    return f"{sanitized(state.model)}, {_describe_activity(state)}"
+    return f"{sanitized(state.model)}, {_describe_model_progress(state)}"
 
 
-def _describe_activity(state: MeaningState) -> str:
+def _describe_model_progress(state: MeaningState) -> str:
     if state.ready:
         return f"{state.done:,} of {count(state.total, 'item')} read"
     if state.downloaded:
@@ -65,13 +65,13 @@ def wait_for_model(app: App) -> None:
         while (state := app.client.call(STATUS).meaning) and state.model != OFF:
             if state.ready or state.problem:
                 break
-            total = MODEL_BYTES.get(state.model, 0) if state.downloaded else 0
-            status_line.show_amount(state.downloaded or 0, total, _describe_activity(state))
+            total_bytes = MODEL_BYTES.get(state.model, 0) if state.downloaded else 0
+            status_line.show_amount(state.downloaded or 0, total_bytes, _describe_model_progress(state))
             time.sleep(_POLL_SECONDS)
         else:
             return
     if state.problem:
         app.note(f"{sanitized(state.problem)}; search by words goes on, and the same command tries again")
     elif state.done < state.total:
-        remaining = count(state.total - state.done, "item")
-        app.note(f"reading {remaining} in the background; {typed('status')} shows the progress")
+        remaining_items_text = count(state.total - state.done, "item")
+        app.note(f"reading {remaining_items_text} in the background; {typed('status')} shows the progress")

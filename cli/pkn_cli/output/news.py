@@ -16,24 +16,24 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
 
 _MIN_TITLE_WIDTH = 16
-_COMMENTED_TITLE_WIDTH = 40
+_TITLE_WIDTH_BESIDE_COMMENT = 40
 _COMMENT_WIDTH = 120
 _FEED_TITLE_WIDTH = 40
-_SINGULAR_ACTIONS = {
+_PHRASES_FOR_ONE_EVENT = {
     NewsReason.VERSION: "wrote a new version of",
     NewsReason.COMMENT: "commented on",
     NewsReason.CUTTING: "made a cutting:",
     NewsReason.QUESTION: "asks",
     NewsReason.PUBLISHED: "published",
 }
-_PLURAL_ACTIONS = {
+_PHRASES_FOR_MANY_EVENTS = {
     NewsReason.VERSION: "wrote new versions of {count:,} items,",
     NewsReason.COMMENT: "wrote {count:,} comments,",
     NewsReason.CUTTING: "made {count:,} cuttings,",
     NewsReason.QUESTION: "asks {count:,} questions,",
     NewsReason.PUBLISHED: "published {count:,} items,",
 }
-_PLURAL_REMARK_ACTIONS = {"rating": "{count:,} people rated", "share": "shared {count:,} items,"}
+_PHRASES_FOR_MANY_REMARKS = {"rating": "{count:,} people rated", "share": "shared {count:,} items,"}
 
 
 def print_news(line: NewsLine, number: str = "") -> None:
@@ -49,13 +49,13 @@ def print_news(line: NewsLine, number: str = "") -> None:
     # Beside the title, a terminal has room for a few words only.
     is_quote_below = bool(line.mention_line) and terminal_width() is not None
     if quote and not is_quote_below and not _is_rating_summary(line):
-        title = f"{clip(title, _COMMENTED_TITLE_WIDTH)}: {clip(title_of(quote), _COMMENT_WIDTH)}"
+        title = f"{clip(title, _TITLE_WIDTH_BESIDE_COMMENT)}: {clip(title_of(quote), _COMMENT_WIDTH)}"
     _print_line(
         line.item,
         title,
         _describe_action(line),
         "" if line.count == 1 or _is_rating_summary(line) or line.event else "newest: ",
-        _list_facts(line),
+        _list_news_details(line),
         number,
     )
     if is_quote_below:
@@ -97,9 +97,11 @@ def _describe_action(line: NewsLine) -> str:
     if line.reason is NewsReason.PUBLISHED and line.changed:
         return f"{actor} changed" + ("" if count == 1 else f" {count:,} items,")
     if count > 1:
-        action = _PLURAL_REMARK_ACTIONS.get(line.remark, _PLURAL_ACTIONS[line.reason]).format(count=count)
+        action = _PHRASES_FOR_MANY_REMARKS.get(line.remark, _PHRASES_FOR_MANY_EVENTS[line.reason]).format(
+            count=count
+        )
         return action if _is_rating_summary(line) else f"{actor} {action}"
-    return f"{actor} {REMARK_ACTS.get(line.remark, _SINGULAR_ACTIONS[line.reason])}"
+    return f"{actor} {REMARK_ACTS.get(line.remark, _PHRASES_FOR_ONE_EVENT[line.reason])}"
 
 
 def _is_rating_summary(line: NewsLine) -> bool:
@@ -120,38 +122,38 @@ def _actor_name(line: NewsLine) -> str:
     return sanitized(line.item.feed) if line.item.feed and source is None else name
 
 
-def _list_facts(line: NewsLine) -> list[str]:
+def _list_news_details(line: NewsLine) -> list[str]:
     remark = line.comment or line.shared
-    facts = [
+    detail_parts = [
         line.item.kind,
         format_age(line.event_time or (line.item.time if remark is None else remark.time)),
     ]
     if line.event and line.count > 1:
-        facts.insert(0, f"and {line.count - 1:,} more")
+        detail_parts.insert(0, f"and {line.count - 1:,} more")
     if line.shared is not None or (line.reason is NewsReason.MATCH and line.count > 1):
-        facts.append(f"by {writers_of(line.item)}")
+        detail_parts.append(f"by {writers_of(line.item)}")
     if line.since is not None and line.count == 1:
-        facts.append(typed("diff {} {}", ref_of(line.item), line.since))
+        detail_parts.append(typed("diff {} {}", ref_of(line.item), line.since))
     elif line.watched:
-        facts.append("watched")
+        detail_parts.append("watched")
     if line.watches and line.reason is not NewsReason.MATCH:
-        facts.append(f"matches {', '.join(line.watches)}")
+        detail_parts.append(f"matches {', '.join(line.watches)}")
     if line.reason is NewsReason.VERSION and line.heads > 1:
-        facts.append(f"{line.heads} current versions")
+        detail_parts.append(f"{line.heads} current versions")
     if remark is None and line.item.trust is Trust.NONE:
-        facts += relationship_labels(line.item)
+        detail_parts += relationship_labels(line.item)
     elif readers := audience_label(line.item.audience):
-        facts.append(readers)
-    return facts
+        detail_parts.append(readers)
+    return detail_parts
 
 
 def _print_line(
     item: ItemSummary, title: str, action: str, title_prefix: str, details: list[str], number: str = ""
 ) -> None:
     reference = ref_of(item)
-    facts = f"({sanitized(', '.join(details))})"
+    details_text = f"({sanitized(', '.join(details))})"
     width = terminal_width()
     if width is not None:
-        used_width = display_width(f"{number}{reference}  {action} {title_prefix}  {facts}")
+        used_width = display_width(f"{number}{reference}  {action} {title_prefix}  {details_text}")
         title = clip(title, max(width - used_width, _MIN_TITLE_WIDTH))
-    click.echo(f"{dim(number)}{accent(reference)}  {action} {title_prefix}{bold(title)}  {dim(facts)}")
+    click.echo(f"{dim(number)}{accent(reference)}  {action} {title_prefix}{bold(title)}  {dim(details_text)}")

@@ -24,14 +24,14 @@ def print_paged(lines: Iterable[str]) -> None:
         import shutil
 
         free_rows = shutil.get_terminal_size().lines - _PROMPT_ROWS
-        remaining = iter(lines)
+        remaining_lines = iter(lines)
         first_screen: list[str] = []
-        for line in remaining:
+        for line in remaining_lines:
             first_screen.append(line)
             # As many rows as the terminal needs for the line.
             free_rows -= max(-(-len(click.unstyle(line)) // width), 1)
             if free_rows < 0:
-                click.echo_via_pager(f"{text}\n" for text in chain(first_screen, remaining))
+                click.echo_via_pager(f"{text}\n" for text in chain(first_screen, remaining_lines))
                 return
         lines = first_screen
     for line in lines:

@@ -58,20 +58,20 @@ def relationship_label(person: Person | Peer | Expert) -> str:
     """
     if person.trust is Trust.TRUSTED:
         return "trusted"
-    is_unrelated = person.trust is Trust.NONE and not (person.circles or person.distance)
-    if is_unrelated and person.former_circles:
+    is_unrelated_to_user = person.trust is Trust.NONE and not (person.circles or person.distance)
+    if is_unrelated_to_user and person.former_circles:
         return f"formerly in {sanitized(', '.join(person.former_circles))}"
-    if is_unrelated and person.met_in:
+    if is_unrelated_to_user and person.met_in:
         return "former colleague"
     return distance_label(person.distance, blocked=person.trust is Trust.BLOCKED, circles=person.circles)
 
 
 def advice_on_strangers(peers: Sequence[Peer]) -> str:
     """Return the advice to run `pkn trust` if strangers are online, or else an empty text."""
-    online = [
+    online_stranger_peers = [
         peer for peer in peers if peer.state is PeerState.ONLINE and relationship_label(peer) == "stranger"
     ]
-    strangers = {peer.author: peer for peer in online if peer.author}
+    strangers = {peer.author: peer for peer in online_stranger_peers if peer.author}
     if not strangers:
         return ""
     advice = "to search each other's notes, trust each other"

@@ -28,7 +28,7 @@ class StatusLine:
     def __init__(self, text: str, *, enabled: bool = True) -> None:
         self._text = text
         self._enabled = enabled and is_terminal(sys.stderr)
-        self._closed = threading.Event()
+        self._closed_event = threading.Event()
         self._thread: threading.Thread | None = None
         self._keep_visible = False
 
@@ -51,8 +51,8 @@ class StatusLine:
 
     def show_count(self, done: int, total: int | None, label: str = "") -> None:
         """Show the progress of counted work, as a bar when the total is known."""
-        head = f"{done}" if not total else f"{_progress_bar(done, total)} {done}/{total}"
-        self.update(f"{head}  {label}")
+        count_text = f"{done}" if not total else f"{_progress_bar(done, total)} {done}/{total}"
+        self.update(f"{count_text}  {label}")
 
     def show_amount(self, done: int, total: int, text: str) -> None:
         """Show a progress bar followed by `text`, or only the text if `total` is 0."""
@@ -60,15 +60,15 @@ class StatusLine:
 
     def track_transfer(self, pieces: Iterable[bytes], total: int) -> Iterator[bytes]:
         """Yield the pieces of a content unchanged, and show how many bytes have passed."""
-        done = 0
+        transferred_bytes = 0
         for piece in pieces:
-            done += len(piece)
-            self.show_amount(done, total, f"{size(done)} of {size(total)}")
+            transferred_bytes += len(piece)
+            self.show_amount(transferred_bytes, total, f"{size(transferred_bytes)} of {size(total)}")
             yield piece
 
     def close(self) -> None:
         """Clear the line. A second call does nothing."""
-        self._closed.set()
+        self._closed_event.set()
         if self._thread is not None:
             self._thread.join()
             self._thread = None
@@ -77,7 +77,7 @@ class StatusLine:
         system.ignore_interrupts()
         drawn_text = None
         delay = _FIRST_DRAW_DELAY_SECONDS
-        while not self._closed.wait(delay):
+        while not self._closed_event.wait(delay):
             delay = _REDRAW_SECONDS
             if self._text != drawn_text:
                 drawn_text = self._text
@@ -87,8 +87,8 @@ class StatusLine:
 
 
 def _progress_bar(done: int, total: int) -> str:
-    filled = min(done * _BAR_CELLS // total, _BAR_CELLS)
-    return f"[{'#' * filled}{' ' * (_BAR_CELLS - filled)}]"
+    filled_cells = min(done * _BAR_CELLS // total, _BAR_CELLS)
+    return f"[{'#' * filled_cells}{' ' * (_BAR_CELLS - filled_cells)}]"
 
 
 def _stderr_width() -> int:

@@ -47,14 +47,14 @@ def print_remark(app: App, remark: Remark, outcome: str) -> None:
 
 
 def _print_outcome(app: App, published: Published | Remark, reference: str, parts: list[str]) -> None:
-    facts = ", ".join([*parts, "unchanged"] if published.unchanged else parts)
+    details_text = ", ".join([*parts, "unchanged"] if published.unchanged else parts)
     width = terminal_width()
     title_width = _TITLE_COLUMNS
     if width is not None:
         title_width = max(
-            min(title_width, width - display_width(f"{reference}    ({facts})")), _MIN_TITLE_WIDTH
+            min(title_width, width - display_width(f"{reference}    ({details_text})")), _MIN_TITLE_WIDTH
         )
-    app.say(f"{accent(reference)}  {bold(clip(title_of(published.title), title_width))}  ({facts})")
+    app.say(f"{accent(reference)}  {bold(clip(title_of(published.title), title_width))}  ({details_text})")
     for warning in published.warnings:
         app.note(f"pkn: {warning}")
     note_delivery_state(app, published.undelivered)

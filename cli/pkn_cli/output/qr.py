@@ -8,11 +8,11 @@ import sys
 
 from pkn_cli.output.terminal import can_use_colour, is_terminal
 
-_MARGIN = 2
+_QR_BORDER_MODULES = 2
 """Width of the light border around the code, in modules. The standard asks for 4, but phones read 2."""
 _BLACK_ON_WHITE = "\x1b[38;5;16;48;5;231m"
 _RESET_COLOURS = "\x1b[0m"
-_HALF_BLOCKS = " ▄▀█"
+_HALF_BLOCK_CHARS = " ▄▀█"
 
 
 def qr_code(text: str, *, reserved_lines: int) -> list[str]:
@@ -23,12 +23,12 @@ def qr_code(text: str, *, reserved_lines: int) -> list[str]:
     The colours are fixed, so that a phone can read the code on a dark and on a light terminal. If colours
     cannot be used, the code is drawn for a dark terminal.
     """
-    if not is_terminal(sys.stdout) or os.environ.get("TERM") == "dumb" or not _can_print_blocks():
+    if not is_terminal(sys.stdout) or os.environ.get("TERM") == "dumb" or not _can_print_block_chars():
         return []
     import segno
 
     code = segno.make(text, error="l", boost_error=False, micro=False)
-    rows = [[bool(module) for module in row] for row in code.matrix_iter(border=_MARGIN)]
+    rows = [[bool(qr_module) for qr_module in row] for row in code.matrix_iter(border=_QR_BORDER_MODULES)]
     rows += [[False] * len(rows[0])] * (len(rows) % 2)
     terminal_size = shutil.get_terminal_size()
     if terminal_size.columns < len(rows[0]) or terminal_size.lines < len(rows) // 2 + reserved_lines:
@@ -36,17 +36,17 @@ def qr_code(text: str, *, reserved_lines: int) -> list[str]:
     use_colour = can_use_colour()
     lines = [
         "".join(
-            _HALF_BLOCKS[2 * (upper == use_colour) + (lower == use_colour)]
-            for upper, lower in zip(*pair, strict=True)
+            _HALF_BLOCK_CHARS[2 * (is_upper_dark == use_colour) + (is_lower_dark == use_colour)]
+            for is_upper_dark, is_lower_dark in zip(*pair, strict=True)
         )
         for pair in zip(rows[::2], rows[1::2], strict=True)
     ]
     return [f"{_BLACK_ON_WHITE}{line}{_RESET_COLOURS}" for line in lines] if use_colour else lines
 
 
-def _can_print_blocks() -> bool:
+def _can_print_block_chars() -> bool:
     try:
-        _HALF_BLOCKS.encode(sys.stdout.encoding or "ascii")
+        _HALF_BLOCK_CHARS.encode(sys.stdout.encoding or "ascii")
     except (LookupError, UnicodeEncodeError):
         return False
     return True

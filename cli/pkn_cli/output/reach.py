@@ -12,14 +12,14 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
     """Return fields that say how this machine can be reached, and what it relays for friends."""
     if reach is None:
         return []
-    relayed = (
+    relay_usage_text = (
         f"{count(reach.pipes, 'connection')} for friends, {size(reach.relayed_bytes)} today "
         f"(at most {size(reach.most_relayed_bytes)})"
     )
     return [
         ("internet", sanitized(reach.summary)),
         ("would help", sanitized(reach.advice)),
-        ("relays", relayed if reach.helper or reach.pipes or reach.relayed_bytes else ""),
+        ("relays", relay_usage_text if reach.helper or reach.pipes or reach.relayed_bytes else ""),
     ]
 
 

@@ -23,7 +23,7 @@ _PERSON_KEY_PREFIX = "did:key:z6Mk"
 _ITEM_REF_CHARS = 10
 _PERSON_REF_CHARS = 10
 _DEVICE_REF_CHARS = 12
-_NEEDS_QUOTES = re.compile(r"[\s'\"\\$`!*?\[\](){}<>|&;#~]")
+_SHELL_SPECIAL_CHAR_PATTERN = re.compile(r"[\s'\"\\$`!*?\[\](){}<>|&;#~]")
 
 
 def item_ref(identifier: str) -> str:
@@ -35,8 +35,8 @@ def item_ref(identifier: str) -> str:
 
 def short_ref(reference: str) -> str:
     """Shorten the id in a reference, which may name a version."""
-    identifier, mark, number = reference.partition(VERSION_MARK)
-    return item_ref(identifier) + mark + number
+    identifier, version_separator, number = reference.partition(VERSION_MARK)
+    return item_ref(identifier) + version_separator + number
 
 
 def version_ref(identifier: str, item: str, *, current: bool) -> str:
@@ -69,7 +69,7 @@ def person_ref(person: str, petname: str | None) -> str:
     if not petname:
         return key_ref(person)
     name = sanitized(petname)
-    return "'" + name.replace("'", "'\\''") + "'" if _NEEDS_QUOTES.search(name) else name
+    return "'" + name.replace("'", "'\\''") + "'" if _SHELL_SPECIAL_CHAR_PATTERN.search(name) else name
 
 
 def claimed_name(name: str) -> str:
@@ -149,8 +149,8 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
         relation = "colleague"
     elif item.through and not is_blocked:
         relation = f"through {sanitized(item.through)}"
-    unconfirmed = "" if item.unconfirmed_since is None else "unconfirmed copy"
-    return [part for part in (relation, unconfirmed, audience_label(item.audience)) if part]
+    unconfirmed_label = "" if item.unconfirmed_since is None else "unconfirmed copy"
+    return [part for part in (relation, unconfirmed_label, audience_label(item.audience)) if part]
 
 
 def audience_label(audience: str) -> str | None:

@@ -39,9 +39,9 @@ def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
         return
     yield f"it came with an answer to {item_ref(origin.question)}"
     if origin.reply_name:
-        is_onward = origin.carrier and not origin.kept
+        needs_onward_flag = origin.carrier and not origin.kept
         command = typed(
-            "comment {} TEXT --onward" if is_onward else "comment {} TEXT", item_ref(origin.comment)
+            "comment {} TEXT --onward" if needs_onward_flag else "comment {} TEXT", item_ref(origin.comment)
         )
         yield sanitized(f"to reply to {origin.reply_name}: {command}")
 

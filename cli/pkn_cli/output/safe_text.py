@@ -63,7 +63,7 @@ def _sanitize_part(text: str, lines: bool, prose: bool) -> str:
 def _sanitize_char(char: str, lines: bool, prose: bool) -> str:
     if char in _WHITESPACE:
         return char if lines and char in "\t\n" else " "
-    is_needed = char in _ALLOWED_FORMAT_CHARS or _EMOJI_RANGE[0] <= char <= _EMOJI_RANGE[1]
-    if is_needed or (prose and char in _DIRECTION_MARKS):
+    is_allowed_char = char in _ALLOWED_FORMAT_CHARS or _EMOJI_RANGE[0] <= char <= _EMOJI_RANGE[1]
+    if is_allowed_char or (prose and char in _DIRECTION_MARKS):
         return char
     return REPLACEMENT if category(char) in _UNSAFE_CATEGORIES else char

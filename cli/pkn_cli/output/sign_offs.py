@@ -119,8 +119,8 @@ def print_sign_off_record(app: App, record: SignOffRecord) -> None:
     ref = item_ref(record.item)
     if request is not None:
         app.say_wrapped(_describe_request(request, f"{request.text.words} of {title_of(record.title)}"))
-        ended = f"; the request ended {format_time(request.ended)}" if request.ended else ""
-        app.say(f"{request.signed} of {request.asked} signed{ended}")
+        ended_clause = f"; the request ended {format_time(request.ended)}" if request.ended else ""
+        app.say(f"{request.signed} of {request.asked} signed{ended_clause}")
     rows = [
         _signer_row(signer)
         for signer in sorted(record.signers, key=lambda signer: signer.signature is not None)

@@ -15,10 +15,10 @@ from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, term
 from pkn_cli.output.wrapping import wrap
 
 _COLUMN_GAP = 2
-_MAX_PADDED_WIDTH = 60
+_MAX_FLEXIBLE_COLUMN_WIDTH = 60
 # The width that the flexible column keeps while others can shrink, and the minimum for any column.
-_READABLE_WIDTH = 24
-_MIN_WIDTH = 12
+_READABLE_COLUMN_WIDTH = 24
+_MIN_COLUMN_WIDTH = 12
 _MIN_PROSE_WIDTH = 30
 _PROSE_INDENT = "    "
 
@@ -59,7 +59,9 @@ def print_table(
     if total_width is None:
         widths = _column_widths(cells)
         # One long title must not push every other row out of sight.
-        widths[flexible] = min(widths[flexible], max(_MAX_PADDED_WIDTH, display_width(headers[flexible])))
+        widths[flexible] = min(
+            widths[flexible], max(_MAX_FLEXIBLE_COLUMN_WIDTH, display_width(headers[flexible]))
+        )
         _print_rows(cells, widths)
     elif flexible == len(headers) - 1:
         _print_wrapped_rows(cells, total_width)
@@ -89,17 +91,17 @@ def _fit_columns(
     while True:
         widths = dict(remaining_widths)
         # While a column can still be dropped, the flexible one stays readable.
-        last_resort = () if left_to_drop else ((flexible, _MIN_WIDTH),)
+        last_shrink_steps = () if left_to_drop else ((flexible, _MIN_COLUMN_WIDTH),)
         for index, min_width in (
-            (flexible, _READABLE_WIDTH),
-            *((column, _MIN_WIDTH) for column in shrinkable),
-            *last_resort,
+            (flexible, _READABLE_COLUMN_WIDTH),
+            *((column, _MIN_COLUMN_WIDTH) for column in shrinkable),
+            *last_shrink_steps,
         ):
-            excess = sum(widths.values()) + _COLUMN_GAP * (len(widths) - 1) - total_width
-            if excess <= 0:
+            excess_width = sum(widths.values()) + _COLUMN_GAP * (len(widths) - 1) - total_width
+            if excess_width <= 0:
                 return widths
             if index in widths:
-                widths[index] = max(widths[index] - excess, min(widths[index], min_width))
+                widths[index] = max(widths[index] - excess_width, min(widths[index], min_width))
         if sum(widths.values()) + _COLUMN_GAP * (len(widths) - 1) <= total_width or not left_to_drop:
             return widths
         remaining_widths.pop(left_to_drop.pop(0), None)
@@ -132,16 +134,16 @@ def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int) -> Non
     """
     widths = _column_widths([row[:-1] for row in cells])
     prefix_width = sum(widths) + _COLUMN_GAP * len(widths)
-    fits_beside = total_width - prefix_width >= _MIN_PROSE_WIDTH
-    for number, (*others, prose) in enumerate(cells):
-        prefix = _format_row(others, widths, header=number == 0)
-        if fits_beside:
-            first, *other_lines = wrap(prose, total_width - prefix_width)
-            click.echo(f"{prefix}{bold(first) if number == 0 else first}".rstrip())
+    prose_fits_beside_cells = total_width - prefix_width >= _MIN_PROSE_WIDTH
+    for number, (*leading_cells, prose_cell) in enumerate(cells):
+        prefix = _format_row(leading_cells, widths, header=number == 0)
+        if prose_fits_beside_cells:
+            first_line, *other_lines = wrap(prose_cell, total_width - prefix_width)
+            click.echo(f"{prefix}{bold(first_line) if number == 0 else first_line}".rstrip())
             indent = " " * prefix_width
         else:
             click.echo(prefix.rstrip())
-            other_lines = wrap(prose, total_width - len(_PROSE_INDENT)) if number else []
+            other_lines = wrap(prose_cell, total_width - len(_PROSE_INDENT)) if number else []
             indent = _PROSE_INDENT
         for text in filter(None, other_lines):
             click.echo(indent + text)
@@ -163,9 +165,9 @@ def field_lines(fields: Sequence[tuple[str, str]], *, style_name: Callable[[str]
     total_width = terminal_width()
     lines: list[str] = []
     for name, value in filled_fields:
-        first, *other_lines = (
-            [value] if total_width is None else wrap(value, max(total_width - name_width, _MIN_WIDTH))
+        first_line, *other_lines = (
+            [value] if total_width is None else wrap(value, max(total_width - name_width, _MIN_COLUMN_WIDTH))
         )
-        lines.append(f"{style_name(name)}{'':{name_width - len(name)}}{first}")
+        lines.append(f"{style_name(name)}{'':{name_width - len(name)}}{first_line}")
         lines += [" " * name_width + line for line in other_lines]
     return lines

@@ -14,8 +14,8 @@ from pkn_system import system
 _DEFAULT_PROSE_COLUMNS = 100
 _MIN_COLUMNS = 40
 _MAX_PROSE_COLUMNS = 120
-_FIRST_COMBINING = "\u0300"
-_NARROW_SIGNS = frozenset("‐–—‘’‚“”„•…‹›€→└")
+_FIRST_COMBINING_CHAR = "\u0300"
+_SINGLE_WIDTH_SYMBOLS = frozenset("‐–—‘’‚“”„•…‹›€→└")
 _ZERO_WIDTH_JOINER = "\u200d"  # makes one emoji of several
 
 
@@ -68,7 +68,7 @@ def accent(text: str) -> str:
 
 def is_all_narrow(text: str) -> bool:
     """Tell whether each character takes one column, as in Latin scripts, so wcwidth need not be loaded."""
-    return text.isascii() or max(set(text) - _NARROW_SIGNS, default="") < _FIRST_COMBINING
+    return text.isascii() or max(set(text) - _SINGLE_WIDTH_SYMBOLS, default="") < _FIRST_COMBINING_CHAR
 
 
 def display_width(text: str) -> int:

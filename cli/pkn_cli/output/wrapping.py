@@ -15,8 +15,8 @@ from pkn_cli.output.terminal import display_width, is_all_narrow, terminal_width
 
 BOLD_ON, BOLD_OFF = "\x01", "\x02"
 """Zero-width marks around bold words. Other people's text cannot contain them, since it is sanitized."""
-_STRIP_MARKS_TABLE = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
-_SPACES_OR_WORD = re.compile(r" +|[^ ]+")
+_BOLD_MARK_REMOVAL_TABLE = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
+_SPACES_OR_WORD_PATTERN = re.compile(r" +|[^ ]+")
 
 
 def wrap(text: str, max_width: int, *, indent: str = "") -> list[str]:
@@ -26,8 +26,8 @@ def wrap(text: str, max_width: int, *, indent: str = "") -> list[str]:
     """
     if visible_width(text) <= max_width:
         return [text]
-    starts = find_line_starts(text, max_width, hanging_indent=len(indent))
-    lines = [text[begin:end].rstrip(" ") for begin, end in pairwise([*starts, len(text)])]
+    line_starts = find_line_starts(text, max_width, hanging_indent=len(indent))
+    lines = [text[begin:end].rstrip(" ") for begin, end in pairwise([*line_starts, len(text)])]
     return [lines[0], *(indent + line for line in lines[1:])]
 
 
@@ -36,20 +36,20 @@ def find_line_starts(text: str, max_width: int, *, hanging_indent: int = 0) -> l
 
     Lines after the first are `hanging_indent` columns shorter.
     """
-    starts = [0]
+    line_starts = [0]
     position = 0
     used_width = 0
-    has_word = False
+    line_has_word = False
     for piece in _split_at_breaks(text):
         width = visible_width(piece)
         if not piece.isspace():
-            if has_word and used_width + width > max_width:
-                starts.append(position)
+            if line_has_word and used_width + width > max_width:
+                line_starts.append(position)
                 used_width = hanging_indent
-            has_word = True
+            line_has_word = True
         used_width += width
         position += len(piece)
-    return starts
+    return line_starts
 
 
 def wrap_for_stream(stream: TextIO, text: str) -> str:
@@ -60,7 +60,7 @@ def wrap_for_stream(stream: TextIO, text: str) -> str:
 
 def visible_width(text: str) -> int:
     """Count the columns of `text`, ignoring its bold marks."""
-    return display_width(text.translate(_STRIP_MARKS_TABLE))
+    return display_width(text.translate(_BOLD_MARK_REMOVAL_TABLE))
 
 
 def _split_at_breaks(text: str) -> list[str]:
@@ -68,9 +68,9 @@ def _split_at_breaks(text: str) -> list[str]:
     within_commands = {
         position for start, end in find_command_spans(text) for position in range(start + 1, end)
     }
-    boundaries = accumulate(map(len, _split_words(text)), initial=0)
-    breaks = [position for position in boundaries if position not in within_commands]
-    return [text[begin:end] for begin, end in pairwise(breaks)]
+    word_boundaries = accumulate(map(len, _split_words(text)), initial=0)
+    break_positions = [position for position in word_boundaries if position not in within_commands]
+    return [text[begin:end] for begin, end in pairwise(break_positions)]
 
 
 def _split_words(text: str) -> list[str]:
@@ -78,7 +78,7 @@ def _split_words(text: str) -> list[str]:
 
     A combining character stays with the character before it.
     """
-    words: list[str] = _SPACES_OR_WORD.findall(text)
+    words: list[str] = _SPACES_OR_WORD_PATTERN.findall(text)
     if is_all_narrow(text):
         return words
     from wcwidth import wcwidth
@@ -89,13 +89,13 @@ def _split_words(text: str) -> list[str]:
             pieces.append(word)
             continue
         begin = 0
-        follows_wide = False
+        follows_wide_char = False
         for position, char in enumerate(word):
             width = wcwidth(char)
-            if position > begin and (width > 1 or (follows_wide and width == 1)):
+            if position > begin and (width > 1 or (follows_wide_char and width == 1)):
                 pieces.append(word[begin:position])
                 begin = position
             if width > 0:
-                follows_wide = width > 1
+                follows_wide_char = width > 1
         pieces.append(word[begin:])
     return pieces

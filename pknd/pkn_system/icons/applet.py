@@ -18,12 +18,12 @@ from pathlib import Path
 from pkn_system.icons import INVITATION_KIND, INVITATION_MEDIA_TYPE, INVITATION_SUFFIX
 from pkn_system.icons.picture import draw_icon
 
-_LSREGISTER = (
+_LSREGISTER_PROGRAM_PATH = (
     "/System/Library/Frameworks/CoreServices.framework/Frameworks/LaunchServices.framework/Support/lsregister"
 )
 _INVITATION_TYPE_ID = "org.pkn.invitation"
 # If the command fails, the applet shows its standard error in a dialog.
-_SCRIPT = """\
+_APPLE_SCRIPT_TEMPLATE = """\
 on run
     do shell script "{command}"
 end run
@@ -34,7 +34,7 @@ on open theFiles
     end repeat
 end open
 """
-_PROPERTIES = {
+_INFO_PLIST_PROPERTIES = {
     "CFBundleIdentifier": "org.pkn.app",
     "CFBundleName": "pkn",
     "CFBundleIconFile": "pkn.icns",
@@ -66,19 +66,21 @@ class Applet:
     """The icon on macOS, as an AppleScript applet."""
 
     def __init__(self) -> None:
-        self._app = Path.home() / "Applications" / "pkn.app"
+        self._app_bundle_path = Path.home() / "Applications" / "pkn.app"
 
     def install(self, command: Sequence[str]) -> None:
-        self._app.parent.mkdir(exist_ok=True)
-        script = _SCRIPT.format(command=shlex.join(command).replace("\\", "\\\\").replace('"', '\\"'))
-        with tempfile.TemporaryDirectory(dir=self._app.parent, prefix=".pkn-") as folder:
-            new_app = Path(folder, self._app.name)
+        self._app_bundle_path.parent.mkdir(exist_ok=True)
+        script = _APPLE_SCRIPT_TEMPLATE.format(
+            command=shlex.join(command).replace("\\", "\\\\").replace('"', '\\"')
+        )
+        with tempfile.TemporaryDirectory(dir=self._app_bundle_path.parent, prefix=".pkn-") as folder:
+            new_app = Path(folder, self._app_bundle_path.name)
             _run(
                 "osacompile", "-o", new_app, *(word for line in script.splitlines() for word in ("-e", line))
             )
             draw_icon(new_app / "Contents" / "Resources" / "pkn.icns")
             file = new_app / "Contents" / "Info.plist"
-            properties = plistlib.loads(file.read_bytes()) | _PROPERTIES
+            properties = plistlib.loads(file.read_bytes()) | _INFO_PLIST_PROPERTIES
             # It names the applet's stock picture, which would win.
             properties.pop("CFBundleIconName", None)
             file.write_bytes(plistlib.dumps(properties))
@@ -86,15 +88,15 @@ class Applet:
             _run("xattr", "-cr", new_app)
             _run("codesign", "--force", "--sign", "-", new_app)
             self.remove()
-            new_app.rename(self._app)
+            new_app.rename(self._app_bundle_path)
         with suppress(OSError):  # Finder also registers it, only later.
-            _run(_LSREGISTER, "-f", self._app)
+            _run(_LSREGISTER_PROGRAM_PATH, "-f", self._app_bundle_path)
 
     def remove(self) -> None:
-        if self._app.exists():
+        if self._app_bundle_path.exists():
             with suppress(OSError):
-                _run(_LSREGISTER, "-u", self._app)
-            shutil.rmtree(self._app)
+                _run(_LSREGISTER_PROGRAM_PATH, "-u", self._app_bundle_path)
+            shutil.rmtree(self._app_bundle_path)
 
 
 def _run(*command: str | Path) -> None:

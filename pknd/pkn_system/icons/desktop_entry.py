@@ -13,7 +13,7 @@ from pathlib import Path
 from pkn_system.icons import INVITATION_KIND, INVITATION_MEDIA_TYPE, INVITATION_SUFFIX, SUMMARY
 from pkn_system.icons.picture import draw_icon
 
-_SIZES = (16, 32, 48, 128, 256)
+_ICON_PIXEL_SIZES = (16, 32, 48, 128, 256)
 # With TryExec, menus hide the entry of a program that was deleted.
 _ENTRY_TEMPLATE = f"""\
 [Desktop Entry]
@@ -49,7 +49,9 @@ class DesktopEntry:
         self._entry_file = self._data_folder / "applications" / "pkn.desktop"
         self._mime_type_file = self._data_folder / "mime" / "packages" / "pkn.xml"
         self._theme_folder = self._data_folder / "icons" / "hicolor"
-        self._pictures = {size: self._theme_folder / f"{size}x{size}" / "apps" / "pkn.png" for size in _SIZES}
+        self._pictures = {
+            size: self._theme_folder / f"{size}x{size}" / "apps" / "pkn.png" for size in _ICON_PIXEL_SIZES
+        }
 
     def install(self, command: Sequence[str]) -> None:
         for size, file in self._pictures.items():
@@ -60,7 +62,7 @@ class DesktopEntry:
         for file, text in ((self._mime_type_file, _MIME_TYPE_XML), (self._entry_file, entry)):
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text, "utf-8", "surrogateescape")
-        self._renew_caches()
+        self._refresh_desktop_caches()
 
     def remove(self) -> None:
         for file in (self._entry_file, self._mime_type_file, *self._pictures.values()):
@@ -69,9 +71,9 @@ class DesktopEntry:
             with suppress(OSError):  # Other programs have icons there.
                 picture.parent.rmdir()
                 picture.parent.parent.rmdir()
-        self._renew_caches()
+        self._refresh_desktop_caches()
 
-    def _renew_caches(self) -> None:
+    def _refresh_desktop_caches(self) -> None:
         if self._theme_folder.is_dir():
             os.utime(self._theme_folder)
         for program, folder in (

@@ -19,11 +19,11 @@ from jeepney.wrappers import unwrap_msg
 from pkn_system.notifiers.interface import ANSWER_SECONDS, Notifier
 
 _BUS_NAME = "org.freedesktop.Notifications"
-_SERVICE = DBusAddress("/org/freedesktop/Notifications", _BUS_NAME, _BUS_NAME)
-_PORTAL = DBusAddress(
+_NOTIFICATION_SERVICE_ADDRESS = DBusAddress("/org/freedesktop/Notifications", _BUS_NAME, _BUS_NAME)
+_OPEN_URI_PORTAL_ADDRESS = DBusAddress(
     "/org/freedesktop/portal/desktop", "org.freedesktop.portal.Desktop", "org.freedesktop.portal.OpenURI"
 )
-_CLICK_RULE = MatchRule(type="signal", interface=_BUS_NAME, member="ActionInvoked")
+_CLICK_SIGNAL_MATCH_RULE = MatchRule(type="signal", interface=_BUS_NAME, member="ActionInvoked")
 _MAX_CLICK_HANDLERS = 100
 """Maximum number of notifications whose click handlers are kept.
 
@@ -50,21 +50,27 @@ class BusNotifier(Notifier):
         except OSError:
             await self.close()
             await self._open()
-        [self._capabilities] = (await self._call(new_method_call(_SERVICE, "GetCapabilities"), "as")).body
+        [self._capabilities] = (
+            await self._call(new_method_call(_NOTIFICATION_SERVICE_ADDRESS, "GetCapabilities"), "as")
+        ).body
 
     async def show(self, title: str, body: str, on_click: Callable[[], object]) -> None:
         # Only the body can have markup.
         text = html.escape(body, quote=False) if "body-markup" in self._capabilities else body
         actions = ["default", "Open"] if "actions" in self._capabilities else []
         values = ("pkn", 0, "pkn", title, text, actions, {"desktop-entry": ("s", "pkn")}, -1)
-        reply = await self._call(new_method_call(_SERVICE, "Notify", "susssasa{sv}i", values), "u")
+        reply = await self._call(
+            new_method_call(_NOTIFICATION_SERVICE_ADDRESS, "Notify", "susssasa{sv}i", values), "u"
+        )
         self._click_handlers[_notification_key(reply)] = on_click
 
     async def open_address(self, address: str) -> None:
         # A service of systemd may not know the display, and a browser that it starts would end with it.
         if "INVOCATION_ID" in os.environ and "BROWSER" not in os.environ:
             with suppress(OSError):  # this desktop has no portal
-                await self._call(new_method_call(_PORTAL, "OpenURI", "ssa{sv}", ("", address, {})), "o")
+                await self._call(
+                    new_method_call(_OPEN_URI_PORTAL_ADDRESS, "OpenURI", "ssa{sv}", ("", address, {})), "o"
+                )
                 return
         await super().open_address(address)
 
@@ -81,14 +87,16 @@ class BusNotifier(Notifier):
                 await open_dbus_connection(_bus_address())
             )
         self._router = router = await self._exit_stack.enter_async_context(DBusRouter(connection))
-        clicks = self._exit_stack.enter_context(router.filter(_CLICK_RULE, bufsize=_MAX_CLICK_HANDLERS))
+        clicks = self._exit_stack.enter_context(
+            router.filter(_CLICK_SIGNAL_MATCH_RULE, bufsize=_MAX_CLICK_HANDLERS)
+        )
         self._exit_stack.callback(asyncio.create_task(self._dispatch_clicks(clicks)).cancel)
-        await self._call(message_bus.AddMatch(_CLICK_RULE), "")
+        await self._call(message_bus.AddMatch(_CLICK_SIGNAL_MATCH_RULE), "")
 
     async def _dispatch_clicks(self, clicks: asyncio.Queue[Message]) -> None:
         while True:
             click = await clicks.get()
-            if _signature(click) == "us" and (
+            if _get_dbus_type_signature(click) == "us" and (
                 on_click := self._click_handlers.pop(_notification_key(click), None)
             ):
                 on_click()
@@ -99,7 +107,7 @@ class BusNotifier(Notifier):
         async with _bus_timeout():
             reply = await self._router.send_and_get_reply(message)
             unwrap_msg(reply)
-        if _signature(reply) != signature:
+        if _get_dbus_type_signature(reply) != signature:
             raise OSError("the notification service gave an answer of the wrong type")
         return reply
 
@@ -129,7 +137,7 @@ def _bus_address() -> str:
     raise ConnectionError("there is no session bus")
 
 
-def _signature(message: Message) -> str:
+def _get_dbus_type_signature(message: Message) -> str:
     return str(message.header.fields.get(HeaderFields.signature, ""))
 
 

@@ -22,15 +22,15 @@ import win32gui
 from pkn_system.notifiers.interface import ANSWER_SECONDS, Notifier
 from pkn_system.windows.errors import os_errors
 
-_gui: Any = win32gui
+_untyped_win32gui: Any = win32gui
 """The module `win32gui`, typed as `Any`.
 
 Its type stubs reject tuples and dictionaries that its functions do accept.
 """
-_ICON_MESSAGE = win32con.WM_APP
-_BALLOON_CLICK = win32con.WM_USER + 5
+_TRAY_CALLBACK_MESSAGE_ID = win32con.WM_APP
+_BALLOON_CLICK_EVENT_ID = win32con.WM_USER + 5
 """The Windows message NIN_BALLOONUSERCLICK, which reports a click on a balloon."""
-_TITLE_UNITS, _BODY_UNITS = 63, 255
+_MAX_TITLE_UTF16_UNITS, _MAX_BODY_UTF16_UNITS = 63, 255
 """Maximum lengths of a balloon's title and body in Windows' NOTIFYICONDATA, in UTF-16 code units."""
 _BALLOON_TIMEOUT_MS = 30_000
 
@@ -54,7 +54,7 @@ class TrayNotifier(Notifier):
         async with asyncio.timeout(ANSWER_SECONDS):
             await asyncio.shield(asyncio.wrap_future(self._window))
         with os_errors():
-            if not _gui.FindWindow("Shell_TrayWnd", None):
+            if not _untyped_win32gui.FindWindow("Shell_TrayWnd", None):
                 raise OSError("this session has no taskbar")
 
     async def show(self, title: str, body: str, on_click: Callable[[], object]) -> None:
@@ -72,24 +72,28 @@ class TrayNotifier(Notifier):
         self._window = None
         if window is not None and window.done() and not window.exception():
             with suppress(pywintypes.error):  # there is no icon yet
-                await asyncio.to_thread(_gui.Shell_NotifyIcon, _gui.NIM_DELETE, (window.result(), 0))
+                await asyncio.to_thread(
+                    _untyped_win32gui.Shell_NotifyIcon, _untyped_win32gui.NIM_DELETE, (window.result(), 0)
+                )
             with suppress(pywintypes.error):  # the session has ended
-                _gui.PostMessage(window.result(), win32con.WM_QUIT, 0, 0)
+                _untyped_win32gui.PostMessage(window.result(), win32con.WM_QUIT, 0, 0)
 
     @os_errors()
     def _show(self, window: int, title: str, body: str) -> None:
-        flags = _gui.NIF_ICON | _gui.NIF_MESSAGE | _gui.NIF_TIP
-        icon = (_ICON_MESSAGE, self._picture, "pkn")
+        flags = _untyped_win32gui.NIF_ICON | _untyped_win32gui.NIF_MESSAGE | _untyped_win32gui.NIF_TIP
+        icon = (_TRAY_CALLBACK_MESSAGE_ID, self._picture, "pkn")
         # Each time, since a restarted Explorer has forgotten the icon.
         with suppress(pywintypes.error):  # it is still there
-            _gui.Shell_NotifyIcon(_gui.NIM_ADD, (window, 0, flags, *icon))
+            _untyped_win32gui.Shell_NotifyIcon(_untyped_win32gui.NIM_ADD, (window, 0, flags, *icon))
         # A balloon without a body is not shown.
         balloon = (
-            _clip_utf16(body or " ", _BODY_UNITS),
+            _clip_utf16(body or " ", _MAX_BODY_UTF16_UNITS),
             _BALLOON_TIMEOUT_MS,
-            _clip_utf16(title, _TITLE_UNITS),
+            _clip_utf16(title, _MAX_TITLE_UTF16_UNITS),
         )
-        _gui.Shell_NotifyIcon(_gui.NIM_MODIFY, (window, 0, flags | _gui.NIF_INFO, *icon, *balloon))
+        _untyped_win32gui.Shell_NotifyIcon(
+            _untyped_win32gui.NIM_MODIFY, (window, 0, flags | _untyped_win32gui.NIF_INFO, *icon, *balloon)
+        )
 
     def _run_window(self, window_future: Future[int]) -> None:
         """Create the hidden window that receives the clicks on the icon, and run its message loop.
@@ -98,29 +102,33 @@ class TrayNotifier(Notifier):
         """
         try:
             with os_errors():
-                self._picture = _load_picture()
-                window = _gui.CreateWindow("STATIC", f"pkn {os.getpid()}", 0, 0, 0, 0, 0, 0, 0, 0, None)
-                _gui.SetWindowLong(window, win32con.GWL_WNDPROC, {_ICON_MESSAGE: self._on_message})
+                self._picture = _load_tray_icon()
+                window = _untyped_win32gui.CreateWindow(
+                    "STATIC", f"pkn {os.getpid()}", 0, 0, 0, 0, 0, 0, 0, 0, None
+                )
+                _untyped_win32gui.SetWindowLong(
+                    window, win32con.GWL_WNDPROC, {_TRAY_CALLBACK_MESSAGE_ID: self._on_message}
+                )
         except OSError as error:
             window_future.set_exception(error)
         else:
             window_future.set_result(window)
-            _gui.PumpMessages()
+            _untyped_win32gui.PumpMessages()
 
     def _on_message(self, window: int, message: int, icon: int, event: int) -> int:
-        if event in (_BALLOON_CLICK, win32con.WM_LBUTTONDOWN):
+        if event in (_BALLOON_CLICK_EVENT_ID, win32con.WM_LBUTTONDOWN):
             with suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(self._on_click)
         return 0
 
 
-def _load_picture() -> int:
+def _load_tray_icon() -> int:
     file = Path(sys.prefix, "pkn.ico")
     flags = win32con.LR_LOADFROMFILE | win32con.LR_DEFAULTSIZE
     try:
-        return int(_gui.LoadImage(0, str(file), win32con.IMAGE_ICON, 0, 0, flags))
+        return int(_untyped_win32gui.LoadImage(0, str(file), win32con.IMAGE_ICON, 0, 0, flags))
     except pywintypes.error:
-        return int(_gui.LoadIcon(0, win32con.IDI_INFORMATION))
+        return int(_untyped_win32gui.LoadIcon(0, win32con.IDI_INFORMATION))
 
 
 def _clip_utf16(text: str, units: int) -> str:

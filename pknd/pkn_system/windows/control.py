@@ -31,7 +31,7 @@ from pkn_system.interface import ControlListener, Files, Privacy
 assert sys.platform == "win32"
 
 _HOST = "127.0.0.1"
-_PROOF_HEADER = "Pkn-Proof"
+_DAEMON_PROOF_HEADER = "Pkn-Proof"
 _SECRET_BYTES = 32
 _MAX_LINES = 32
 _MAX_LINE_BYTES = 64 * 1024
@@ -53,9 +53,9 @@ class LoopbackListener(ControlListener):
     def __init__(self, path: Path, files: Files) -> None:
         token, proof = (os.urandom(_SECRET_BYTES).hex() for _ in range(2))
         self._authorization = f"Bearer {token}"
-        self.proof = {_PROOF_HEADER: proof}
-        with ExitStack() as on_failure:
-            self.socket = on_failure.enter_context(socket.socket())
+        self.proof = {_DAEMON_PROOF_HEADER: proof}
+        with ExitStack() as cleanup_on_failure:
+            self.socket = cleanup_on_failure.enter_context(socket.socket())
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_EXCLUSIVEADDRUSE, 1)
             self.socket.bind((_HOST, 0))
             self.socket.listen()
@@ -64,7 +64,7 @@ class LoopbackListener(ControlListener):
                 json.dump(
                     ControlAddress(os.getpid(), self.socket.getsockname()[1], token, proof)._asdict(), file
                 )
-            on_failure.pop_all()
+            cleanup_on_failure.pop_all()
 
     def admit(self, connection: Any, headers: Mapping[str, str]) -> None:
         authorization = headers.get("Authorization", "")
@@ -108,8 +108,8 @@ def read_address(path: Path, privacy: Privacy) -> ControlAddress:
 
 def connect(address: ControlAddress, seconds: float) -> tuple[socket.socket, Mapping[str, str]]:
     authorization = f"Bearer {address.token}"
-    with ExitStack() as on_failure:
-        connection = on_failure.enter_context(_InterruptibleSocket())
+    with ExitStack() as cleanup_on_failure:
+        connection = cleanup_on_failure.enter_context(_InterruptibleSocket())
         connection.settimeout(seconds)
         connection.connect((_HOST, address.port))
         connection.sendall(
@@ -117,7 +117,9 @@ def connect(address: ControlAddress, seconds: float) -> tuple[socket.socket, Map
         )
         with connection.makefile("rb") as reply:
             head = list(takewhile(bool, (reply.readline(_MAX_LINE_BYTES).strip() for _ in range(_MAX_LINES))))
-        if not any(hmac.compare_digest(line, f"{_PROOF_HEADER}: {address.proof}".encode()) for line in head):
+        if not any(
+            hmac.compare_digest(line, f"{_DAEMON_PROOF_HEADER}: {address.proof}".encode()) for line in head
+        ):
             raise ConnectionRefusedError("another program has the port")
-        on_failure.pop_all()
+        cleanup_on_failure.pop_all()
     return connection, {"Authorization": authorization}

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 assert sys.platform == "win32"
 
-_MAX_SOCKETS = 512
+_MAX_SOCKETS_PER_SELECT = 512
 """Maximum number of sockets in one call of `select`. It is FD_SETSIZE in Python's build for Windows.
 
 With one more socket, the call would raise an error in the event loop, and the daemon would end.
@@ -27,7 +27,7 @@ class EventLoop(asyncio.SelectorEventLoop):
     """
 
     def __init__(self) -> None:
-        super().__init__(_WideSelector())
+        super().__init__(_ManySocketsSelector())
         # Reentrant, since a signal's handler may interrupt the holder.
         self._waking = threading.RLock()
 
@@ -38,17 +38,20 @@ class EventLoop(asyncio.SelectorEventLoop):
             super()._write_to_self()  # type: ignore[misc]
 
 
-class _WideSelector(selectors.SelectSelector):
-    """Selector that can handle more than `_MAX_SOCKETS` sockets.
+class _ManySocketsSelector(selectors.SelectSelector):
+    """Selector that can handle more than `_MAX_SOCKETS_PER_SELECT` sockets.
 
     It splits the sockets into groups of that size. It waits on the first group, and polls the other groups.
     """
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        if len(self.get_map()) <= _MAX_SOCKETS:
+        if len(self.get_map()) <= _MAX_SOCKETS_PER_SELECT:
             return super().select(timeout)
         keys = list(self.get_map().values())
-        first, *others = (keys[start : start + _MAX_SOCKETS] for start in range(0, len(keys), _MAX_SOCKETS))
+        first, *others = (
+            keys[start : start + _MAX_SOCKETS_PER_SELECT]
+            for start in range(0, len(keys), _MAX_SOCKETS_PER_SELECT)
+        )
         ready = [key_and_events for group in others for key_and_events in _select_ready(group, 0)]
         seconds = _POLL_SECONDS if timeout is None else min(max(timeout, 0), _POLL_SECONDS)
         return [*ready, *_select_ready(first, 0 if ready else seconds)]
@@ -59,8 +62,8 @@ def _select_ready(
 ) -> Iterable[tuple[selectors.SelectorKey, int]]:
     readers = [key.fd for key in keys if key.events & selectors.EVENT_READ]
     writers = [key.fd for key in keys if key.events & selectors.EVENT_WRITE]
-    readable, writable, failed = map(set, select.select(readers, writers, writers, seconds))
-    writable |= failed
+    readable, writable, failed_sockets = map(set, select.select(readers, writers, writers, seconds))
+    writable |= failed_sockets
     for key in keys:
         if events := selectors.EVENT_READ * (key.fd in readable) | selectors.EVENT_WRITE * (
             key.fd in writable

@@ -40,20 +40,20 @@ _CREATION_MODES = {
     os.O_CREAT | os.O_EXCL: win32file.CREATE_NEW,
     os.O_CREAT | os.O_TRUNC: win32file.CREATE_ALWAYS,
 }
-_CLOUD_ATTRIBUTES = stat.FILE_ATTRIBUTE_OFFLINE | 0x40000 | 0x400000
+_CLOUD_ONLY_FILE_ATTRIBUTES = stat.FILE_ATTRIBUTE_OFFLINE | 0x40000 | 0x400000
 """File attributes that mark a file whose content is only in the cloud.
 
 The two numbers are FILE_ATTRIBUTE_RECALL_ON_OPEN and FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS, which OneDrive
 sets.
 """
-_LOCK_OFFSET = 1 << 30
+_LOCKED_BYTE_OFFSET = 1 << 30
 """Offset of the byte that `lock_file` locks.
 
 Other processes cannot read a locked byte, so the offset lies far beyond the file's content.
 """
 _RETRY_SECONDS = (0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0)
 """Delays between retries. Virus scanners and the search index hold a new file open for a moment."""
-_NO_FOLDER_SYNC_ERRORS = frozenset(
+_FOLDER_SYNC_UNSUPPORTED_ERRORS = frozenset(
     {
         winerror.ERROR_ACCESS_DENIED,
         winerror.ERROR_INVALID_FUNCTION,
@@ -63,7 +63,7 @@ _NO_FOLDER_SYNC_ERRORS = frozenset(
     }
 )
 _DEVICE_NAME_PATTERN = r"(?i)(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)"
-_POSITION_LOCKS = tuple(threading.Lock() for _ in range(256))
+_FILE_POSITION_LOCKS = tuple(threading.Lock() for _ in range(256))
 """Locks that keep two threads from moving the position of the same file descriptor at once."""
 
 
@@ -77,16 +77,16 @@ class WindowsFiles(Files):
         return msvcrt.open_osfhandle(_open_handle(path, flags).Detach(), flags & os.O_APPEND | os.O_NOINHERIT)
 
     def read_at(self, descriptor: int, count: int, offset: int) -> bytes:
-        with _at_offset(descriptor, offset):
+        with _seek_temporarily(descriptor, offset):
             return os.read(descriptor, count)
 
     def write_at(self, descriptor: int, data: bytes | bytearray | memoryview, offset: int) -> int:
-        with _at_offset(descriptor, offset):
+        with _seek_temporarily(descriptor, offset):
             return os.write(descriptor, data)
 
     def lock_file(self, descriptor: int) -> None:
         try:
-            with _at_offset(descriptor, _LOCK_OFFSET):
+            with _seek_temporarily(descriptor, _LOCKED_BYTE_OFFSET):
                 msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
         except PermissionError as error:
             raise BlockingIOError(errno.EAGAIN, "The file is locked") from error
@@ -103,7 +103,7 @@ class WindowsFiles(Files):
             flush()
         except OSError as error:
             # Network drives flush no folder. `rename` has written its names through.
-            if error.winerror not in _NO_FOLDER_SYNC_ERRORS:
+            if error.winerror not in _FOLDER_SYNC_UNSUPPORTED_ERRORS:
                 raise
 
     def rename(self, source: Path, target: Path) -> None:
@@ -120,8 +120,8 @@ class WindowsFiles(Files):
         _retry_if_denied(lambda: path.unlink(missing_ok=True))
 
     def real_name(self, folder: Path, name: str) -> str:
-        real = self.real_folder(folder / name).name
-        return real if real.casefold() == name.casefold() else name
+        name_on_disk = self.real_folder(folder / name).name
+        return name_on_disk if name_on_disk.casefold() == name.casefold() else name
 
     def allowed_name(self, name: str) -> str:
         name = re.sub(r'[<>:"|?*]', "-", name).rstrip(". ")
@@ -134,7 +134,7 @@ class WindowsFiles(Files):
         file_stat = entry.stat(follow_symlinks=False)
         if file_stat.st_reparse_tag in (stat.IO_REPARSE_TAG_SYMLINK, stat.IO_REPARSE_TAG_MOUNT_POINT):
             return "link"
-        if file_stat.st_file_attributes & _CLOUD_ATTRIBUTES and entry.is_file():
+        if file_stat.st_file_attributes & _CLOUD_ONLY_FILE_ATTRIBUTES and entry.is_file():
             return "cloud"
         return "hidden" if file_stat.st_file_attributes & stat.FILE_ATTRIBUTE_HIDDEN else None
 
@@ -172,8 +172,8 @@ def _extended_path(path: Path | str) -> str:
 
 
 @contextmanager
-def _at_offset(descriptor: int, offset: int) -> Iterator[None]:
-    with _POSITION_LOCKS[descriptor % len(_POSITION_LOCKS)]:
+def _seek_temporarily(descriptor: int, offset: int) -> Iterator[None]:
+    with _FILE_POSITION_LOCKS[descriptor % len(_FILE_POSITION_LOCKS)]:
         old_offset = os.lseek(descriptor, 0, os.SEEK_CUR)
         os.lseek(descriptor, offset, os.SEEK_SET)
         try:

@@ -16,14 +16,14 @@ import win32security
 from pkn_system.interface import Privacy
 from pkn_system.windows.errors import os_errors
 
-_ADMINISTRATORS = "S-1-5-32-544"
-_TRUSTED_SIDS = frozenset({_ADMINISTRATORS, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
+_ADMINISTRATORS_SID = "S-1-5-32-544"
+_TRUSTED_SIDS = frozenset({_ADMINISTRATORS_SID, "S-1-5-18", "S-1-3-0", "S-1-3-4"})
 """Security identifiers, besides the user's, that may have rights to a private file.
 
 They are Administrators, Local System, Creator Owner and Owner Rights.
 """
-_LABEL_INFORMATION = 0x10
-_NO_READ_UP = 0x2
+_INTEGRITY_LABEL_INFO_FLAG = 0x10
+_DENY_SANDBOX_READ_BIT = 0x2
 _MEDIUM_INTEGRITY_SDDL = "S:(ML;OICI;NWNR;;;ME)"
 """Integrity label, in SDDL notation, that keeps processes below medium integrity from reading and writing."""
 
@@ -40,19 +40,19 @@ class WindowsPrivacy(Privacy):
         # What a user makes "as administrator" belongs to that group.
         return owner is not None and win32security.ConvertSidToStringSid(owner) in (
             _user_sid(),
-            _ADMINISTRATORS,
+            _ADMINISTRATORS_SID,
         )
 
     def is_private(self, path: Path) -> bool:
-        rights = _security_descriptor(path).GetSecurityDescriptorDacl()
-        if rights is None or not self.is_own(path):
+        access_list = _security_descriptor(path).GetSecurityDescriptorDacl()
+        if access_list is None or not self.is_own(path):
             return False
-        allowed = {
+        allowed_sids = {
             win32security.ConvertSidToStringSid(sid)
-            for (kind, _), *_, sid in map(rights.GetAce, range(rights.GetAceCount()))
+            for (kind, _), *_, sid in map(access_list.GetAce, range(access_list.GetAceCount()))
             if kind != win32security.ACCESS_DENIED_ACE_TYPE
         }
-        return allowed <= {_user_sid(), *_TRUSTED_SIDS}
+        return allowed_sids <= {_user_sid(), *_TRUSTED_SIDS}
 
     def make_private(self, folder: Path) -> None:
         descriptor = _parse_sddl(f"O:{_user_sid()}{_private_dacl('OICI')}{_MEDIUM_INTEGRITY_SDDL}")
@@ -60,7 +60,7 @@ class WindowsPrivacy(Privacy):
         acls = descriptor.GetSecurityDescriptorDacl(), descriptor.GetSecurityDescriptorSacl()
         with os_errors(folder):
             # Setting the owner and the label needs a right that the first call gives.
-            for part in (rights, win32security.OWNER_SECURITY_INFORMATION | _LABEL_INFORMATION):
+            for part in (rights, win32security.OWNER_SECURITY_INFORMATION | _INTEGRITY_LABEL_INFO_FLAG):
                 win32security.SetNamedSecurityInfo(
                     str(folder),
                     win32security.SE_FILE_OBJECT,
@@ -74,7 +74,7 @@ class WindowsPrivacy(Privacy):
         label = _security_descriptor(folder).GetSecurityDescriptorSacl()
         # Only if needed, because setting it visits every file below.
         if label is None or not any(
-            label.GetAce(index)[1] & _NO_READ_UP for index in range(label.GetAceCount())
+            label.GetAce(index)[1] & _DENY_SANDBOX_READ_BIT for index in range(label.GetAceCount())
         ):
             self.make_private(folder)
 
@@ -103,7 +103,7 @@ def _parse_sddl(sddl: str) -> Any:
 
 def _security_descriptor(path: Path) -> Any:
     parts = win32security.OWNER_SECURITY_INFORMATION | win32security.DACL_SECURITY_INFORMATION
-    parts |= _LABEL_INFORMATION
+    parts |= _INTEGRITY_LABEL_INFO_FLAG
     with os_errors(path):
         return win32security.GetNamedSecurityInfo(str(path), win32security.SE_FILE_OBJECT, parts)
 

@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
     from subprocess import Popen
 
-_NEEDED_VARIABLES = ("SYSTEMROOT", "PATH")
+_REQUIRED_ENV_VARIABLES = ("SYSTEMROOT", "PATH")
 """The environment variables without which a process does not find its libraries."""
-_LOW_INTEGRITY = "S-1-16-4096"
+_LOW_INTEGRITY_SID = "S-1-16-4096"
 """The security identifier (SID) of Windows' low integrity level."""
 
 
@@ -44,22 +44,25 @@ class WindowsProcesses(Processes):
         import subprocess
 
         if environment is not None:
-            environment = {**{name: os.environ.get(name, "") for name in _NEEDED_VARIABLES}, **environment}
+            environment = {
+                **{name: os.environ.get(name, "") for name in _REQUIRED_ENV_VARIABLES},
+                **environment,
+            }
         if command[0] == sys.executable and sys.prefix != sys.base_prefix:
             # A virtual environment's python.exe only starts the real one, which an early kill would miss.
             command = [getattr(sys, "_base_executable", sys.executable), *command[1:]]
             environment = {**(environment or os.environ), "__PYVENV_LAUNCHER__": sys.executable}
         drive_root = f"{os.environ.get('SYSTEMDRIVE', 'C:')}\\"
-        start: Callable[..., Popen[Any]] = partial(
+        start_process: Callable[..., Popen[Any]] = partial(
             subprocess.Popen, command, cwd=drive_root, env=environment, **streams
         )
         # An unseen console, not none: each child would open a window for one.
         flags = subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP
         try:
             # ssh and some terminals end all processes of their job.
-            return start(creationflags=flags | subprocess.CREATE_BREAKAWAY_FROM_JOB)
+            return start_process(creationflags=flags | subprocess.CREATE_BREAKAWAY_FROM_JOB)
         except PermissionError:
-            return start(creationflags=flags)
+            return start_process(creationflags=flags)
 
     def is_running(self, pid: int) -> bool:
         try:
@@ -90,15 +93,15 @@ class WindowsProcesses(Processes):
             process = win32api.OpenProcess(win32con.PROCESS_ALL_ACCESS, False, pid)
             win32process.SetPriorityClass(process, win32process.BELOW_NORMAL_PRIORITY_CLASS)
             # A package manager's command may only start the real program.
-            _limit_by_job(process, memory_bytes, processes=4)
+            _apply_job_object_limits(process, memory_bytes, processes=4)
 
     @os_errors()
     def confine(self, memory_bytes: int) -> None:
         process = win32api.GetCurrentProcess()
-        _limit_by_job(process, memory_bytes, processes=1)
+        _apply_job_object_limits(process, memory_bytes, processes=1)
         token = win32security.OpenProcessToken(process, win32security.TOKEN_ADJUST_DEFAULT)
         low_integrity_label = (
-            win32security.ConvertStringSidToSid(_LOW_INTEGRITY),
+            win32security.ConvertStringSidToSid(_LOW_INTEGRITY_SID),
             win32security.SE_GROUP_INTEGRITY,
         )
         win32security.SetTokenInformation(token, win32security.TokenIntegrityLevel, low_integrity_label)
@@ -111,7 +114,7 @@ class WindowsProcesses(Processes):
             faulthandler.cancel_dump_traceback_later()
 
 
-def _limit_by_job(process: int, memory_bytes: int, *, processes: int) -> None:
+def _apply_job_object_limits(process: int, memory_bytes: int, *, processes: int) -> None:
     job: Any = win32job.CreateJobObject(None, "")  # type: ignore[func-returns-value]
     limits = win32job.QueryInformationJobObject(job, win32job.JobObjectExtendedLimitInformation)
     limits["ProcessMemoryLimit"] = memory_bytes

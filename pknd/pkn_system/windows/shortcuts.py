@@ -17,7 +17,7 @@ from pkn_system.icons import SUMMARY
 
 PYTHONW = str(Path(sys.executable).with_name("pythonw.exe"))
 ICON_FILE = Path(sys.prefix, "pkn.ico")
-_EVEN_IF_MISSING = 0x4000
+_DONT_VERIFY_FOLDER_FLAG = 0x4000
 """Windows' CSIDL_FLAG_DONT_VERIFY, which returns a special folder's path even if the folder is missing."""
 
 
@@ -26,7 +26,7 @@ def shortcut_path(folder: int, name: str) -> Path:
 
     `folder` is the CSIDL number by which Windows identifies that folder.
     """
-    return Path(shell.SHGetFolderPath(0, folder | _EVEN_IF_MISSING, 0, 0), f"{name}.lnk")
+    return Path(shell.SHGetFolderPath(0, folder | _DONT_VERIFY_FOLDER_FLAG, 0, 0), f"{name}.lnk")
 
 
 def write_shortcut(file: Path, arguments: Sequence[str]) -> None:

@@ -21,9 +21,9 @@ from pkn_system.icons import INVITATION_KIND, INVITATION_SUFFIX
 from pkn_system.icons.picture import draw_icon
 from pkn_system.windows.shortcuts import ICON_FILE, PYTHONW, shortcut_path, write_shortcut
 
-_PROGRAM_ID = "pkn.Invitation"
-_SUFFIX_KEY = rf"Software\Classes\{INVITATION_SUFFIX}"
-_TYPE_KEY = rf"Software\Classes\{_PROGRAM_ID}"
+_INVITATION_FILE_TYPE_ID = "pkn.Invitation"
+_FILE_SUFFIX_REGISTRY_KEY = rf"Software\Classes\{INVITATION_SUFFIX}"
+_FILE_TYPE_REGISTRY_KEY = rf"Software\Classes\{_INVITATION_FILE_TYPE_ID}"
 
 
 class StartMenu:
@@ -37,12 +37,12 @@ class StartMenu:
         write_shortcut(self._shortcut, command[1:])
         command_line = f'"{PYTHONW}" {subprocess.list2cmdline(command[1:])}'.replace("%", "%%")
         for path, name, value in (
-            (_TYPE_KEY, "", INVITATION_KIND),
-            (rf"{_TYPE_KEY}\DefaultIcon", "", f"{ICON_FILE},0"),
+            (_FILE_TYPE_REGISTRY_KEY, "", INVITATION_KIND),
+            (rf"{_FILE_TYPE_REGISTRY_KEY}\DefaultIcon", "", f"{ICON_FILE},0"),
             # Or "Open with" would offer Python.
-            (rf"{_TYPE_KEY}\shell\open", "FriendlyAppName", "pkn"),
-            (rf"{_TYPE_KEY}\shell\open\command", "", f'{command_line} "%1"'),
-            (_SUFFIX_KEY, "", _PROGRAM_ID),
+            (rf"{_FILE_TYPE_REGISTRY_KEY}\shell\open", "FriendlyAppName", "pkn"),
+            (rf"{_FILE_TYPE_REGISTRY_KEY}\shell\open\command", "", f'{command_line} "%1"'),
+            (_FILE_SUFFIX_REGISTRY_KEY, "", _INVITATION_FILE_TYPE_ID),
         ):
             with winreg.CreateKey(winreg.HKEY_CURRENT_USER, path) as key:
                 winreg.SetValueEx(key, name, 0, winreg.REG_SZ, value)
@@ -51,7 +51,7 @@ class StartMenu:
     def remove(self) -> None:
         self._shortcut.unlink(missing_ok=True)
         ICON_FILE.unlink(missing_ok=True)
-        for path in (_SUFFIX_KEY, _TYPE_KEY):
+        for path in (_FILE_SUFFIX_REGISTRY_KEY, _FILE_TYPE_REGISTRY_KEY):
             with suppress(FileNotFoundError):
                 _delete_key(path)
         _notify_explorer()

@@ -13,7 +13,7 @@ from subprocess import DEVNULL
 
 from pkn_system import system
 
-_FINAL_STATUSES = (0, 75)
+_NO_RESTART_EXIT_STATUSES = (0, 75)
 """The daemon's exit statuses that cause no restart.
 
 They mean that the daemon was asked to stop, or that another daemon already uses the data folder.
@@ -31,7 +31,7 @@ def supervise(error_file: str, *command: str) -> None:
         with Path(error_file).open("ab") as file:
             if (
                 system.start_detached(command, stdin=DEVNULL, stdout=DEVNULL, stderr=file).wait()
-                in _FINAL_STATUSES
+                in _NO_RESTART_EXIT_STATUSES
             ):
                 return
         failures = 1 if time.monotonic() - started_at > _STABLE_RUN_SECONDS else failures + 1

@@ -22,7 +22,7 @@ PROGRAM = ContextVar("PROGRAM", default="pkn")
 """The command by which the user of the current request runs `pkn`, perhaps with the option `--home`."""
 KNOWS_NEW_COMMANDS = ContextVar("KNOWS_NEW_COMMANDS", default=True)
 """False if the current request comes from `pkn` 0.6.0 or earlier, which has the old command names."""
-_OLD_SPELLINGS = {
+_OLD_COMMAND_BY_NEW = {
     "{pkn} move": "{pkn} edit",
     "{pkn} trash add": "{pkn} retract --trash",
     "{pkn} trash restore": "{pkn} retract --undo",
@@ -106,8 +106,8 @@ A file's problem message names this command. That message is stored as plain tex
 `NextStep`.
 """
 
-_COMMAND = re.compile(r"`(\S+) ([^`]+)`")
-_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_BACKTICKED_COMMAND_PATTERN = re.compile(r"`(\S+) ([^`]+)`")
+_PLACEHOLDER_PATTERN = re.compile(r"\{(\w+)\}")
 _SCALAR_TYPES = frozenset((str, int, float, bool, type(None)))
 """The types that `with_advice_in_json` skips, since their values cannot carry a `NextStep`.
 
@@ -119,7 +119,7 @@ def with_advice(text: str) -> str:
     """Append a `Notice`'s next step to its text, as a `pkn` command. Return any other text unchanged."""
     if not isinstance(text, Notice) or text.next_step is None:
         return text
-    return "; ".join(part for part in (str(text), _step_text(text.next_step)) if part)
+    return "; ".join(part for part in (str(text), _format_next_step(text.next_step)) if part)
 
 
 def with_advice_in_json(value: Json) -> Json:
@@ -142,26 +142,28 @@ def join_command(invitation: str) -> str:
     return f"pkn join {invitation}"
 
 
-def _step_text(next_step: NextStep) -> str:
+def _format_next_step(next_step: NextStep) -> str:
     text = STEP_TEXTS[next_step.step]
-    for new, old in () if KNOWS_NEW_COMMANDS.get() else _OLD_SPELLINGS.items():
+    for new, old in () if KNOWS_NEW_COMMANDS.get() else _OLD_COMMAND_BY_NEW.items():
         text = text.replace(new, old)
-    return _COMMAND.sub(lambda match: f"`{_fill_command(match[1], match[2], next_step.facts)}`", text)
+    return _BACKTICKED_COMMAND_PATTERN.sub(
+        lambda match: f"`{_fill_command(match[1], match[2], next_step.facts)}`", text
+    )
 
 
 def _fill_command(program: str, pattern: str, facts: Mapping[str, str]) -> str:
     """Fill in the placeholders of one command from `STEP_TEXTS` with the values in `facts`."""
     if "{filters}" in pattern:
-        options = list(_filter_options(facts))
+        options = list(_filters_to_option_pairs(facts))
         pattern = pattern.replace("{filters}", " ".join(f"--{name} {{}}" for name, _ in options))
         values = [value for _, value in options]
     else:
-        values = [facts[name] for name in _PLACEHOLDER.findall(pattern)]
+        values = [facts[name] for name in _PLACEHOLDER_PATTERN.findall(pattern)]
     programs = {"{pkn}": PROGRAM.get, "{installed}": _installed_program, "pkn": lambda: "pkn"}
-    return f"{programs[program]()} {command_line(_PLACEHOLDER.sub('{}', pattern), *values)}"
+    return f"{programs[program]()} {command_line(_PLACEHOLDER_PATTERN.sub('{}', pattern), *values)}"
 
 
-def _filter_options(filters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+def _filters_to_option_pairs(filters: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     for name, value in filters.items():
         # A tag has no spaces, and there may be several.
         for word in value.split() if name == "tag" else [value]:

@@ -18,33 +18,33 @@ from pkn_protocol.control.status import Alert, LogLevel
 from pkn_system.home import shows_unexpected_end
 from pknd.base import log
 
-_ALERT_SECONDS = 24 * 3600
+_CRASH_ALERT_LIFETIME_SECONDS = 24 * 3600
 """How long the alert about a crash is shown. A daemon may run for months, and the user cannot dismiss it."""
-_alerts: list[Alert] = []
+_crash_alerts: list[Alert] = []
 
 
 @contextmanager
 def trace_crashes(path: Path, is_expected: Callable[[Exception], object]) -> Iterator[None]:
     """Report a crash of the last run, and keep a trace file while the block runs."""
-    _alerts.clear()
-    with ExitStack() as stack:
+    _crash_alerts.clear()
+    with ExitStack() as exit_stack:
         # A full disk is no reason not to start.
         with suppress(OSError):
             if shows_unexpected_end(path):
                 _report_crash(path.read_text("utf-8", "replace"))
-            faulthandler.enable(stack.enter_context(path.open("wb")))
-            stack.callback(faulthandler.disable)
-        stacks = ""
+            faulthandler.enable(exit_stack.enter_context(path.open("wb")))
+            exit_stack.callback(faulthandler.disable)
+        traceback_text = ""
         try:
             yield
         except Exception as error:
-            stacks = "" if is_expected(error) else "".join(traceback.format_exception(error))
+            traceback_text = "" if is_expected(error) else "".join(traceback.format_exception(error))
             raise
         finally:
-            stack.close()
+            exit_stack.close()
             with suppress(OSError):
-                if stacks:
-                    path.write_text(stacks, "utf-8", "replace")
+                if traceback_text:
+                    path.write_text(traceback_text, "utf-8", "replace")
                 else:
                     path.unlink()
 
@@ -56,10 +56,14 @@ def _report_crash(stacks: str) -> None:
     # Some systems end all programs at logout, so without stacks it is no fault.
     cause = "it crashed" if stacks else "it was killed, or the computer was turned off"
     advice = "the log shows where; add those lines to a report of the fault" if stacks else ""
-    _alerts.append(Alert("ended-unexpectedly", f"pkn ended unexpectedly before this start: {cause}", advice))
+    _crash_alerts.append(
+        Alert("ended-unexpectedly", f"pkn ended unexpectedly before this start: {cause}", advice)
+    )
 
 
 async def crash_alerts(uptime_s: float, now: int) -> list[Alert]:
     return [
-        replace(alert, since=now - int(uptime_s * 1000)) for alert in _alerts if uptime_s < _ALERT_SECONDS
+        replace(alert, since=now - int(uptime_s * 1000))
+        for alert in _crash_alerts
+        if uptime_s < _CRASH_ALERT_LIFETIME_SECONDS
     ]

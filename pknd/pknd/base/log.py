@@ -45,7 +45,7 @@ MAX_FILE_BYTES = 4 * 1024 * 1024
 MAX_OLD_FILES = 3
 
 _LOGGER = logging.getLogger("pkn")
-_FIELDS_ATTRIBUTE = "pkn_fields"
+_LOG_RECORD_FIELDS_ATTRIBUTE = "pkn_fields"
 _LEVEL_NUMBERS = {
     LogLevel.DEBUG: logging.DEBUG,
     LogLevel.INFO: logging.INFO,
@@ -53,7 +53,7 @@ _LEVEL_NUMBERS = {
     LogLevel.ERROR: logging.ERROR,
 }
 _RESERVED_KEYS = frozenset({"time", "level", "event"})
-_UNQUOTED_VALUE = re.compile(r"""[^\s"'=\\]+""")
+_NEEDS_NO_QUOTES_PATTERN = re.compile(r"""[^\s"'=\\]+""")
 _ESCAPES = {"\n": "\\n", "\r": "\\r", "\t": "\\t", '"': '\\"', "\\": "\\\\"}
 
 
@@ -66,7 +66,7 @@ def event(name: str, /, level: LogLevel = LogLevel.INFO, **fields: FieldValue) -
     """Log one event; `name` is dotted, subject first (`peer.connected`)."""
     number = _LEVEL_NUMBERS[level]
     if _LOGGER.isEnabledFor(number):
-        _LOGGER.log(number, name, extra={_FIELDS_ATTRIBUTE: fields})
+        _LOGGER.log(number, name, extra={_LOG_RECORD_FIELDS_ATTRIBUTE: fields})
 
 
 def failure(name: str, error: BaseException, /, **fields: FieldValue) -> str:
@@ -83,7 +83,9 @@ def failure(name: str, error: BaseException, /, **fields: FieldValue) -> str:
 def debug_traceback(error: BaseException, /, **fields: FieldValue) -> None:
     """Log an exception's traceback at debug level."""
     if _LOGGER.isEnabledFor(logging.DEBUG):
-        _LOGGER.debug("traceback", extra={_FIELDS_ATTRIBUTE: fields | {"traceback": _traceback_text(error)}})
+        _LOGGER.debug(
+            "traceback", extra={_LOG_RECORD_FIELDS_ATTRIBUTE: fields | {"traceback": _traceback_text(error)}}
+        )
 
 
 def configure(
@@ -108,7 +110,7 @@ def configure(
             root.removeHandler(old_handler)
             old_handler.close()
     root.addHandler(handler)
-    root.addHandler(_HISTORY)
+    root.addHandler(_HISTORY_HANDLER)
     logging.captureWarnings(True)
     set_level(level)
 
@@ -130,7 +132,7 @@ class LogHistory:
         """Return an alert if errors were logged. Errors in background work reach the user in no other way."""
         names = [
             entry.event
-            for entry in _HISTORY.newest(MAX_HISTORY_EVENTS, None)
+            for entry in _HISTORY_HANDLER.newest(MAX_HISTORY_EVENTS, None)
             if entry.level is LogLevel.ERROR
         ]
         text = f"the log has unexpected errors ({', '.join(sorted(set(names)))}), so some work may be undone"
@@ -144,17 +146,17 @@ class LogHistory:
         """
         queue: asyncio.Queue[LogEntry] = asyncio.Queue(MAX_HISTORY_EVENTS)
         follower = (asyncio.get_running_loop(), queue)
-        past_entries = _HISTORY.newest(lines, follower if follow else None)
+        past_entries = _HISTORY_HANDLER.newest(lines, follower if follow else None)
         try:
             for entry in past_entries:
                 yield entry
             while follow:
                 yield await queue.get()
         finally:
-            _HISTORY.remove_follower(follower)
+            _HISTORY_HANDLER.remove_follower(follower)
 
 
-_Follower = tuple[asyncio.AbstractEventLoop, "asyncio.Queue[LogEntry]"]
+_LogSubscriber = tuple[asyncio.AbstractEventLoop, "asyncio.Queue[LogEntry]"]
 """A client that receives each new event, as with `tail -f`: its event loop and its queue."""
 
 
@@ -164,11 +166,11 @@ class _HistoryHandler(logging.Handler):
     def __init__(self) -> None:
         super().__init__()
         self._entries: deque[LogEntry] = deque(maxlen=MAX_HISTORY_EVENTS)
-        self._followers: list[_Follower] = []
+        self._followers: list[_LogSubscriber] = []
         self._lock = threading.Lock()
 
     def emit(self, record: logging.LogRecord) -> None:
-        name, level, fields = _split_record(record)
+        name, level, fields = _unpack_log_record(record)
         entry = LogEntry(int(record.created * 1000), level, name, fields, _format_logfmt(record))
         with self._lock:
             self._entries.append(entry)
@@ -177,20 +179,20 @@ class _HistoryHandler(logging.Handler):
             if not loop.is_closed():
                 loop.call_soon_threadsafe(_put_unless_full, queue, entry)
 
-    def newest(self, lines: int, follower: _Follower | None) -> list[LogEntry]:
+    def newest(self, lines: int, follower: _LogSubscriber | None) -> list[LogEntry]:
         """Return the newest events. `follower`, if given, is subscribed to all later ones."""
         with self._lock:
             if follower is not None:
                 self._followers.append(follower)
             return list(self._entries)[-lines:] if lines > 0 else []
 
-    def remove_follower(self, follower: _Follower) -> None:
+    def remove_follower(self, follower: _LogSubscriber) -> None:
         with self._lock:
             if follower in self._followers:
                 self._followers.remove(follower)
 
 
-_HISTORY = _HistoryHandler()
+_HISTORY_HANDLER = _HistoryHandler()
 
 
 def _put_unless_full(queue: asyncio.Queue[LogEntry], entry: LogEntry) -> None:
@@ -225,9 +227,9 @@ class _Formatter(logging.Formatter):
         return _format_json(record) if self._is_json else _format_logfmt(record)
 
 
-def _split_record(record: logging.LogRecord) -> tuple[str, LogLevel, dict[str, str]]:
+def _unpack_log_record(record: logging.LogRecord) -> tuple[str, LogLevel, dict[str, str]]:
     """Return a log record's event name, level and fields as text. A library's record gets the same form."""
-    event_fields: dict[str, FieldValue] | None = getattr(record, _FIELDS_ATTRIBUTE, None)
+    event_fields: dict[str, FieldValue] | None = getattr(record, _LOG_RECORD_FIELDS_ATTRIBUTE, None)
     name = record.msg if event_fields is not None else "library"
     fields: dict[str, str] = {}
     if event_fields is None:
@@ -287,14 +289,14 @@ def _timestamp(record: logging.LogRecord) -> str:
 
 
 def _format_logfmt(record: logging.LogRecord) -> str:
-    name, level, fields = _split_record(record)
+    name, level, fields = _unpack_log_record(record)
     head = f"time={_timestamp(record)} level={level.value} event={_quote_value(name)}"
     return " ".join((head, *(f"{key}={_quote_value(value)}" for key, value in fields.items())))
 
 
 def _quote_value(value: str) -> str:
     """Quote a logfmt value if it needs quotes. Escape unprintable characters, such as direction marks."""
-    if value.isprintable() and _UNQUOTED_VALUE.fullmatch(value):
+    if value.isprintable() and _NEEDS_NO_QUOTES_PATTERN.fullmatch(value):
         return value
     return '"' + "".join(_escape_character(character) for character in value) + '"'
 
@@ -317,5 +319,5 @@ def _escape_character(character: str) -> str:
 
 
 def _format_json(record: logging.LogRecord) -> str:
-    name, level, fields = _split_record(record)
+    name, level, fields = _unpack_log_record(record)
     return json.dumps({"time": _timestamp(record), "level": level.value, "event": name, **fields})

@@ -31,7 +31,7 @@ class Memo:
     def __init__(self, max_size: int) -> None:
         self._entries: LRUCache[Hashable, _Entry] = LRUCache(max_size, lambda entry: entry.size)
         self._lock = threading.Lock()
-        self._clear_count = 0
+        self._times_cleared = 0
         register(self)
 
     def slot(self, key: Hashable, *, stamp: Hashable = None) -> Slot[Any]:
@@ -42,12 +42,12 @@ class Memo:
         """
         with self._lock:
             entry = self._entries.get(key)
-            clear_count = self._clear_count
+            clear_count = self._times_cleared
 
         def put(value: object, size: int) -> None:
             with self._lock:
                 # The result's sources may have been erased while it was computed.
-                if clear_count == self._clear_count and size <= self._entries.maxsize:
+                if clear_count == self._times_cleared and size <= self._entries.maxsize:
                     self._entries[key] = _Entry(stamp, value, size)
 
         return Slot(entry.value if entry is not None and entry.stamp == stamp else None, put)
@@ -55,7 +55,7 @@ class Memo:
     def cache_clear(self) -> None:
         with self._lock:
             self._entries.clear()
-            self._clear_count += 1
+            self._times_cleared += 1
 
     def __len__(self) -> int:
         return len(self._entries)

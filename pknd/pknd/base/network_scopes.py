@@ -10,7 +10,7 @@ _LOCAL_DOMAINS = (
     *("corp", "intern", "internal", "intra", "intranet", "private"),
 )
 """Domain suffixes that routers and companies use internally, and that no public registry gives out."""
-_NAT64 = ipaddress.ip_network("64:ff9b::/96")
+_NAT64_NETWORK = ipaddress.ip_network("64:ff9b::/96")
 """The NAT64 prefix. The last 32 bits of such an address are an IPv4 address (RFC 6052)."""
 
 
@@ -31,7 +31,7 @@ def scope_of_ip(address: str) -> NetworkScope:
     ip = ipaddress.ip_address(address.partition("%")[0])
     if isinstance(ip, ipaddress.IPv6Address):
         embedded_ipv4 = ip.ipv4_mapped or ip.sixtofour
-        if embedded_ipv4 is None and ip in _NAT64:
+        if embedded_ipv4 is None and ip in _NAT64_NETWORK:
             embedded_ipv4 = ipaddress.IPv4Address(int(ip) & 0xFFFF_FFFF)
         if embedded_ipv4 is not None:
             return scope_of_ip(str(embedded_ipv4))

@@ -15,10 +15,10 @@ from typing import IO
 
 from pkn_system import system
 
-_USUAL_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
+_COMMON_PROGRAM_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
 """Folders where programs are often installed. A daemon that starts at login may not have them on its PATH."""
 _CHUNK_BYTES = 65536
-_DRAIN_SECONDS = 3.0
+_OUTPUT_DRAIN_TIMEOUT_SECONDS = 3.0
 """The longest wait for the remaining output after a program has ended.
 
 A child process of that program may keep the pipe open for ever.
@@ -32,7 +32,9 @@ def find_program(name: str, *windows_folders: str) -> str | None:
     install_folders = [
         Path(root, folder) for folder in (*windows_folders, "Microsoft/WinGet/Links") for root in roots
     ]
-    matches = (shutil.which(name, path=folder) for folder in (None, *_USUAL_FOLDERS, *install_folders))
+    matches = (
+        shutil.which(name, path=folder) for folder in (None, *_COMMON_PROGRAM_FOLDERS, *install_folders)
+    )
     return next(filter(None, matches), None)
 
 
@@ -62,5 +64,5 @@ def _collect_output(process: Popen[bytes]) -> bytes:
     reader = threading.Thread(target=read, args=(process.stdout,), name="pkn-pipe", daemon=True)
     reader.start()
     process.wait()
-    reader.join(_DRAIN_SECONDS)
+    reader.join(_OUTPUT_DRAIN_TIMEOUT_SECONDS)
     return b"".join(chunks.copy())

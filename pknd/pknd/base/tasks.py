@@ -23,7 +23,7 @@ _MAX_BACKOFF_SECONDS, _MAX_EXPECTED_BACKOFF_SECONDS = 300.0, 40.0
 The second limit is shorter, because the user can remove the cause, and then waits for the work to resume.
 """
 _FAILURES_FOR_ALERT = 3
-_MIN_STABLE_SECONDS, _MAX_STABLE_SECONDS = 30.0, 7200.0
+_MIN_STABLE_RUN_SECONDS, _MAX_STABLE_RUN_SECONDS = 30.0, 7200.0
 """The bounds on the time that restarted work must run without an error to count as stable.
 
 Within these bounds, that time is twice the length of the run that failed.
@@ -88,10 +88,10 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
                 run_seconds = clock() - began_at
                 backoff = (
                     max(min_backoff, min(2 * backoff, max_backoff))
-                    if run_seconds < _MIN_STABLE_SECONDS
+                    if run_seconds < _MIN_STABLE_RUN_SECONDS
                     else min_backoff
                 )
-                stable_seconds = min(max(2 * run_seconds, _MIN_STABLE_SECONDS), _MAX_STABLE_SECONDS)
+                stable_seconds = min(max(2 * run_seconds, _MIN_STABLE_RUN_SECONDS), _MAX_STABLE_RUN_SECONDS)
                 record_failure(name, error, backoff + stable_seconds, key=key)
             await asyncio.sleep(backoff)
     finally:

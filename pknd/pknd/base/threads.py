@@ -23,13 +23,13 @@ async def wait_for_thread(future: asyncio.Future[Any]) -> None:
 
     The thread uses the caller's files until then. The cancellation is raised afterwards.
     """
-    cancelled = False
+    was_cancelled = False
     while not future.done():
         try:
             await asyncio.wait((future,))
         except asyncio.CancelledError:
-            cancelled = True
-    if cancelled:
+            was_cancelled = True
+    if was_cancelled:
         raise asyncio.CancelledError
 
 

@@ -14,7 +14,7 @@ PEER_AGENT = f"pkn/{VERSION}"
 """The name and version that this program reports to peers, like an HTTP user agent."""
 
 
-def _installation_stamp() -> tuple[int, bool] | None:
+def _read_install_fingerprint() -> tuple[int, bool] | None:
     """Return a value that differs after each installation of pkn, even of the same version.
 
     The value includes this file's modification time, since each installation writes the file again.
@@ -25,7 +25,7 @@ def _installation_stamp() -> tuple[int, bool] | None:
         return None
 
 
-_STAMP_AT_START = _installation_stamp()
+_INSTALL_FINGERPRINT_AT_START = _read_install_fingerprint()
 
 
 def program_replaced_error() -> DomainError | None:
@@ -33,7 +33,7 @@ def program_replaced_error() -> DomainError | None:
 
     After such a change, modules that are loaded on demand may fail.
     """
-    if _installation_stamp() == _STAMP_AT_START:
+    if _read_install_fingerprint() == _INSTALL_FINGERPRINT_AT_START:
         return None
     text = f"pkn was updated or removed while version {VERSION} runs, so parts of it may fail"
     return DomainError(

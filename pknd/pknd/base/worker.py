@@ -27,7 +27,7 @@ from pkn_system import system
 
 REQUEST = b"A"
 DONE = b"D"
-_CLEAR_CACHES = b"!"
+_CLEAR_CACHES_MESSAGE = b"!"
 """The kind of message that tells a child to empty its text caches. The child sends no reply."""
 MAX_REPLY_BYTES = 32 * 1024 * 1024
 _HEADER = struct.Struct(">cI")
@@ -35,7 +35,7 @@ ONE_THREAD_ENVIRONMENT = dict.fromkeys(
     ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "OMP_THREAD_LIMIT", "VECLIB_MAXIMUM_THREADS"), "1"
 )
 """Environment that keeps a child's numeric libraries on one core."""
-_EXIT_SECONDS = 1.0
+_CHILD_EXIT_TIMEOUT_SECONDS = 1.0
 """Longest wait for a child's exit status after its pipes have closed."""
 
 
@@ -81,7 +81,7 @@ class Pipes:
         with suppress(BrokenPipeError):
             while True:
                 kind, request = self.receive()
-                if kind == _CLEAR_CACHES:
+                if kind == _CLEAR_CACHES_MESSAGE:
                     clear_text_caches()
                 else:
                     self.send(DONE, answer(request))
@@ -133,12 +133,12 @@ class Worker:
         environment: Mapping[str, str] | None = None,
     ) -> None:
         self._command = (sys.executable, "-P", "-m", module, *arguments)
-        self._request_seconds = seconds
-        self._start_seconds = start_seconds
-        self._idle_seconds = idle_seconds
+        self._request_timeout_seconds = seconds
+        self._start_timeout_seconds = start_seconds
+        self._idle_timeout_seconds = idle_seconds
         self._environment = environment or {}
         self._lock = threading.Lock()
-        self._child: _Child | None = None
+        self._child: _ChildProcess | None = None
         self.closed = False
         self._must_clear_caches = False
         register(self)
@@ -154,7 +154,7 @@ class Worker:
         A failure to start is ignored here. The first request reports the failure.
         """
         with self._lock, suppress(OSError):
-            self._ensure_child().kill_at(time.perf_counter() + self._idle_seconds)
+            self._ensure_child().kill_at(time.perf_counter() + self._idle_timeout_seconds)
 
     def ask(self, request: bytes, on_message: OnMessage | None = None, *, timeout_factor: float = 1) -> bytes:
         """Send a request, and return the child's reply. Raise `WorkerFailed` if the child fails.
@@ -162,7 +162,9 @@ class Worker:
         The request's time limit is multiplied by `timeout_factor`.
         """
         with self._lock:
-            seconds = timeout_factor * self._request_seconds + (0 if self.pid else self._start_seconds)
+            seconds = timeout_factor * self._request_timeout_seconds + (
+                0 if self.pid else self._start_timeout_seconds
+            )
             deadline = time.perf_counter() + seconds
             while True:
                 # A child that ended while it was idle costs no request.
@@ -176,7 +178,7 @@ class Worker:
                         if on_message is None:
                             raise WorkerFailed("the reply is of an unknown kind")
                         on_message(child.pipes, *message)
-                    child.kill_at(time.perf_counter() + self._idle_seconds)
+                    child.kill_at(time.perf_counter() + self._idle_timeout_seconds)
                     return message[1]
                 except OSError as error:
                     was_killed = self._child is not None and is_kill_status(self._child.exit_status())
@@ -205,7 +207,7 @@ class Worker:
         with self._lock, suppress(OSError):  # A child that has ended holds no words.
             self._must_clear_caches = False
             if self._child is not None:
-                self._child.pipes.send(_CLEAR_CACHES, b"")
+                self._child.pipes.send(_CLEAR_CACHES_MESSAGE, b"")
 
     def close(self) -> None:
         """End the child. Waiting and later requests fail."""
@@ -216,11 +218,11 @@ class Worker:
         with self._lock:
             self._end_child()
 
-    def _ensure_child(self) -> _Child:
+    def _ensure_child(self) -> _ChildProcess:
         if self.pid is None:
             self._end_child()
         if self._child is None and not self.closed:
-            self._child = _Child(self._command, self._environment)
+            self._child = _ChildProcess(self._command, self._environment)
         # `close` may have missed a child that was only starting.
         if self._child is None or self.closed:
             raise BrokenPipeError("the worker is closed")
@@ -235,7 +237,7 @@ class Worker:
             child.pipes.close()
 
 
-class _Child:
+class _ChildProcess:
     """A child process, and a watchdog thread that kills the process at a deadline.
 
     Killing the process also ends a blocked read or write of its pipes.
@@ -262,7 +264,7 @@ class _Child:
 
     def exit_status(self) -> int | None:
         try:
-            return self.process.wait(_EXIT_SECONDS)
+            return self.process.wait(_CHILD_EXIT_TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             return None
 

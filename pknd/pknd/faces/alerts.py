@@ -30,9 +30,9 @@ class AlertList:
         self._failure_streaks = STREAKS.get({})
         self._checks: list[tuple[AlertCheck, bool]] = [
             (_check_program_replaced, False),
-            (self._check_failing_work, False),
+            (self._check_background_failures, False),
         ]
-        self._first_seen: dict[AlertCheck, dict[Alert, int]] = {}
+        self._alert_first_seen_times: dict[AlertCheck, dict[Alert, int]] = {}
 
     def add_check(self, check: AlertCheck, *, slow: bool = False) -> None:
         """Add a function that checks for alerts. It runs for each status request and each visit to Home.
@@ -46,7 +46,7 @@ class AlertList:
         # Damage to the store is reported separately, and a check could fail on it.
         if self._env.store.is_damaged:
             return ()
-        checks = [check for check, slow in self._checks if thorough or not slow]
+        checks = [check for check, is_slow_check in self._checks if thorough or not is_slow_check]
         return tuple(dict.fromkeys([alert for check in checks for alert in await self._run_check(check)]))
 
     async def run(self) -> None:
@@ -64,17 +64,17 @@ class AlertList:
             log.failure("alerts.check_failed", error)
             summary = summarise_error(error)
             alerts = [Alert("check-failed", f"pkn could not check everything: {summary}", summary.hint)]
-        previous = self._first_seen.get(check, {})
+        previous = self._alert_first_seen_times.get(check, {})
         now = self._env.now()
         # An alert keeps its start time when only a number in its message changes.
         since_by_code = {alert.code: since for alert, since in previous.items() if alert not in alerts}
-        first_seen = self._first_seen[check] = {
+        first_seen = self._alert_first_seen_times[check] = {
             alert: min(alert.since or previous.get(alert) or since_by_code.get(alert.code, now), now)
             for alert in alerts
         }
         return [replace(alert, since=since) for alert, since in first_seen.items()]
 
-    async def _check_failing_work(self) -> list[Alert]:
+    async def _check_background_failures(self) -> list[Alert]:
         now = asyncio.get_running_loop().time()
         return [
             Alert(

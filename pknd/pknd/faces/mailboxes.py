@@ -83,31 +83,31 @@ class MailboxApi:
         ]
 
     async def _describe_state(self, state: MailboxState) -> Mailbox:
-        view = self.people.view
+        people_view = self.people.view
         circle = state.circle or ""
-        lacks_location = bool(state.hint) and not state.address
+        lacks_mailbox_address = bool(state.hint) and not state.address
         halt_reasons = (
-            f"{view.name(person)[0]}'s computer does not count this one as a member"
+            f"{people_view.name(person)[0]}'s computer does not count this one as a member"
             for person in state.halted_by
         )
         return Mailbox(
             circle=state.name,
             hint=state.hint or None,
             address=state.address,
-            off=lacks_location and await self.store.read(MAILBOX_OFF.of(circle).get) == state.hint,
+            off=lacks_mailbox_address and await self.store.read(MAILBOX_OFF.of(circle).get) == state.hint,
             last_round=state.last_round,
             last_receipt=state.last_receipt,
             waits_until=state.waits_until,
             files=state.files,
             size=state.bytes,
             problem=state.problem or next(halt_reasons, None),
-            pending_removals=tuple(sorted(view.name(person)[0] for person in state.pending_removals)),
+            pending_removals=tuple(sorted(people_view.name(person)[0] for person in state.pending_removals)),
             removal_vanished=state.removal_vanished,
             moved=state.moved,
             unconfirmed=state.unconfirmed,
             left_behind=state.left_behind,
-            followed=tuple(sorted(view.name(person)[0] for person in state.followed)),
-            not_followed=tuple(sorted(view.name(person)[0] for person in state.not_followed)),
+            followed=tuple(sorted(people_view.name(person)[0] for person in state.followed)),
+            not_followed=tuple(sorted(people_view.name(person)[0] for person in state.not_followed)),
             unreadable=state.unreadable,
             held_back=state.held_back,
             guests=state.guests,

@@ -24,7 +24,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.pause import COPY, RECOVERY, REPAIR, RESTORE, SharingPause
 from pknd.storage.store.records.relayed import remarks_to_relay
 
-_CAUSE_TEXTS = {
+_TEXT_BY_PAUSE_CAUSE = {
     RESTORE: "a backup was restored",
     REPAIR: "the database was repaired",
     RECOVERY: "your identity was recovered",
@@ -90,16 +90,16 @@ class SharingReview:
 
     async def _list_entries(self) -> AsyncIterator[ReviewEntry]:
         services = self._services()
-        view = self._people.view
-        recovered = (await services.status.status()).recovered
-        if recovered is not None and recovered.written is None:
+        people_view = self._people.view
+        recent_recovery = (await services.status.status()).recovered
+        if recent_recovery is not None and recent_recovery.written is None:
             yield ReviewEntry(
                 "person", "", "your list is not back yet; connect to a friend before you resume"
             )
-        for person in sorted(view.trusted, key=view.name):
-            yield ReviewEntry("person", did_key(person), _format_names(view, [person]))
-        for name, members in _readers_by_circle(view).items():
-            yield ReviewEntry("circle", name, f"{name}: {_format_names(view, members)}")
+        for person in sorted(people_view.trusted, key=people_view.name):
+            yield ReviewEntry("person", did_key(person), _format_names(people_view, [person]))
+        for name, members in _readers_by_circle(people_view).items():
+            yield ReviewEntry("circle", name, f"{name}: {_format_names(people_view, members)}")
         for device in (await services.network.devices.devices()).devices:
             if not device.this and device.removed is None:
                 yield ReviewEntry("device", device.id, f"{device.name} {device.id[:8]}".strip())
@@ -122,7 +122,7 @@ class SharingReview:
             if join.state is JoinState.TRYING:
                 inviter = join.petname or ", ".join(join.addresses)
                 yield ReviewEntry("join", str(join.number), f"number {join.number}, from {inviter}")
-        if await self._env.store.read(lambda db: remarks_to_relay(db, view.me, limit=1)):
+        if await self._env.store.read(lambda db: remarks_to_relay(db, people_view.me, limit=1)):
             yield ReviewEntry("remarks", "", "remarks on what you published go on to its other readers")
         for setting in (await services.social.settings.settings()).settings:
             if setting.key in _PRIVACY_SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
@@ -152,7 +152,7 @@ def stale_readers_warning(pause: SharingPause, view: PeopleView, default_audienc
 
 
 def _describe_cause(pause: SharingPause) -> str:
-    return "" if pause.rollback is None else _CAUSE_TEXTS[pause.rollback.cause]
+    return "" if pause.rollback is None else _TEXT_BY_PAUSE_CAUSE[pause.rollback.cause]
 
 
 def _readers_by_circle(view: PeopleView) -> dict[str, frozenset[AuthorId]]:

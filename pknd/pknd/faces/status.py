@@ -25,10 +25,10 @@ from pknd.storage.store.records.retention import disk_usage, index_bytes
 from pknd.storage.store.settings import DEFAULTS_NOTICE_READ, LEADS_NOTICE_READ
 from pknd.storage.wiring import StorageWing
 
-_VISIBLE_NAME_DEFAULT = OpenDefault(
+_NAME_VISIBLE_DEFAULT_NOTICE = OpenDefault(
     "hidden", "true", "strangers in your network, as in a café, can see your name"
 )
-_OPEN_PORT_DEFAULT = OpenDefault(
+_OPEN_PORT_DEFAULT_NOTICE = OpenDefault(
     "open_port", "false", "once you invite, join or trust somebody, pkn asks your router to open a port"
 )
 
@@ -66,9 +66,9 @@ class StatusReport(AlertList):
         if config.listen.host is not None and is_loopback(config.listen.host):
             return ()
         candidates = (
-            (_VISIBLE_NAME_DEFAULT, _OPEN_PORT_DEFAULT)
+            (_NAME_VISIBLE_DEFAULT_NOTICE, _OPEN_PORT_DEFAULT_NOTICE)
             if config.reach == "direct"
-            else (_VISIBLE_NAME_DEFAULT,)
+            else (_NAME_VISIBLE_DEFAULT_NOTICE,)
         )
         sources = {default: (await self._config.setting(default.setting)).source for default in candidates}
         return tuple(default for default in candidates if sources[default] is SettingSource.DEFAULT)

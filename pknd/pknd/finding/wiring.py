@@ -56,7 +56,7 @@ class FindingWing:
         self._create_news_sources()
         self._create_questions(social)
         self._create_news_feed()
-        self._complete_lower_wings(storage)
+        self._wire_lower_wing_callbacks(storage)
         self.loops = self._background_loops()
 
     def _create_copies(self) -> None:
@@ -146,7 +146,7 @@ class FindingWing:
             result_names=lambda: self.copies.recent_hits.claimed_names,
         )
 
-    def _complete_lower_wings(self, storage: StorageWing) -> None:
+    def _wire_lower_wing_callbacks(self, storage: StorageWing) -> None:
         """Give the lower wings the handlers and callbacks that need this wing's services."""
         # Upward: the network's dispatcher needs the services for peers' queries, fetches and live edits.
         self.peer_handlers = PeerHandlers(

@@ -171,15 +171,15 @@ class Items:
         self.mentions = Mentions(env, people)
         self.attaching = AttachmentService(env, publisher, self.contents)
         self.documents = DocumentConverter(env, publisher, self.contents, self.attaching, media)
-        self._media = media
-        self._web_pages = web_pages
+        self._media_service = media
+        self._web_page_fetcher = web_pages
         self._append_lock = asyncio.Lock()
         self._bookmarks = BookmarkList(env.store.files)
         self.erasing = ErasureService(env, publisher)
         self.retracting = Retractor(env, people, publisher)
         self.deleting = DeletionService(env, publisher, self.erasing, self.retracting)
         self.old_versions = OldVersions(env, publisher, self.deleting)
-        self._clock_warning = clock_warning
+        self._get_clock_warning = clock_warning
 
     def wire(
         self,
@@ -213,7 +213,7 @@ class Items:
             )
         web_page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
-            web_page = await self._web_pages.fetch(request.url)
+            web_page = await self._web_page_fetcher.fetch(request.url)
         prepared = await asyncio.to_thread(
             prepare_publication,
             self._env.store,
@@ -228,11 +228,11 @@ class Items:
                 await self._env.store.write(lambda db: move_source(db, old_path, new_path))
             if matched_sources := prepared.matched_sources:
                 await self._env.store.write(lambda db: put_sources(db, matched_sources))
-            await self._mark_standalone(request, prepared.record)
+            await self._mark_file_not_attachment(request, prepared.record)
             return await self.build_publish_reply(prepared.record, prepared.warnings, unchanged=True)
-        planned, signed_draft = prepared
+        publication_plan, signed_draft = prepared
         await publisher.commit([signed_draft])
-        await self._mark_standalone(request, signed_draft.record)
+        await self._mark_file_not_attachment(request, signed_draft.record)
         extra_warnings = await asyncio.to_thread(self.warn_of_location, signed_draft.draft)
         # A conflict is left out here, since the warnings on any new version report it.
         if signed_draft.draft.item is not None and signed_draft.draft.source is not None:
@@ -248,14 +248,14 @@ class Items:
             return (
                 *content_warnings(parsed),
                 *conversion.notes,
-                *planned.warnings,
+                *publication_plan.warnings,
                 *extra_warnings,
                 *missing_file_warnings,
             )
 
         return await self.build_publish_reply(signed_draft.record, collect_warnings)
 
-    async def _mark_standalone(self, request: PublishRequest, record: Record) -> None:
+    async def _mark_file_not_attachment(self, request: PublishRequest, record: Record) -> None:
         """Record that the user published a file by itself, so that it never counts as a mere attachment.
 
         Markup files, such as Markdown, need no such record, because they are never attachments.
@@ -288,11 +288,11 @@ class Items:
         # `is_suggested` marks a reader's suggestion that the user has accepted.
         if not is_suggested:
             change = await self.attaching.attach_from_draft(ref, change)
-        published = await self._edit(
+        publish_reply = await self._edit(
             ref, replace(change.request, files_in=None), request.path, shared_edit, is_suggested=is_suggested
         )
         await change.publish_files()
-        return replace(published, warnings=(*change.warnings, *published.warnings))
+        return replace(publish_reply, warnings=(*change.warnings, *publish_reply.warnings))
 
     async def _edit(
         self,
@@ -335,20 +335,20 @@ class Items:
                 plan_edit(db, store.files, target, state, final_request, view, shared_edit),
             )
 
-        target, final_request, planned = await store.read(plan)
-        if isinstance(planned, EditPlan):
-            return await self._write_edit(planned, file, is_suggested=is_suggested)
-        if isinstance(planned, UnsignedRecord):
-            await self._publisher.commit([planned])
+        target, final_request, edit_plan_or_state = await store.read(plan)
+        if isinstance(edit_plan_or_state, EditPlan):
+            return await self._write_edit(edit_plan_or_state, file, is_suggested=is_suggested)
+        if isinstance(edit_plan_or_state, UnsignedRecord):
+            await self._publisher.commit([edit_plan_or_state])
             return await self.build_publish_reply(
                 target.record, ("it is out of the trash",) if final_request.restore else ()
             )
         if isinstance(target.record.body, Comment):
-            return await self._remarks.edit(planned, target, final_request)
+            return await self._remarks.edit(edit_plan_or_state, target, final_request)
         reply = await send_suggestion(
-            self._env, self._publisher, self.contents, planned, target, final_request
+            self._env, self._publisher, self.contents, edit_plan_or_state, target, final_request
         )
-        return replace(reply, warnings=(*reply.warnings, *filter(None, [self._clock_warning()])))
+        return replace(reply, warnings=(*reply.warnings, *filter(None, [self._get_clock_warning()])))
 
     async def _write_edit(self, plan: EditPlan, file: str | None, *, is_suggested: bool) -> Published:
         base_version = plan.base_version
@@ -363,7 +363,7 @@ class Items:
         )
         is_same_content = parsed.data is None and parsed.path is None and item.payload is not None
         if is_same_content:
-            parsed = replace(parsed, text=await self._media.text(base_version))
+            parsed = replace(parsed, text=await self._media_service.text(base_version))
         has_new_text = not is_same_content and (request.path is not None or request.text is not None)
         draft = replace(
             draft_next_version(
@@ -411,8 +411,8 @@ class Items:
             if is_old_id(db, ref):
                 # Older `pkn` commands call this before they retract. If told "no comment", they would retract
                 # the new item.
-                step = NextStep(Step.SHOW_ITEM, {"item": cid_text(stored.record.item_id)})
-                raise DomainError(ErrorCode.MOVED, f"{ref} has moved, and has a new reference", step)
+                next_step = NextStep(Step.SHOW_ITEM, {"item": cid_text(stored.record.item_id)})
+                raise DomainError(ErrorCode.MOVED, f"{ref} has moved, and has a new reference", next_step)
             if not isinstance(stored.record.body, Comment):
                 raise DomainError(ErrorCode.CONFLICT, f"{ref} is no comment")
             [comment] = describe_comments(db, [stored], view, versions=VersionIds(db, stored.record.item_id))
@@ -563,11 +563,11 @@ class Items:
                 cache_slot=self.memo.slot,
             )
             text = detail.text or ""
-            count_slot: Slot[int] = self.memo.slot(("conflicts", text))
+            conflict_count_cache: Slot[int] = self.memo.slot(("conflicts", text))
             conflicts = (
-                count_slot.store(count_conflicts(text), len(text))
-                if count_slot.value is None
-                else count_slot.value
+                conflict_count_cache.store(count_conflicts(text), len(text))
+                if conflict_count_cache.value is None
+                else conflict_count_cache.value
             )
             detail = with_edit_rights(db, version, replace(detail, conflicts=conflicts), view)
             detail = with_remark_details(db, detail, merged_text.versions if merged_text else [version], view)
@@ -575,7 +575,7 @@ class Items:
             path = find_source_path(db, version.record.item_id)
             return replace(
                 detail,
-                related=self._find_similar(db, version) if related else (),
+                related=self._find_similar_items(db, version) if related else (),
                 passing=self._read_passing(db, version),
                 may_correct=bool(recognition_kind_of(version.record) or detail.recordings)
                 and may_correct(state_of(db, version.record.item_id), view),
@@ -589,9 +589,12 @@ class Items:
                 source_file=None if path is None else shown_path(path),
             )
 
-        detail, media_facts = await self._env.store.read(read_detail), await self._media.metadata(version)
+        detail, media_facts = (
+            await self._env.store.read(read_detail),
+            await self._media_service.metadata(version),
+        )
         return replace(
-            await self._media.with_document_text(detail, version),
+            await self._media_service.with_document_text(detail, version),
             width=media_facts.width,
             height=media_facts.height,
             duration_ms=media_facts.duration_ms or body_of(version.record).duration,
@@ -600,7 +603,7 @@ class Items:
             content_problem="" if detail.have_payload else self.contents.failure_reason(version),
         )
 
-    def _find_similar(self, db: sqlite3.Connection, version: StoredRecord) -> tuple[Reference, ...]:
+    def _find_similar_items(self, db: sqlite3.Connection, version: StoredRecord) -> tuple[Reference, ...]:
         return tuple(
             Reference(
                 cid_text(similar.record.id), similar.record.body.title, author=did_key(similar.record.author)
@@ -646,11 +649,11 @@ class Items:
         version = await self._env.store.read(lambda db: current_version(db, parse_cid(item)))
         if version is None:
             return None
-        return body_of(version.record).duration or (await self._media.metadata(version)).duration_ms
+        return body_of(version.record).duration or (await self._media_service.metadata(version)).duration_ms
 
     async def thumbnail(self, ref: str) -> bytes | None:
         version = await self._env.store.read(lambda db: find_item(db, ref))
-        return await self._media.thumbnail(version)
+        return await self._media_service.thumbnail(version)
 
     async def payload(
         self,
@@ -731,7 +734,7 @@ class Items:
             return warnings if unchanged else warnings + self.mentions.check_published(db, record)
 
         warnings = await self._env.store.read(collect_warnings)
-        if audience != PRIVATE and not unchanged and (warning := self._clock_warning()) is not None:
+        if audience != PRIVATE and not unchanged and (warning := self._get_clock_warning()) is not None:
             warnings = (*warnings, warning)
         view = self._people.view
         return Published(

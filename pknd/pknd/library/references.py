@@ -37,7 +37,7 @@ _CID_CHARS = 59
 _MAX_VERSION_DIGITS = 6
 _BASE32_ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
 _MAX_CANDIDATES = 10
-_CANDIDATE_ID_CHARS = 10
+_SHOWN_CANDIDATE_ID_CHARS = 10
 SHORT_ID_CHARS = 8
 """Number of characters of an id that tables show, not counting the common prefix `bafyrei`.
 
@@ -73,9 +73,9 @@ def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> Sto
         if version is None or (version_by_title := _find_by_title(db, title)) is None:
             # Only a hint: a script that edits by title must not bring back a trashed page.
             if trashed := items_with_title(db, " ".join(title.split()), trashed=True):
-                step = NextStep(Step.RESTORE_ITEM, {"item": title})
-                candidates = tuple(_title_candidate(db, page) for page in trashed[:_MAX_CANDIDATES])
-                raise DomainError(error.code, f"{title!r} is in the trash", step, candidates) from None
+                next_step = NextStep(Step.RESTORE_ITEM, {"item": title})
+                candidates = tuple(_describe_title_match(db, page) for page in trashed[:_MAX_CANDIDATES])
+                raise DomainError(error.code, f"{title!r} is in the trash", next_step, candidates) from None
             raise
         return _find_numbered_version(db, version_by_title, _parse_version_number(version, ref, title))
 
@@ -119,7 +119,7 @@ def check_exact_title(db: sqlite3.Connection, ref: str) -> None:
             if len(items) > 1
             else f"{ref!r} is not the exact title",
             "type the reference, since there is no undo",
-            tuple(_id_candidate(db, cid) for cid in items),
+            tuple(_describe_id_match(db, cid) for cid in items),
         )
 
 
@@ -134,23 +134,23 @@ def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -
             ErrorCode.AMBIGUOUS,
             f"{len(matches)} pages or files have the title {ref!r}",
             "type the reference of one",
-            tuple(_title_candidate(db, match) for match in matches[:_MAX_CANDIDATES]),
+            tuple(_describe_title_match(db, match) for match in matches[:_MAX_CANDIDATES]),
         )
     return current_version(db, matches[0].record.item_id) if matches else None
 
 
-def _title_candidate(db: sqlite3.Connection, version: StoredRecord) -> Candidate:
+def _describe_title_match(db: sqlite3.Connection, version: StoredRecord) -> Candidate:
     """Describe an item by its folder, author and audience, to tell it from others with the same title."""
     record = version.record
     audience = record.audience or "public"
     profile = current_record(db, record.author, "profile")
-    facts = (
+    distinguishing_details = (
         (state_of(db, record.item_id).path or "").strip("/"),
         "" if profile is None else f"by {getattr(profile.record.body, 'name', '')}",
         name_in(audience) or (audience if audience.isalpha() else "for one person"),
     )
-    label = f"{getattr(record.body, 'title', '')} ({', '.join(filter(None, facts))})"
-    return Candidate(cid_text(record.item_id).removeprefix(_CID_PREFIX)[:_CANDIDATE_ID_CHARS], label)
+    label = f"{getattr(record.body, 'title', '')} ({', '.join(filter(None, distinguishing_details))})"
+    return Candidate(cid_text(record.item_id).removeprefix(_CID_PREFIX)[:_SHOWN_CANDIDATE_ID_CHARS], label)
 
 
 def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredRecord:
@@ -160,15 +160,15 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
     ids = ids_in_range(db, low, high, limit=_MAX_CANDIDATES + 1)
     if number is None and follow and (replacement := _find_replacement(db, ids, low, high)) is not None:
         return replacement
-    retracted = db.execute(
+    retracted_rows = db.execute(
         "SELECT item FROM retracted WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
     ).fetchall()
     if not ids and (current_head := _find_by_item_id(db, low, high)) is not None:
         return current_head if number is None else _find_numbered_version(db, current_head, number)
-    if not ids and retracted and (new_id := replacement_in_range(db, low, high)) is not None:
+    if not ids and retracted_rows and (new_id := replacement_in_range(db, low, high)) is not None:
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_id)})
         raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted, and a new copy took its place", step)
-    if not ids and retracted:
+    if not ids and retracted_rows:
         raise DomainError(ErrorCode.RETRACTED, f"{ref!r} was deleted by its author")
     if not ids and (comment := find_edited_comment(db, low, high)) is not None:
         return comment
@@ -186,7 +186,7 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
             ErrorCode.AMBIGUOUS,
             f"{ref!r} is the beginning of {count_text} ids",
             "type more of it",
-            tuple(_id_candidate(db, cid) for cid in ids[:_MAX_CANDIDATES]),
+            tuple(_describe_id_match(db, cid) for cid in ids[:_MAX_CANDIDATES]),
         )
     stored = get_record(db, ids[0])
     if stored is None:
@@ -232,11 +232,11 @@ def find_previous_version(db: sqlite3.Connection, version: StoredRecord) -> Stor
 
 def _require_visible(db: sqlite3.Connection, version: StoredRecord) -> StoredRecord:
     if is_concealed(db, version):
-        step = NextStep(Step.SHOW_ITEM, {"item": cid_text(version.record.item_id)})
+        next_step = NextStep(Step.SHOW_ITEM, {"item": cid_text(version.record.item_id)})
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
             "this version missed an erasure, so only its writer and admins see it",
-            step,
+            next_step,
         )
     return version
 
@@ -255,10 +255,10 @@ def _find_numbered_version(db: sqlite3.Connection, any_version: StoredRecord, nu
     if number == 1:
         return _find_first_version(db, any_version)
     item = any_version.record.item_id
-    numbered = numbered_versions(db, item, before=number + 1, limit=1)
-    newest = numbered[0][0] if numbered else 1
+    number_version_pairs = numbered_versions(db, item, before=number + 1, limit=1)
+    newest = number_version_pairs[0][0] if number_version_pairs else 1
     if newest == number:
-        return _require_visible(db, numbered[0][1])
+        return _require_visible(db, number_version_pairs[0][1])
     raise DomainError(
         ErrorCode.NO_SUCH_ITEM,
         f"there is no version {number} of it: the newest is {newest}",
@@ -308,7 +308,7 @@ def _resolve_item_id(db: sqlite3.Connection, version: StoredRecord) -> StoredRec
     return get_record(db, state.main_head or (version.record if notice is None else notice).id) or version
 
 
-def _id_candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:
+def _describe_id_match(db: sqlite3.Connection, cid: Cid) -> Candidate:
     stored = get_record(db, cid)
     title = getattr(stored.record.body, "title", stored.record.kind) if stored is not None else ""
     return Candidate(cid_text(cid), str(title))

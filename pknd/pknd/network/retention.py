@@ -45,18 +45,18 @@ from pknd.storage.store.records.sums import quota_usage_of
 from pknd.storage.store.records.supplied import expire_copies
 from pknd.storage.store.social.acquaintances import acquaintances
 
-STRANGER_UNSEEN_MS = 30 * 24 * 3_600_000
-SPARE_BYTES = 4 * 1024 * 1024
+UNSEEN_STRANGER_EXPIRY_MS = 30 * 24 * 3_600_000
+MIN_FREE_DISK_BYTES = 4 * 1024 * 1024
 """Disk space to leave free on the volume, for SQLite's log and other programs."""
 _BATCH_SIZE = 500
 """Number of records or items deleted in one transaction. It is small, so that publishing never waits long."""
 _MAX_BATCHES = 1000
-_MAX_HALVINGS = 4
+_MAX_RECORD_HALVING_PASSES = 4
 """Limit on how often one maintenance run deletes the older half of a colleague's records.
 
 The index frees its disk pages only later, so the measured usage lags. More rounds could delete too much.
 """
-_PREFETCH_SHARE = 0.9
+_PREFETCH_DISK_FRACTION = 0.9
 """Fraction of `max_disk` at which prefetching stops. Above it, only what the user asks for is fetched."""
 
 
@@ -96,33 +96,33 @@ class Retention:
     async def _maintain(self) -> None:
         # A fast clock hides items early, but they return with the right time.
         now = self._env.now() - max(self._clock_offset() or 0, 0)
-        expired = await self._write_in_batches(
+        expired_count = await self._write_in_batches(
             lambda db: remove_expired(db, now=now, limit=_BATCH_SIZE).records
         )
         view = self._people.view
-        copies_ceiling = self._max_disk() // STRANGERS_SHARE
+        max_copies_bytes = self._max_disk() // STRANGERS_SHARE
         await self._env.store.write(
             partial(
-                expire_copies, known=view.known_people, leads=view.leads, now=now, max_bytes=copies_ceiling
+                expire_copies, known=view.known_people, leads=view.leads, now=now, max_bytes=max_copies_bytes
             )
         )
         tombstone_sizes = await self._env.store.read(tombstone_bytes)
         await self._trim_blocked_and_tombstones(tombstone_sizes)
         forgotten_count = await self._forget_strangers(tombstone_sizes, now)
-        freed = await self._make_room(0)
+        freed_bytes = await self._make_room(0)
         # Blocking frees pages too.
         await self._env.store.write(release_database_pages)
-        if expired or forgotten_count or freed:
-            log.event("store.made_room", expired=expired, strangers=forgotten_count, bytes=freed)
+        if expired_count or forgotten_count or freed_bytes:
+            log.event("store.made_room", expired=expired_count, strangers=forgotten_count, bytes=freed_bytes)
 
-    async def has_room(self, size: int = 0, share: float = _PREFETCH_SHARE) -> bool:
+    async def has_room(self, size: int = 0, share: float = _PREFETCH_DISK_FRACTION) -> bool:
         """Tell whether there is room to prefetch `size` bytes, which the user has not asked for.
 
         Other people's items must then still use less than the fraction `share` of `max_disk`.
         """
         threshold = self._max_disk() * share - size
         fits = (await self._read_usage()).others < threshold
-        return fits and await self._read_free_bytes() > SPARE_BYTES + size
+        return fits and await self._read_free_bytes() > MIN_FREE_DISK_BYTES + size
 
     async def make_room(self, size: int) -> None:
         """Free disk space for `size` bytes that the user has asked for.
@@ -138,7 +138,7 @@ class Retention:
                 NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
             )
         free = await self._read_free_bytes()
-        if size + SPARE_BYTES > free:
+        if size + MIN_FREE_DISK_BYTES > free:
             raise DomainError(
                 ErrorCode.NO_ROOM,
                 f"it has {amounts.size(size)}; {self._describe_free_space(free)}",
@@ -153,7 +153,7 @@ class Retention:
             DomainError: the volume has no room for so many bytes.
         """
         free = shutil.disk_usage(self._env.home).free
-        if size + SPARE_BYTES > free:
+        if size + MIN_FREE_DISK_BYTES > free:
             raise DomainError(
                 ErrorCode.NO_ROOM,
                 f"this needs {amounts.size(size)}; {self._describe_free_space(free)}",
@@ -187,7 +187,7 @@ class Retention:
 
         candidates = await self._env.store.read(find_strangers)
         stranger_bytes = sum(stranger.bytes for stranger in candidates)
-        cutoff = now - STRANGER_UNSEEN_MS
+        cutoff = now - UNSEEN_STRANGER_EXPIRY_MS
         forgotten_count = 0
         for stranger in candidates:
             is_expired = 0 < stranger.last_seen < cutoff and not stranger.is_involved
@@ -208,27 +208,27 @@ class Retention:
 
     async def _make_room(self, size: int) -> int:
         """Delete others' items until `size` more bytes would fit, and return the bytes freed."""
-        before = (await self._read_usage()).others
-        surplus = before + size - self._max_disk()
-        if surplus <= 0:
+        used_bytes_before = (await self._read_usage()).others
+        surplus_bytes = used_bytes_before + size - self._max_disk()
+        if surplus_bytes <= 0:
             return 0
         # Contents of former colleagues and friends go last: their authors no longer give them out.
         me = self._env.keys.author
         distances = self._eviction_distances() | dict.fromkeys(self._people.view.former_contacts, 0)
         for _ in range(_MAX_BATCHES):
-            freed = await self._env.store.write(
-                partial(drop_payloads, me=me, distances=distances, surplus=surplus, limit=_BATCH_SIZE)
+            freed_bytes = await self._env.store.write(
+                partial(drop_payloads, me=me, distances=distances, surplus=surplus_bytes, limit=_BATCH_SIZE)
             )
-            surplus -= freed
-            if surplus <= 0 or freed == 0:
+            surplus_bytes -= freed_bytes
+            if surplus_bytes <= 0 or freed_bytes == 0:
                 break
-        if surplus > 0:
-            await self._halve_farthest_authors(size)
-        after = (await self._read_usage()).others
-        log.event("store.ceiling_reached", LogLevel.WARNING, held=before, ceiling=self._max_disk())
-        return before - after
+        if surplus_bytes > 0:
+            await self._trim_distant_authors_records(size)
+        used_bytes_after = (await self._read_usage()).others
+        log.event("store.ceiling_reached", LogLevel.WARNING, held=used_bytes_before, ceiling=self._max_disk())
+        return used_bytes_before - used_bytes_after
 
-    async def _halve_farthest_authors(self, size: int) -> None:
+    async def _trim_distant_authors_records(self, size: int) -> None:
         """Delete the older half of authors' records until `size` more bytes fit.
 
         This is the last resort, after deleting the items' contents was not enough. The authors who are most
@@ -255,17 +255,17 @@ class Retention:
                 )
             if (await self._read_usage()).others + size <= self._max_disk():
                 return
-        for _ in range(_MAX_HALVINGS):
-            halved = await self._env.store.write(self._halve_largest_writer)
-            if not halved or (await self._read_usage()).others + size <= self._max_disk():
+        for _ in range(_MAX_RECORD_HALVING_PASSES):
+            has_deleted_records = await self._env.store.write(self._halve_largest_colleague_records)
+            if not has_deleted_records or (await self._read_usage()).others + size <= self._max_disk():
                 return
 
-    def _halve_largest_writer(self, db: sqlite3.Connection) -> bool:
+    def _halve_largest_colleague_records(self, db: sqlite3.Connection) -> bool:
         view = self._people.view
-        largest = max(
+        heaviest_disk_user = max(
             view.all_time_colleagues, key=lambda writer: quota_usage_of(db, writer).bytes, default=None
         )
-        if largest is None or not delete_older_half(db, largest):
+        if heaviest_disk_user is None or not delete_older_half(db, heaviest_disk_user):
             return False
         circle_quota(view, self._max_disk()).record_cuts(db, view.all_time_colleagues & all_floors(db).keys())
         return True

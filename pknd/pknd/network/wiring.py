@@ -73,7 +73,7 @@ from pknd.storage.store.social.people import device_record_id
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
-_DISCARDS_PER_COLLECTION = 16
+_DISCARDS_PER_MEMORY_RELEASE = 16
 """Number of ended connections and mDNS engines after which free memory is released.
 
 Their buffers lie in reference cycles, which an idle daemon seldom collects.
@@ -100,7 +100,7 @@ class NetworkWing:
         self._social = social
         self._people = social.people
         self.channel = channel
-        self._discard_count = 0
+        self._discarded_object_count = 0
         self._discovery_lock = asyncio.Lock()
         self.background_writes = Tasks(_log_write_failure)
         """Short writes that nobody waits for. The store finishes them before it closes."""
@@ -109,10 +109,10 @@ class NetworkWing:
         self._create_peer_discovery()
         self._create_content_services(storage)
         self._create_record_writers()
-        self._create_inviting()
+        self._create_invitation_services()
         self._create_hidden_mode()
-        self._remember_settings()
-        self._create_joining()
+        self._remember_initial_settings()
+        self._create_join_services()
         self._create_mailboxes(storage)
         self._create_social_services()
         self.deliveries = Deliveries(self._env.store, self._people, channel, self.receipts, self.mailboxes)
@@ -219,7 +219,7 @@ class NetworkWing:
         # Upward: this service of the social wing announces its records to peers.
         self.recovery_writer = RecoveryWriter(self._env, self.sync.announce)
 
-    def _create_inviting(self) -> None:
+    def _create_invitation_services(self) -> None:
         """Create the services that invite and admit people, and further machines of the user."""
         env = self._env
         people = self._people
@@ -229,7 +229,7 @@ class NetworkWing:
             addresses=lambda: own_addresses(self._config.config.listen.host, self.channel.port),
             introducers=self.introducers,
             port_mapper=self.port_mapper,
-            compare_circle=self._exchange_changes,
+            compare_circle=self._exchange_circle_changes,
             discovery_timer=self._discovery_timer,
         )
         self.exchange = StateExchange(env, self._config, self._on_own_state_changed)
@@ -251,14 +251,14 @@ class NetworkWing:
         self._neighbours = self._people.view.neighbours
         self.channel.gate = self._hiding
 
-    def _remember_settings(self) -> None:
+    def _remember_initial_settings(self) -> None:
         """Keep the settings as they are at the start, so that the reactions can tell what has changed."""
         settings = self._config.config
         self._was_hidden = settings.hidden
         self._last_reach_setting = settings.reach
         self._uses_mdns = settings.mdns
 
-    def _create_joining(self) -> None:
+    def _create_join_services(self) -> None:
         """Create the services that accept other people's invitations, and ask to leave or rejoin circles."""
         env = self._env
         people = self._people
@@ -303,7 +303,7 @@ class NetworkWing:
         social.circles = CircleService(
             env,
             people,
-            sync_members=self._exchange_changes,
+            sync_members=self._exchange_circle_changes,
             notify_admins=self.seats.notify_admins,
             ask_for_copies=self.receipts.retry_now,
             ingest_unread=self.mailboxes.ingest_unread,
@@ -371,8 +371,8 @@ class NetworkWing:
 
     def count_discarded_object(self) -> None:
         """Count an ended connection or mDNS engine, and release free memory after every few."""
-        self._discard_count += 1
-        if self._discard_count % _DISCARDS_PER_COLLECTION == 0:
+        self._discarded_object_count += 1
+        if self._discarded_object_count % _DISCARDS_PER_MEMORY_RELEASE == 0:
             asyncio.get_running_loop().run_in_executor(None, release_free_memory)
 
     async def maintain(self) -> None:
@@ -388,7 +388,7 @@ class NetworkWing:
         await self.changes.update_disputes()
         self.dialer.on_people_changed(self._people.view.neighbours | self.changes.uninformed_members)
 
-    async def _exchange_changes(self, circle: str) -> set[AuthorId]:
+    async def _exchange_circle_changes(self, circle: str) -> set[AuthorId]:
         """Exchange a circle's changes with peers and its mailbox.
 
         Return the connected members who took part.

@@ -12,7 +12,7 @@ from pknd.storage.store.engine.lock import LOCK_NAME
 
 _FOLDER_MODE = 0o700
 # A folder with any of these names in it is a home, so its permissions may be tightened.
-_HOME_MARKERS = frozenset({LOCK_NAME, "keys", "config.toml", "pkn.db"})
+_HOME_MARKER_FILE_NAMES = frozenset({LOCK_NAME, "keys", "config.toml", "pkn.db"})
 _VOLUME_SYSTEM_FILES = frozenset(
     {"lost+found", ".zfs", ".snapshot", ".DS_Store", ".fseventsd", ".Spotlight-V100"}
 )
@@ -74,7 +74,7 @@ def open_home(folder: Path) -> Home:
     """
     try:
         folder.mkdir(mode=_FOLDER_MODE, parents=True, exist_ok=True)
-        is_own = system.is_own(folder)
+        is_owned_by_user = system.is_own(folder)
         names = {entry.name for entry in folder.iterdir()} - _VOLUME_SYSTEM_FILES
     except FileExistsError:
         raise HomeUnusable(f"{folder} is not a folder", "name another one with --home") from None
@@ -83,16 +83,16 @@ def open_home(folder: Path) -> Home:
             f"the home {folder} cannot be used: {error.strerror}",
             "check its owner, or name another with --home",
         ) from error
-    if not is_own:
+    if not is_owned_by_user:
         advice = "name a folder of your own with --home" + ("" if names else ", or become this one's owner")
         raise HomeUnusable(f"{folder} belongs to another user", advice)
-    if not names & _HOME_MARKERS and is_in_app_package(folder):
+    if not names & _HOME_MARKER_FILE_NAMES and is_in_app_package(folder):
         raise HomeUnusable(
             "this Python is from the Microsoft Store, and Windows would delete your home together with it",
             "install pkn with `uv run start.py`, or name a folder outside AppData with --home",
         )
     if not names or not system.is_private(folder):
-        if names and not names & _HOME_MARKERS:
+        if names and not names & _HOME_MARKER_FILE_NAMES:
             raise HomeUnusable(
                 f"{folder} has other files in it, and other users can read it",
                 "name a new folder with --home",

@@ -63,7 +63,7 @@ from pknd.storage.store.store import BLOCKS_NAME
 
 _MAX_LISTED_LOSSES = 1000
 """Maximum number of lost titles, and of lost files, that the report lists."""
-_INTERRUPTED = "a repair was interrupted"
+_INTERRUPTED_REPAIR_MESSAGE = "a repair was interrupted"
 
 
 @dataclass(slots=True)
@@ -120,7 +120,7 @@ def check(home: Path) -> RepairReport:
     """
     database = home / DATABASE_NAME
     if (home / REPAIRED_DATABASE_NAME).exists():
-        return RepairReport(_INTERRUPTED)
+        return RepairReport(_INTERRUPTED_REPAIR_MESSAGE)
     return RepairReport(find_database_problem(database) if database.exists() else None)
 
 
@@ -132,7 +132,7 @@ def repair(home: Path, *, now: int) -> RepairReport:
     """
     database = home / DATABASE_NAME
     if finish_replacing(database):
-        return RepairReport(_INTERRUPTED, repaired=True)
+        return RepairReport(_INTERRUPTED_REPAIR_MESSAGE, repaired=True)
     report = check(home)
     if report.problem is None:
         return report
@@ -182,15 +182,15 @@ def _fill_new_database(
         # Without it all records that this device signed would be refused.
         with target:
             ingest(target, owner.device_record, now=now)
-    salvaged = (
+    salvage_result = (
         SalvageResult(damaged_tables={"person"})
         if source is None
         else salvage(source, target, files, now=now)
     )
     if source is not None:
-        report.missing_own, report.missing_others = _count_missing_records(source, target, me, salvaged)
-    report.salvaged = salvaged.records
-    report.set_up_as_of_backup |= bool(salvaged.damaged_tables & {"person", "epoch"})
+        report.missing_own, report.missing_others = _count_missing_records(source, target, me, salvage_result)
+    report.salvaged = salvage_result.records
+    report.set_up_as_of_backup |= bool(salvage_result.damaged_tables & {"person", "epoch"})
     with target:
         target.execute("BEGIN IMMEDIATE")
         save_rollback(target, Rollback(REPAIR, report.backup or 0, now))

@@ -43,8 +43,8 @@ class LongOperations:
     ) -> None:
         self.uploads = uploads
         self._env = env
-        self._feeds = feeds
-        self._bundles = bundles
+        self._feed_service = feeds
+        self._bundle_importer = bundles
         self._importer = importer
         self._verifier = verifier
 
@@ -53,14 +53,14 @@ class LongOperations:
 
         An OPML file is not stored as a file. Instead, the feeds that it lists are followed.
         """
-        unreadable: dict[Path, OSError] = {}
-        bundle_paths = await asyncio.to_thread(_select_files, request.paths, is_bundle, unreadable)
+        read_error_by_path: dict[Path, OSError] = {}
+        bundle_paths = await asyncio.to_thread(_select_files, request.paths, is_bundle, read_error_by_path)
         imported_bundles: list[ImportedBundle] = []
         for path in bundle_paths:
             if request.dry_run:
                 imported_bundles.append(ImportedBundle(path, "", 0, 0, 0, {}))
                 continue
-            async with aclosing(self._bundles.run(Path(path))) as parts:
+            async with aclosing(self._bundle_importer.run(Path(path))) as parts:
                 async for part in parts:
                     if isinstance(part, Progress):
                         yield part
@@ -70,9 +70,9 @@ class LongOperations:
         if not request.paths:
             yield ImportSummary(0, 0, (), {}, request.dry_run, bundles=tuple(imported_bundles))
             return
-        feed_lists = await asyncio.to_thread(_select_files, request.paths, is_feed_list, unreadable)
+        feed_lists = await asyncio.to_thread(_select_files, request.paths, is_feed_list, read_error_by_path)
         request = replace(request, paths=tuple(path for path in request.paths if path not in feed_lists))
-        async with aclosing(self._importer.run(request, unreadable_paths=unreadable)) as steps:
+        async with aclosing(self._importer.run(request, unreadable_paths=read_error_by_path)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
                     completed_summary = await report_overshared_items(
@@ -86,9 +86,9 @@ class LongOperations:
     async def _follow_feed_lists(self, summary: ImportSummary, feed_lists: Sequence[str]) -> ImportSummary:
         """Follow the feeds in these OPML files, unless it is a dry run, and add them to the summary."""
         for path in feed_lists:
-            new_feeds = await self._feeds.count_new(Path(path))
+            new_feeds = await self._feed_service.count_new(Path(path))
             if not summary.dry_run:
-                await self._feeds.add(AddFeedRequest(path=path))
+                await self._feed_service.add(AddFeedRequest(path=path))
             found_export = FoundExport(path, "List of feeds", "new feed", new_feeds)
             summary = replace(
                 summary, feeds=summary.feeds + new_feeds, exports=(*summary.exports, found_export)
@@ -103,11 +103,11 @@ def _select_files(
     paths: Sequence[str], predicate: Callable[[Path], bool], unread: dict[Path, OSError]
 ) -> list[str]:
     """Select the files that satisfy `predicate`, and add unreadable ones to `unread`. Blocking."""
-    selected = []
+    selected_names = []
     for name in dict.fromkeys(paths):
         try:
             if Path(name).is_file() and predicate(Path(name)):
-                selected.append(name)
+                selected_names.append(name)
         except OSError as error:
             unread[canonical_path(Path(name))] = error
-    return selected
+    return selected_names

@@ -204,7 +204,7 @@ class Schedule(Generic[Source]):
 
     def __init__(self, rules: Rules | None = None) -> None:
         self._rules = rules or Rules()
-        self._wanted_sizes: dict[Cid, int] = {}
+        self._wanted_block_sizes: dict[Cid, int] = {}
         self._sources: dict[Source, _SourceState] = {}
         self._hand_back_counts: dict[Cid, int] = {}
         """How often each block went back to a source that had given it up."""
@@ -222,19 +222,19 @@ class Schedule(Generic[Source]):
         for state in self._sources.values():
             if state.fetches or state.awaiting_answer:
                 return False
-            if any(self._may_have(state, cid) is not False for cid in self._wanted_sizes):
+            if any(self._source_may_have_block(state, cid) is not False for cid in self._wanted_block_sizes):
                 return False
         return True
 
     def want(self, blocks: Sequence[tuple[Cid, int]]) -> None:
         """Replace the list of missing blocks. Each is a pair of id and size in bytes, in reading order."""
-        self._wanted_sizes = dict(blocks)
-        for cid in self._hand_back_counts.keys() - self._wanted_sizes.keys():
+        self._wanted_block_sizes = dict(blocks)
+        for cid in self._hand_back_counts.keys() - self._wanted_block_sizes.keys():
             del self._hand_back_counts[cid]
         for state in self._sources.values():
-            state.available &= self._wanted_sizes.keys()
-            state.abandoned &= self._wanted_sizes.keys()
-            for cid in state.missing.keys() - self._wanted_sizes.keys():
+            state.available &= self._wanted_block_sizes.keys()
+            state.abandoned &= self._wanted_block_sizes.keys()
+            for cid in state.missing.keys() - self._wanted_block_sizes.keys():
                 del state.missing[cid]
 
     def join(self, source: Source, *, preference: float = 0.0, assumed: bool = False) -> None:
@@ -268,12 +268,12 @@ class Schedule(Generic[Source]):
         state.ask_interval = (
             rules.ask_again if any(held) else min(2 * state.ask_interval, rules.most_ask_again)
         )
-        for cid, has in zip(cids, held, strict=True):
-            if cid not in self._wanted_sizes:
+        for cid, has_block in zip(cids, held, strict=True):
+            if cid not in self._wanted_block_sizes:
                 # The reader has jumped since. If such blocks counted towards `low_water`, they would stop all
                 # asking.
                 continue
-            if has:
+            if has_block:
                 state.available.add(cid)
                 state.missing.pop(cid, None)
             else:
@@ -293,7 +293,7 @@ class Schedule(Generic[Source]):
 
     def came(self, source: Source, cid: Cid, fetched: int, now: float) -> None:
         """Record that a block has arrived and is valid. This source sent `fetched` bytes of it."""
-        self._wanted_sizes.pop(cid, None)
+        self._wanted_block_sizes.pop(cid, None)
         self._hand_back_counts.pop(cid, None)
         for other in self._sources.values():
             other.available.discard(cid)
@@ -353,10 +353,10 @@ class Schedule(Generic[Source]):
             state.window = max(1, state.window - 1)
             return
         if loss is Loss.ABSENT:
-            claimed = cid in state.available
+            was_reported_available = cid in state.available
             state.available.discard(cid)
             state.missing[cid] = now
-            if not claimed:
+            if not was_reported_available:
                 return
         state.failures += 1
         state.not_before = now + _backoff_seconds(rules.first_backoff, state.failures - 1, rules.most_backoff)
@@ -366,7 +366,7 @@ class Schedule(Generic[Source]):
         return [*self._plan_handovers(now), *self._plan_availability_checks(now), *self._plan_fetches(now)]
 
     def _plan_availability_checks(self, now: float) -> Iterator[AskHolder[Source]]:
-        first_cid = next(iter(self._wanted_sizes), None)
+        first_cid = next(iter(self._wanted_block_sizes), None)
         if first_cid is None:
             return
         for source, state in self._sources.items():
@@ -376,12 +376,12 @@ class Schedule(Generic[Source]):
                 state, first_cid, now
             ):
                 continue
-            unknown = [cid for cid in self._wanted_sizes if self._should_ask_about(state, cid, now)][
-                :MAX_IDS_PER_REQUEST
-            ]
-            if unknown:
+            cids_to_ask_about = [
+                cid for cid in self._wanted_block_sizes if self._should_ask_about(state, cid, now)
+            ][:MAX_IDS_PER_REQUEST]
+            if cids_to_ask_about:
                 state.awaiting_answer = True
-                yield AskHolder(source, tuple(unknown))
+                yield AskHolder(source, tuple(cids_to_ask_about))
 
     def _should_ask_about(self, state: _SourceState, cid: Cid, now: float) -> bool:
         """Tell whether a source was never asked about a block, or denied having it long enough ago."""
@@ -390,38 +390,38 @@ class Schedule(Generic[Source]):
         reported_at = state.missing.get(cid)
         return reported_at is None or now - reported_at >= state.ask_interval
 
-    def _may_have(self, state: _SourceState, cid: Cid) -> bool | None:
+    def _source_may_have_block(self, state: _SourceState, cid: Cid) -> bool | None:
         """Tell whether a source has a block, or is assumed to. Return None if it was not asked yet."""
         if cid in state.missing:
             return False
         return True if cid in state.available or state.assumed_to_have_all else None
 
     def _plan_fetches(self, now: float) -> Iterator[FetchFrom[Source]]:
-        ready = [
+        ready_sources = [
             (source, state)
             for source, state in self._sources.items()
             if state.not_before <= now and len(state.fetches) < state.window
         ]
-        if not ready:
+        if not ready_sources:
             return
         in_flight = {cid for state in self._sources.values() for cid in state.fetches}
-        unassigned = [cid for cid in self._wanted_sizes if cid not in in_flight]
+        unassigned_cids = [cid for cid in self._wanted_block_sizes if cid not in in_flight]
         free_slots = self._rules.in_flight - len(in_flight)
         # Round robin, the fastest source first, so that a few blocks do not all go to one source.
-        ready.sort(key=lambda pair: (pair[1].preference, -(pair[1].rate or 0.0)))
-        while ready and unassigned and free_slots > 0:
-            still_ready = []
-            for source, state in ready:
-                cid = self._choose_block(state, unassigned, now)
+        ready_sources.sort(key=lambda pair: (pair[1].preference, -(pair[1].rate or 0.0)))
+        while ready_sources and unassigned_cids and free_slots > 0:
+            still_ready_sources = []
+            for source, state in ready_sources:
+                cid = self._choose_block(state, unassigned_cids, now)
                 if cid is None or free_slots <= 0:
                     continue
-                unassigned.remove(cid)
+                unassigned_cids.remove(cid)
                 free_slots -= 1
-                state.fetches[cid] = _BlockFetch(self._wanted_sizes[cid], now, now)
+                state.fetches[cid] = _BlockFetch(self._wanted_block_sizes[cid], now, now)
                 yield FetchFrom(source, cid)
                 if len(state.fetches) < state.window:
-                    still_ready.append((source, state))
-            ready = still_ready
+                    still_ready_sources.append((source, state))
+            ready_sources = still_ready_sources
 
     def _choose_block(self, state: _SourceState, unassigned: Sequence[Cid], now: float) -> Cid | None:
         """Choose the next block to fetch from a source: the rarest of the upcoming blocks that it has.
@@ -429,16 +429,16 @@ class Schedule(Generic[Source]):
         The source first skips its `read_ahead` blocks, which it leaves to other sources. Among equally rare
         blocks the earliest wins.
         """
-        best: Cid | None = None
-        furthest: Cid | None = None
-        fewest_holders = considered = skipped = 0
+        rarest_cid: Cid | None = None
+        last_skipped_cid: Cid | None = None
+        fewest_holders = considered_count = skipped = 0
         for cid in unassigned:
-            if not self._may_have(state, cid):
+            if not self._source_may_have_block(state, cid):
                 continue
             holders = [
                 other
                 for other in self._sources.values()
-                if self._may_have(other, cid) and cid not in other.abandoned
+                if self._source_may_have_block(other, cid) and cid not in other.abandoned
             ]
             holder_count = len(holders)
             if cid in state.abandoned:
@@ -448,46 +448,46 @@ class Schedule(Generic[Source]):
             elif any(
                 other.not_before <= now and other.read_ahead + skipped < state.read_ahead for other in holders
             ):
-                furthest = cid
+                last_skipped_cid = cid
                 skipped = skipped + 1
                 continue
-            if best is None or holder_count < fewest_holders:
-                best = cid
+            if rarest_cid is None or holder_count < fewest_holders:
+                rarest_cid = cid
                 fewest_holders = holder_count
-            considered += 1
-            if considered >= self._rules.look_ahead or fewest_holders <= 1:
+            considered_count += 1
+            if considered_count >= self._rules.look_ahead or fewest_holders <= 1:
                 break
-        return best or furthest
+        return rarest_cid or last_skipped_cid
 
     def _plan_handovers(self, now: float) -> Iterator[GiveUp[Source]]:
         """Give up the fetches that have stalled or are too slow, if another source can take them over."""
         if len(self._sources) < 2:
             return
         in_flight = {cid for state in self._sources.values() for cid in state.fetches}
-        unassigned = [cid for cid in self._wanted_sizes if cid not in in_flight]
-        first_cid = next(iter(self._wanted_sizes), None)
+        unassigned_cids = [cid for cid in self._wanted_block_sizes if cid not in in_flight]
+        first_cid = next(iter(self._wanted_block_sizes), None)
         reserved_slots: dict[Source, int] = {}
         for source, state in self._sources.items():
             for cid, fetch in state.fetches.items():
                 if fetch.given_up:
                     continue
                 silent_seconds = now - fetch.last_progress_at
-                stalled = silent_seconds >= self._rules.stall
+                is_stalled = silent_seconds >= self._rules.stall
                 for other, other_state in self._sources.items():
                     slots = other_state.window - len(other_state.fetches) - reserved_slots.get(other, 0)
                     if (
                         other == source
                         or other_state.not_before > now
-                        or not self._may_have(other_state, cid)
+                        or not self._source_may_have_block(other_state, cid)
                     ):
                         continue
-                    is_hand_back = cid in other_state.abandoned
-                    if is_hand_back and silent_seconds < self._hand_back_timeout(cid):
+                    other_gave_up_before = cid in other_state.abandoned
+                    if other_gave_up_before and silent_seconds < self._hand_back_timeout(cid):
                         continue
-                    if stalled or self._is_too_slow(
-                        state, fetch, other_state, now, cid == first_cid, slots, unassigned
+                    if is_stalled or self._is_too_slow(
+                        state, fetch, other_state, now, cid == first_cid, slots, unassigned_cids
                     ):
-                        if is_hand_back:
+                        if other_gave_up_before:
                             other_state.abandoned.discard(cid)
                             self._hand_back_counts[cid] = self._hand_back_counts.get(cid, 0) + 1
                         reserved_slots[other] = reserved_slots.get(other, 0) + 1
@@ -516,17 +516,17 @@ class Schedule(Generic[Source]):
         remaining_bytes = fetch.size - fetch.received
         speed = self._estimate_speed(state, fetch, now)
         seconds_needed = remaining_bytes / speed if speed > 0 else math.inf
-        seconds_elsewhere = remaining_bytes * max(1, len(other_state.fetches) + 1) / other_state.rate
-        if seconds_needed < seconds_elsewhere + rules.margin:
+        seconds_at_other_source = remaining_bytes * max(1, len(other_state.fetches) + 1) / other_state.rate
+        if seconds_needed < seconds_at_other_source + rules.margin:
             return False
         if (
             is_first_block
-            and seconds_needed > rules.overdue * seconds_elsewhere
+            and seconds_needed > rules.overdue * seconds_at_other_source
             and now - fetch.began_at > rules.margin
         ):
             return True
-        idle = slots > 0 and not any(self._may_have(other_state, cid) for cid in unassigned)
-        return idle and seconds_needed > rules.end_game * seconds_elsewhere
+        idle = slots > 0 and not any(self._source_may_have_block(other_state, cid) for cid in unassigned)
+        return idle and seconds_needed > rules.end_game * seconds_at_other_source
 
     @staticmethod
     def _estimate_speed(state: _SourceState, fetch: _BlockFetch, now: float) -> float:

@@ -20,15 +20,26 @@ from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.limits import KIND_BYTES
 
 __all__ = ["LARGEST_MESSAGE", "Stage", "decode_message", "encode_message"]
-_ALL_ROWS = (*HANDSHAKE, *WANTS, *COMPARISON, *RECORDS, *GOSSIP, *SEARCH, *INVITATIONS, *TEAMS, *REACH, *LIVE)
-_ROW_BY_NAME: dict[str, Row] = dict(_ALL_ROWS)
-_NAME_BY_CLASS: dict[type, str] = {row.kind: name for name, row in _ALL_ROWS}
+_ALL_MESSAGE_SPECS = (
+    *HANDSHAKE,
+    *WANTS,
+    *COMPARISON,
+    *RECORDS,
+    *GOSSIP,
+    *SEARCH,
+    *INVITATIONS,
+    *TEAMS,
+    *REACH,
+    *LIVE,
+)
+_MESSAGE_SPEC_BY_NAME: dict[str, Row] = dict(_ALL_MESSAGE_SPECS)
+_MESSAGE_NAME_BY_CLASS: dict[type, str] = {row.kind: name for name, row in _ALL_MESSAGE_SPECS}
 
 
 def encode_message(envelope: m.Envelope) -> bytes:
     """Encode a message as one frame."""
-    name = _NAME_BY_CLASS[type(envelope.message)]
-    fields = _ROW_BY_NAME[name].write(envelope.message)
+    name = _MESSAGE_NAME_BY_CLASS[type(envelope.message)]
+    fields = _MESSAGE_SPEC_BY_NAME[name].write(envelope.message)
     fields["t"] = name
     if envelope.request is not None:
         fields["q"] = envelope.request
@@ -53,15 +64,15 @@ def decode_message(frame: bytes, stage: Stage) -> m.Envelope:
         name = fields.text("t", KIND_BYTES)
         request = fields.optional_integer("q", 1, COUNT)
         reply = fields.optional_integer("r", 1, COUNT)
-        row = _ROW_BY_NAME.get(name)
-        if row is None:
+        message_spec = _MESSAGE_SPEC_BY_NAME.get(name)
+        if message_spec is None:
             if stage is Stage.HANDSHAKE:
                 raise ChannelError(CloseCode.BAD_MESSAGE, f"{name} is not a message of the handshake")
             return m.Envelope(m.Unsupported(name), request, reply)
-        if len(frame) > row.most_bytes:
+        if len(frame) > message_spec.most_bytes:
             raise ChannelError(CloseCode.TOO_LARGE, f"a {name} of {len(frame)} bytes")
-        if stage not in row.stage:
+        if stage not in message_spec.stage:
             raise ChannelError(CloseCode.BAD_MESSAGE, f"{name} is not allowed now")
-        return m.Envelope(row.read(fields), request, reply)
+        return m.Envelope(message_spec.read(fields), request, reply)
     except (BadEncoding, BadField) as error:
         raise ChannelError(CloseCode.BAD_MESSAGE, str(error)[: m.REASON_BYTES // 2]) from error

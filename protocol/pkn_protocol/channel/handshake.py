@@ -29,7 +29,7 @@ from pkn_protocol.values import value_class
 
 MIN_VERSION = 2
 GREATEST_VERSION = 2
-_DOMAIN = b"pkn channel v1\n"
+_DOMAIN_SEPARATOR = b"pkn channel v1\n"
 CLIENT = b"client"
 SERVER = b"server"
 
@@ -223,7 +223,7 @@ class ServerHandshake:
 def transcript_of(client: Hello, server: Hello) -> bytes:
     """Compute the handshake's transcript: a hash of the two encoded `Hello` messages."""
     frames = (encode_message(Envelope(hello)) for hello in (client, server))
-    return sha256(_DOMAIN + b"".join(sha256(frame).digest() for frame in frames)).digest()
+    return sha256(_DOMAIN_SEPARATOR + b"".join(sha256(frame).digest() for frame in frames)).digest()
 
 
 def signed_message(role: bytes, transcript: bytes, client: Hello, server: Hello) -> bytes:
@@ -234,7 +234,7 @@ def signed_message(role: bytes, transcript: bytes, client: Hello, server: Hello)
     """
     return b"".join(
         (
-            _DOMAIN,
+            _DOMAIN_SEPARATOR,
             role,
             client.device,
             server.device,

@@ -33,25 +33,25 @@ class Parcels:
         The choice is remembered so that the same neighbours hear of all records in the batch.
         """
         self._records: dict[tuple[DeviceId, AuthorId], list[Fresh]] = {}
-        self._hops: dict[tuple[DeviceId, AuthorId], int] = {}
+        self._hops_by_device_and_author: dict[tuple[DeviceId, AuthorId], int] = {}
 
     def add(self, device: DeviceId, fresh: Fresh, hops: int | None) -> None:
         self._records.setdefault((device, fresh.author), []).append(fresh)
-        self._hops[(device, fresh.author)] = next_hop(hops)
+        self._hops_by_device_and_author[(device, fresh.author)] = next_hop(hops)
 
     def pushes(self) -> Iterable[SendPush]:
         """Yield the collected records as pushes that each fit into one message."""
         for (device, author), records in self._records.items():
-            hops = self._hops[(device, author)]
+            hops = self._hops_by_device_and_author[(device, author)]
             batch: list[Cid] = []
             size = 0
-            for fresh in records:
-                if batch and (size + fresh.size > MAX_RECORD_BYTES or len(batch) >= MAX_FETCHED_RECORDS):
+            for new_record in records:
+                if batch and (size + new_record.size > MAX_RECORD_BYTES or len(batch) >= MAX_FETCHED_RECORDS):
                     yield SendPush(device, author, tuple(batch), hops)
                     batch = []
                     size = 0
-                batch.append(fresh.id)
-                size += fresh.size
+                batch.append(new_record.id)
+                size += new_record.size
             yield SendPush(device, author, tuple(batch), hops)
 
 
@@ -117,16 +117,16 @@ class Announcements:
         always_notified = [
             neighbour for neighbour in neighbours if neighbour.is_new(now) or neighbour.is_eager(author)
         ]
-        others = [
+        lazy_candidates = [
             neighbour for neighbour in neighbours if not (neighbour.is_new(now) or neighbour.is_eager(author))
         ]
         lazy_devices = parcels.lazy_recipients.setdefault(author, set())
-        sampled = [neighbour for neighbour in others if neighbour.device in lazy_devices]
-        others = [neighbour for neighbour in others if neighbour.device not in lazy_devices]
-        while others and len(sampled) < self._limits.lazy:
-            sampled.append(others.pop(int(self._random() * len(others))))
-            lazy_devices.add(sampled[-1].device)
-        return always_notified + sampled
+        sampled_neighbours = [neighbour for neighbour in lazy_candidates if neighbour.device in lazy_devices]
+        lazy_candidates = [neighbour for neighbour in lazy_candidates if neighbour.device not in lazy_devices]
+        while lazy_candidates and len(sampled_neighbours) < self._limits.lazy:
+            sampled_neighbours.append(lazy_candidates.pop(int(self._random() * len(lazy_candidates))))
+            lazy_devices.add(sampled_neighbours[-1].device)
+        return always_notified + sampled_neighbours
 
     def tell_missed(self, neighbour: Neighbour, now: int, effects: list[Effect]) -> None:
         """Announce recent records to a neighbour that joins the broadcast tree, and may have missed them."""

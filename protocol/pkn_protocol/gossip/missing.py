@@ -150,7 +150,7 @@ class MissingRecords:
                 self._schedule(name, missing, now)
         charged_count = self._count_by_announcer.pop(device, 0)
         if charged_count:
-            self._reassign_charges(device)
+            self._reassign_to_other_announcers(device)
 
     def next_due(self) -> int | None:
         while self._heap:
@@ -168,7 +168,7 @@ class MissingRecords:
             self._heap = [(missing.due, name) for name, missing in self._missing.items()]
             heapify(self._heap)
 
-    def _reassign_charges(self, device: DeviceId) -> None:
+    def _reassign_to_other_announcers(self, device: DeviceId) -> None:
         """Count a departed neighbour's missing records against other neighbours that announced them."""
         for missing in self._missing.values():
             if missing.charged == device:
@@ -178,8 +178,8 @@ class MissingRecords:
                 )
 
 
-_TIMEOUT_GROWTH = 1.2
-_TIMEOUT_DECAY = 0.98
+_TIMEOUT_GROWTH_FACTOR = 1.2
+_TIMEOUT_DECAY_FACTOR = 0.98
 
 
 class Grafts:
@@ -200,18 +200,18 @@ class Grafts:
         self._trees = trees
         self._random = chance
         self._limits = limits
-        self._timeout: float = limits.patience
+        self._graft_timeout_ms: float = limits.patience
 
     def wait(self) -> int:
         """Return how long to wait for the tree to deliver an announced record."""
-        return int(self._timeout * (1 + self._random()))
+        return int(self._graft_timeout_ms * (1 + self._random()))
 
     def look_at_doubts(self, now: int, effects: list[Effect]) -> None:
         """Repair the broadcast tree if it failed to deliver records that had to be requested elsewhere."""
-        for doubt in self._trees.health.doubts_due(now):
-            entry = self._history.get(doubt.name, now)
+        for delivery_check in self._trees.health.doubts_due(now):
+            entry = self._history.get(delivery_check.name, now)
             if entry is not None and not entry.is_late:
-                effects += self._trees.missed(doubt.giver, doubt.name.author)
+                effects += self._trees.missed(delivery_check.giver, delivery_check.name.author)
 
     def learn_patience(self, *, in_vain: bool) -> None:
         """Adapt the timeout for the broadcast tree, so that about one request in ten is redundant.
@@ -220,12 +220,12 @@ class Grafts:
         delays lost records.
         """
         limits = self._limits
-        timeout = self._timeout * (_TIMEOUT_GROWTH if in_vain else _TIMEOUT_DECAY)
-        self._timeout = min(limits.most_patience, max(limits.patience, timeout))
+        timeout = self._graft_timeout_ms * (_TIMEOUT_GROWTH_FACTOR if in_vain else _TIMEOUT_DECAY_FACTOR)
+        self._graft_timeout_ms = min(limits.most_patience, max(limits.patience, timeout))
 
     def ask(self, now: int, effects: list[Effect]) -> None:
         """Send the requests that are due, and penalise neighbours that left earlier requests unanswered."""
-        due_requests = self._missing.due(now, max(self._limits.graft_again, int(3 * self._timeout)))
+        due_requests = self._missing.due(now, max(self._limits.graft_again, int(3 * self._graft_timeout_ms)))
         for device, author in due_requests.no_way:
             if (neighbour := self._neighbours.get(device)) is not None:
                 self._trees.gave_nothing(neighbour, author)

@@ -22,7 +22,7 @@ Key = TypeVar("Key", bound=Hashable)
 """The identifier of a peer: a device id, or any key of the caller's for a device not yet identified."""
 HOLDERS = 2
 """The number of neighbours that should store the records of each author that this node subscribes to."""
-SECTION_NEIGHBOURS = 4
+NEIGHBOURS_PER_SECTION = 4
 """The number of neighbours to seek in each section (a restricted part of a team).
 
 Only a section's members carry the section's records, and in a large team they seldom meet by chance. With
@@ -88,7 +88,7 @@ class Neighbourhood(Generic[Key]):
         self._random = chance
         self._wanted_authors: frozenset[AuthorId] = frozenset()
         self._neighbours: dict[Key, NeighbourCandidate[Key]] = {}
-        self._exchange_times: tuple[float, float] | None = None
+        self._next_replacement_times: tuple[float, float] | None = None
         self._newcomers: set[Key] = set()
         self._notified_sections: dict[Key, frozenset[str]] = {}
 
@@ -154,15 +154,15 @@ class Neighbourhood(Generic[Key]):
         The first time applies if a candidate stores a subscribed author that no neighbour stores. The second
         time applies in all other cases.
         """
-        if self._exchange_times is None:
+        if self._next_replacement_times is None:
             limits = self.limits
             interval_factor = min(len(self._wanted_authors) / AUTHORS_AN_EXCHANGE, MAX_STRETCH)
             # Randomised, so that some nodes are early when all have started together.
             interval = limits.exchange_every * (
                 1 + 2 * (interval_factor - 1) * self._random() if interval_factor > 1 else 1
             )
-            self._exchange_times = now + min(limits.exchange_when_lacking, interval), now + interval
-        return self._exchange_times
+            self._next_replacement_times = now + min(limits.exchange_when_lacking, interval), now + interval
+        return self._next_replacement_times
 
     def _store_neighbour(self, neighbour: NeighbourCandidate[Key]) -> None:
         self._neighbours[neighbour.key] = neighbour
@@ -195,14 +195,14 @@ class Neighbourhood(Generic[Key]):
                 return needs_notifying
             return max(
                 needs_notifying,
-                *(SECTION_NEIGHBOURS - neighbours_by_section[name] for name in candidate.sections),
+                *(NEIGHBOURS_PER_SECTION - neighbours_by_section[name] for name in candidate.sections),
             )
 
         while len(chosen) < free_slots and (members := [member for member in members if urgency(member) > 0]):
-            best = max(members, key=lambda member: (urgency(member), self._random()))
-            members.remove(best)
-            chosen.append(best.key)
-            neighbours_by_section.update(best.sections)
+            most_urgent_member = max(members, key=lambda member: (urgency(member), self._random()))
+            members.remove(most_urgent_member)
+            chosen.append(most_urgent_member.key)
+            neighbours_by_section.update(most_urgent_member.sections)
         return chosen
 
     def _choose_newcomer(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
@@ -216,13 +216,13 @@ class Neighbourhood(Generic[Key]):
         scored_candidates = [
             (len(candidate.holds & missing_authors), self._random(), candidate.key) for candidate in ready
         ]
-        gained_author_count, _, best = max(scored_candidates, key=lambda entry: entry[:2])
+        gained_author_count, _, best_key = max(scored_candidates, key=lambda entry: entry[:2])
         urgent_time, regular_time = self.next_exchanges(now)
         if now < (urgent_time if gained_author_count else regular_time):
             return None
-        self._exchange_times = None
+        self._next_replacement_times = None
         self.next_exchanges(now)
-        return best if gained_author_count else ready[int(self._random() * len(ready))].key
+        return best_key if gained_author_count else ready[int(self._random() * len(ready))].key
 
     def _fill_slots(
         self,
@@ -289,7 +289,7 @@ class Neighbourhood(Generic[Key]):
         holder_counts = self._count_holders(self._neighbours.values())
         trusted_count = sum(candidate.trusted for candidate in candidates)
         section_counts = _count_by_section(self._neighbours.values())
-        ranked = [
+        scored_neighbours = [
             (
                 self._usefulness(neighbour, holder_counts, trusted_count, section_counts),
                 self._random(),
@@ -297,7 +297,7 @@ class Neighbourhood(Generic[Key]):
             )
             for neighbour in candidates
         ]
-        return min(ranked, key=lambda entry: entry[:2])[2]
+        return min(scored_neighbours, key=lambda entry: entry[:2])[2]
 
     def _usefulness(
         self,
@@ -307,7 +307,7 @@ class Neighbourhood(Generic[Key]):
         section_counts: Counter[str],
     ) -> int:
         """Rank a neighbour from 0 to 3. The lowest rank is evicted first."""
-        if any(section_counts[name] <= SECTION_NEIGHBOURS for name in candidate.sections):
+        if any(section_counts[name] <= NEIGHBOURS_PER_SECTION for name in candidate.sections):
             return 3
         if candidate.trusted and trusted_count <= self.limits.target // 4:
             return 3

@@ -97,13 +97,13 @@ class Broadcast:
         self._limits = limits or BroadcastLimits()
         self._neighbours = Neighbours(interests, self._limits)
         self._history = History(self._limits)
-        self._missing = MissingRecords(self._limits)
+        self._missing_records = MissingRecords(self._limits)
         self._trees = Trees(self._neighbours, interests, self._limits)
         self._announcements = Announcements(self._neighbours, self._history, interests, chance, self._limits)
         self._grafts = Grafts(
-            self._neighbours, self._history, self._missing, self._trees, chance, self._limits
+            self._neighbours, self._history, self._missing_records, self._trees, chance, self._limits
         )
-        self._scheduled_wake: int | None = None
+        self._scheduled_wake_time: int | None = None
         self.next_wake: int | None = None
         """Time of the next `timer` call."""
 
@@ -112,7 +112,7 @@ class Broadcast:
         """The current sizes of the broadcast's state."""
         return Counts(
             remembered=len(self._history),
-            missing=len(self._missing),
+            missing=len(self._missing_records),
             queued=sum(len(neighbour.queue) for neighbour in self._neighbours),
             neighbours=len(self._neighbours),
             eager=sum(1 for neighbour in self._neighbours if neighbour.branch.shared),
@@ -137,29 +137,29 @@ class Broadcast:
             return ()
         if neighbour.branch.shared:
             self._trees.health.lost_link()
-        self._missing.gone(neighbour, now, lambda name: not self._neighbours.has_way(name.author))
-        return self._finish_effects([])
+        self._missing_records.gone(neighbour, now, lambda name: not self._neighbours.has_way(name.author))
+        return self._with_wake_effect([])
 
     def stored(
         self, records: Sequence[Fresh], source: DeviceId | None, how: ArrivalMode, now: int
     ) -> Effects:
         """Relay stored records that `source` sent."""
         sender = self._neighbours.get(source)
-        to_relay: list[tuple[Name, Entry, Fresh]] = []
-        for fresh in records:
-            name = Name(fresh.author, short_id(fresh.id))
+        records_to_relay: list[tuple[Name, Entry, Fresh]] = []
+        for new_record in records:
+            name = Name(new_record.author, short_id(new_record.id))
             entry = self._history.get(name, now)
             if entry is None:
                 hops = 0 if how is ArrivalMode.PUBLISHED else None
-                entry = Entry(fresh.id, State.ARRIVING, now, hops=hops)
+                entry = Entry(new_record.id, State.ARRIVING, now, hops=hops)
                 self._history.add(name, entry)
-            elif entry.fresh is not None or entry.id != fresh.id:
+            elif entry.fresh is not None or entry.id != new_record.id:
                 # It was relayed before, or another record has the same short id.
                 continue
-            entry.fresh = fresh
+            entry.fresh = new_record
             self._mark_stored(name, entry, sender, how, now)
-            to_relay.append((name, entry, fresh))
-        return self._finish_effects(self._relay_records(to_relay, how, now))
+            records_to_relay.append((name, entry, new_record))
+        return self._with_wake_effect(self._relay_records(records_to_relay, how, now))
 
     def settled(self, author: AuthorId, ids: Iterable[Cid], source: DeviceId | None, now: int) -> Effects:
         """Note records that were refused, or that are stored but not relayed."""
@@ -172,10 +172,10 @@ class Broadcast:
                 self._history.add(name, entry)
             if entry.id == cid and entry.fresh is None:
                 entry.state = State.KEPT
-            self._missing.came(name)
+            self._missing_records.came(name)
             if sender is not None:
                 entry.known_by |= sender.bit
-        return self._finish_effects([])
+        return self._with_wake_effect([])
 
     def push_received(
         self, device: DeviceId, author: AuthorId, ids: Sequence[Cid], hops: int, now: int
@@ -186,7 +186,7 @@ class Broadcast:
             return ()
         tally = self._note_pushed_records(neighbour, author, ids, hops, now)
         effects = self._adjust_tree(neighbour, author, tally, hops, now)
-        return self._finish_effects(effects)
+        return self._with_wake_effect(effects)
 
     def heeds(self, device: DeviceId, author: AuthorId, now: int) -> bool:
         """Tell whether this node acts on a neighbour's announcements of an author, or ignores them."""
@@ -214,29 +214,29 @@ class Broadcast:
             return ()
         # An eager neighbour announces only records that it had to request, so the tree is late.
         has_tree_path = self._neighbours.has_way(author) and not neighbour.is_eager(author)
-        is_heeded = self.heeds(device, author, now)
-        excess = 0
-        ignored = 0
+        is_announcer_heeded = self.heeds(device, author, now)
+        over_limit_count = 0
+        ignored_count = 0
         tree_entry: Entry | None = None
-        for short in shorts:
-            name = Name(author, short)
+        for short_record_id in shorts:
+            name = Name(author, short_record_id)
             entry = self._history.get(name, now)
             if entry is not None:
                 entry.known_by |= neighbour.bit
                 if entry.by is not None:
                     tree_entry = entry
-            elif not is_heeded:
-                ignored += 1
-            elif short not in held:
-                wait = self._grafts.wait() if has_tree_path else 0
-                if not self._missing.announce(name, neighbour, hops, now, due=now + wait):
-                    excess += 1
+            elif not is_announcer_heeded:
+                ignored_count += 1
+            elif short_record_id not in held:
+                graft_delay_ms = self._grafts.wait() if has_tree_path else 0
+                if not self._missing_records.announce(name, neighbour, hops, now, due=now + graft_delay_ms):
+                    over_limit_count += 1
         effects: list[Effect] = []
-        if tree_entry is not None and is_heeded:
+        if tree_entry is not None and is_announcer_heeded:
             effects += self._shorten_path(tree_entry, author, device, hops)
-        effects += _charge_announcer(device, ignored=ignored, excess=excess)
+        effects += _penalise_announcer(device, ignored=ignored_count, excess=over_limit_count)
         self._grafts.ask(now, effects)
-        return self._finish_effects(effects)
+        return self._with_wake_effect(effects)
 
     def graft_received(
         self, device: DeviceId, author: AuthorId, shorts: Sequence[ShortId], tree: Tree, now: int
@@ -248,11 +248,11 @@ class Broadcast:
         joins_tree = tree is not Tree.NOBODY and not neighbour.is_eager(author)
         neighbour.branch.set_eager(author, True, tree)
         parcels = Parcels()
-        refused = 0
-        for short in shorts:
-            entry = self._history.get(Name(author, short), now)
+        refused_count = 0
+        for short_record_id in shorts:
+            entry = self._history.get(Name(author, short_record_id), now)
             if entry is None or entry.fresh is None or not self._may_request(neighbour, entry, entry.fresh):
-                refused += 1
+                refused_count += 1
                 continue
             if entry.asked & neighbour.bit:
                 entry.asked_again |= neighbour.bit
@@ -262,9 +262,9 @@ class Broadcast:
         effects: list[Effect] = list(parcels.pushes())
         if joins_tree:
             self._announcements.tell_missed(neighbour, now, effects)
-        if refused:
-            effects.append(Charge(device, "asked for what it was not told", refused))
-        return self._finish_effects(effects)
+        if refused_count:
+            effects.append(Charge(device, "asked for what it was not told", refused_count))
+        return self._with_wake_effect(effects)
 
     def prune_received(self, device: DeviceId, author: AuthorId, tree: Tree, now: int) -> Effects:
         """Make a link lazy, for one author or all."""
@@ -279,8 +279,8 @@ class Broadcast:
         self._announcements.tell(now, effects)
         self._grafts.ask(now, effects)
         self._grafts.look_at_doubts(now, effects)
-        self._scheduled_wake = None
-        return self._finish_effects(effects)
+        self._scheduled_wake_time = None
+        return self._with_wake_effect(effects)
 
     def _mark_stored(
         self, name: Name, entry: Entry, sender: Neighbour | None, how: ArrivalMode, now: int
@@ -293,7 +293,7 @@ class Broadcast:
             entry.state = State.FETCHED
         else:
             entry.state = State.PASSED_ON
-        missing = self._missing.came(name)
+        missing = self._missing_records.came(name)
         if missing is not None:
             entry.known_by |= missing.tellers
         if sender is not None:
@@ -315,7 +315,7 @@ class Broadcast:
             self._push_record(entry, fresh, recipients, how, parcels)
             uninformed = [neighbour for neighbour in recipients if not entry.known_by & neighbour.bit]
             for neighbour in self._announcements.chosen(uninformed, fresh.author, parcels, now):
-                is_awaited = self._is_awaited(neighbour, fresh.author, how)
+                is_awaited = self._may_neighbour_be_waiting(neighbour, fresh.author, how)
                 self._announcements.put(neighbour, name, is_awaited, now, effects)
         return [*parcels.pushes(), *effects]
 
@@ -336,11 +336,11 @@ class Broadcast:
         self, author: AuthorId, recipients: list[Neighbour], how: ArrivalMode
     ) -> list[Neighbour]:
         """Choose the eager recipients. A publisher that has no tree begins one."""
-        eager = [neighbour for neighbour in recipients if neighbour.is_eager(author)]
-        if how is ArrivalMode.PUBLISHED and not any(neighbour.speaks for neighbour in eager):
+        eager_neighbours = [neighbour for neighbour in recipients if neighbour.is_eager(author)]
+        if how is ArrivalMode.PUBLISHED and not any(neighbour.speaks for neighbour in eager_neighbours):
             candidates = [neighbour for neighbour in recipients if neighbour.speaks]
-            eager += self._begin_tree(author, candidates)
-        return eager
+            eager_neighbours += self._begin_tree(author, candidates)
+        return eager_neighbours
 
     def _choose_targets_outside_tree(
         self, author: AuthorId, recipients: list[Neighbour], how: ArrivalMode
@@ -359,15 +359,15 @@ class Broadcast:
 
     def _begin_tree(self, author: AuthorId, recipients: list[Neighbour]) -> list[Neighbour]:
         """Start a tree with a few random neighbours."""
-        chosen: list[Neighbour] = []
-        rest = list(recipients)
-        while rest and len(chosen) < self._limits.eager_at_first:
-            index = int(self._random() * len(rest))
-            chosen.append(rest.pop(index))
-        self._trees.begin(author, chosen)
-        return chosen
+        chosen_neighbours: list[Neighbour] = []
+        remaining_neighbours = list(recipients)
+        while remaining_neighbours and len(chosen_neighbours) < self._limits.eager_at_first:
+            index = int(self._random() * len(remaining_neighbours))
+            chosen_neighbours.append(remaining_neighbours.pop(index))
+        self._trees.begin(author, chosen_neighbours)
+        return chosen_neighbours
 
-    def _is_awaited(self, neighbour: Neighbour, author: AuthorId, how: ArrivalMode) -> bool:
+    def _may_neighbour_be_waiting(self, neighbour: Neighbour, author: AuthorId, how: ArrivalMode) -> bool:
         """Tell whether a neighbour may be waiting for a record, so that it is announced at once."""
         if how is ArrivalMode.FETCHED:
             return False
@@ -380,7 +380,7 @@ class Broadcast:
         tally = _PushTally()
         for cid in ids:
             name = Name(author, short_id(cid))
-            missing = self._missing.came(name)
+            missing = self._missing_records.came(name)
             entry = self._history.get(name, now)
             if entry is None:
                 entry = Entry(cid, State.ARRIVING, now, hops=hops or None, known_by=sender.bit)
@@ -448,21 +448,25 @@ class Broadcast:
             return False
         return self._interests.takes(neighbour.device, fresh)
 
-    def _finish_effects(self, effects: list[Effect]) -> Effects:
+    def _with_wake_effect(self, effects: list[Effect]) -> Effects:
         """Add a `WakeAt` if the next deadline has changed, and return the effects."""
-        wake = self._next_due()
-        self.next_wake = wake
-        if wake is not None and wake != self._scheduled_wake:
-            self._scheduled_wake = wake
-            effects.append(WakeAt(wake))
+        wake_time = self._next_due()
+        self.next_wake = wake_time
+        if wake_time is not None and wake_time != self._scheduled_wake_time:
+            self._scheduled_wake_time = wake_time
+            effects.append(WakeAt(wake_time))
         return tuple(effects)
 
     def _next_due(self) -> int | None:
-        times = (self._announcements.next_due(), self._missing.next_due(), self._trees.health.next_due())
+        times = (
+            self._announcements.next_due(),
+            self._missing_records.next_due(),
+            self._trees.health.next_due(),
+        )
         return min((time for time in times if time is not None), default=None)
 
 
-def _charge_announcer(device: DeviceId, *, ignored: int, excess: int) -> list[Effect]:
+def _penalise_announcer(device: DeviceId, *, ignored: int, excess: int) -> list[Effect]:
     """Charge a neighbour for ids that were ignored, or were over its limit of missing records."""
     effects: list[Effect] = []
     if ignored:

@@ -32,7 +32,7 @@ A lossy link causes useless work at about this rate.
 
 
 @dataclass(slots=True)
-class _ChargeAccount:
+class _WastedWorkAccount:
     """A count of the useless work that a connection has caused. The count decays with time."""
 
     amount: float = 0.0
@@ -40,8 +40,8 @@ class _ChargeAccount:
     reason: str = ""
 
     def charge(self, amount: int, reason: str, now: int) -> None:
-        forgiven = FORGIVEN_A_SECOND * max(0, now - self.updated_at) / 1000
-        self.amount = max(0.0, self.amount - forgiven) + amount
+        forgiven_amount = FORGIVEN_A_SECOND * max(0, now - self.updated_at) / 1000
+        self.amount = max(0.0, self.amount - forgiven_amount) + amount
         self.updated_at = now
         self.reason = reason
 
@@ -58,12 +58,12 @@ class TreeSpreading:
         self._limits = limits or BroadcastLimits()
         self._broadcast = Broadcast(self, chance=chance, limits=self._limits)
         self._neighbours: Neighbours | None = None
-        self._conns: dict[DeviceId, ConnectionId] = {}
+        self._connection_by_device: dict[DeviceId, ConnectionId] = {}
         self._devices: dict[ConnectionId, DeviceId] = {}
-        self._accounts: dict[ConnectionId, _ChargeAccount] = {}
-        self._arriving: OrderedDict[Cid, AuthorId] = OrderedDict()
+        self._wasted_work_accounts: dict[ConnectionId, _WastedWorkAccount] = {}
+        self._author_by_arriving_record: OrderedDict[Cid, AuthorId] = OrderedDict()
         """The authors of the pushed records that are still being checked, by record id."""
-        self._hops: dict[ConnectionId, dict[AuthorId, int]] = {}
+        self._announced_hop_counts: dict[ConnectionId, dict[AuthorId, int]] = {}
         """The announced hop counts of the ids that are being looked up in the store."""
 
     @property
@@ -74,29 +74,29 @@ class TreeSpreading:
         self._neighbours = neighbours
 
     def takes(self, device: DeviceId, fresh: e.Fresh) -> bool:
-        facts = RecordFacts(fresh.id, fresh.author, fresh.scope, fresh.time, fresh.standing, b"")
-        return self._node.may_have(self._conns[device], facts)
+        record_facts = RecordFacts(fresh.id, fresh.author, fresh.scope, fresh.time, fresh.standing, b"")
+        return self._node.may_have(self._connection_by_device[device], record_facts)
 
     def brings(self, device: DeviceId, author: AuthorId) -> bool:
-        return self._node.brings(self._conns[device], author)
+        return self._node.brings(self._connection_by_device[device], author)
 
     def joined(self, conn: ConnectionId, meeting: ConnectionInfo, now: int) -> Sequence[Spread]:
-        previous_conn = self._conns.get(meeting.device)
+        previous_conn = self._connection_by_device.get(meeting.device)
         if previous_conn is not None:
             self._devices.pop(previous_conn, None)
-        self._conns[meeting.device] = conn
+        self._connection_by_device[meeting.device] = conn
         self._devices[conn] = meeting.device
-        self._accounts[conn] = _ChargeAccount(updated_at=now)
+        self._wasted_work_accounts[conn] = _WastedWorkAccount(updated_at=now)
         return self._translate_effects(self._broadcast.neighbour_up(meeting.device, now), now)
 
     def left(self, conn: ConnectionId, now: int) -> Sequence[Spread]:
-        self._accounts.pop(conn, None)
-        self._hops.pop(conn, None)
+        self._wasted_work_accounts.pop(conn, None)
+        self._announced_hop_counts.pop(conn, None)
         device = self._devices.pop(conn, None)
         if device is None:
             return ()
         effects = self._broadcast.neighbour_down(device, now)
-        del self._conns[device]
+        del self._connection_by_device[device]
         return self._translate_effects(effects, now)
 
     def pushed(
@@ -107,9 +107,9 @@ class TreeSpreading:
             return ()
         ids = [dag_cbor_cid(block) for block in blocks]
         for cid in ids:
-            self._arriving[cid] = author
-        while len(self._arriving) > self._limits.history:
-            self._arriving.popitem(last=False)
+            self._author_by_arriving_record[cid] = author
+        while len(self._author_by_arriving_record) > self._limits.history:
+            self._author_by_arriving_record.popitem(last=False)
         return self._translate_effects(self._broadcast.push_received(device, author, ids, hops, now), now)
 
     def fresh(
@@ -117,7 +117,7 @@ class TreeSpreading:
     ) -> Sequence[Spread]:
         records_by_id = {record.id: record for record in records}
         for cid in records_by_id:
-            self._arriving.pop(cid, None)
+            self._author_by_arriving_record.pop(cid, None)
         fresh = [e.Fresh(r.id, r.author, len(r.block), r.time, r.standing, r.scope) for r in records]
         device = None if source is None else self._devices.get(source)
         return self._translate_effects(self._broadcast.stored(fresh, device, how, now), now, records_by_id)
@@ -125,7 +125,7 @@ class TreeSpreading:
     def settled(self, ids: Collection[Cid], source: ConnectionId, now: int) -> Sequence[Spread]:
         by_author: dict[AuthorId, list[Cid]] = {}
         for cid in ids:
-            author = self._arriving.pop(cid, None)
+            author = self._author_by_arriving_record.pop(cid, None)
             if author is not None:
                 by_author.setdefault(author, []).append(cid)
         device = self._devices.get(source)
@@ -140,7 +140,7 @@ class TreeSpreading:
         if device is None:
             # Wants are not exchanged yet, so nothing was announced to this peer.
             return ()
-        account = self._accounts[conn]
+        account = self._wasted_work_accounts[conn]
         if account.amount > MAX_CHARGED:
             raise ChannelError(CloseCode.OVER_BUDGET, account.reason)
         match message:
@@ -177,7 +177,7 @@ class TreeSpreading:
         device = self._devices.get(conn)
         if device is None:
             return ()
-        hops = self._hops.get(conn, {}).pop(author, 0)
+        hops = self._announced_hop_counts.get(conn, {}).pop(author, 0)
         # Records being fetched need no graft. A comparison catches failures.
         available = {short for short in asked if short in held or self._node.is_coming(author, short, now)}
         return self._translate_effects(
@@ -209,7 +209,7 @@ class TreeSpreading:
         if self._broadcast.heeds(device, author, now):
             unknown_ids = self._broadcast.unknown(author, announced.shorts, now)
         if unknown_ids:
-            self._hops.setdefault(conn, {})[author] = announced.hops
+            self._announced_hop_counts.setdefault(conn, {})[author] = announced.hops
             yield LookUp(conn, author, unknown_ids)
         # Unknown ids wait for the lookup. The rest are known or ignored.
         ids_in_lookup = set(unknown_ids)
@@ -225,7 +225,7 @@ class TreeSpreading:
         for effect in effects:
             if isinstance(effect, e.WakeAt):
                 continue
-            conn = self._conns.get(effect.device)
+            conn = self._connection_by_device.get(effect.device)
             if conn is not None:
                 spreads += self._translate_effect(conn, effect, now, records_by_id or {})
         return spreads
@@ -253,7 +253,7 @@ class TreeSpreading:
             case e.CompareDue():
                 yield CompareDue(conn)
             case e.Charge(amount=amount, reason=reason):
-                self._accounts[conn].charge(amount, reason, now)
+                self._wasted_work_accounts[conn].charge(amount, reason, now)
             case e.WakeAt():
                 return
 

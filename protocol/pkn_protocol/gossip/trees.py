@@ -30,16 +30,16 @@ _MISSES_UNTIL_BROKEN = 2.0
 
 One miss is not enough, since that record may have been late for all nearby nodes.
 """
-_DELIVERY_CREDIT = 1 / 3
+_MISSES_FORGIVEN_PER_DELIVERY = 1 / 3
 """The amount by which each delivered record lowers the tree's count of misses.
 
 So a tree that misses a third of the records counts as broken.
 """
 _INITIAL_MISSES = 1.0
 """The count of misses that a tree starts with, since it has not proven itself yet."""
-_MAX_DOUBTS = 1024
+_MAX_PENDING_DELIVERY_CHECKS = 1024
 """The maximum number of pending checks on whether the tree delivers a late record."""
-_MAX_PARENTS = 1024
+_MAX_REMEMBERED_PARENTS = 1024
 """The maximum number of authors for whom the neighbour that delivered the last record is remembered."""
 
 
@@ -57,8 +57,8 @@ class TreeHealth:
     """One node's statistics on how reliably its trees deliver records."""
 
     def __init__(self) -> None:
-        self._parents: OrderedDict[AuthorId, DeviceId] = OrderedDict()
-        self._doubts: deque[Doubt] = deque()
+        self._parent_device_by_author: OrderedDict[AuthorId, DeviceId] = OrderedDict()
+        self._pending_delivery_checks: deque[Doubt] = deque()
         self._has_lost_link = False
         self._miss_score = _INITIAL_MISSES
 
@@ -68,19 +68,19 @@ class TreeHealth:
 
     def brought(self, author: AuthorId, by: DeviceId) -> None:
         """Note that the broadcast tree delivered a record of `author`, on time or late. `by` sent it."""
-        self._miss_score = max(0.0, self._miss_score - _DELIVERY_CREDIT)
-        self._parents[author] = by
-        self._parents.move_to_end(author)
-        if len(self._parents) > _MAX_PARENTS:
-            self._parents.popitem(last=False)
+        self._miss_score = max(0.0, self._miss_score - _MISSES_FORGIVEN_PER_DELIVERY)
+        self._parent_device_by_author[author] = by
+        self._parent_device_by_author.move_to_end(author)
+        if len(self._parent_device_by_author) > _MAX_REMEMBERED_PARENTS:
+            self._parent_device_by_author.popitem(last=False)
 
     def parent(self, author: AuthorId) -> DeviceId | None:
         """Return the tree neighbour that delivered an author's last record."""
-        return self._parents.get(author)
+        return self._parent_device_by_author.get(author)
 
     def is_known(self, author: AuthorId) -> bool:
         """Tell whether the broadcast tree has delivered a record of this author before."""
-        return author in self._parents
+        return author in self._parent_device_by_author
 
     def overdue(self, author: AuthorId, is_wide: bool) -> Tree:
         """Return the tree, if any, that a neighbour joins when it is asked for an overdue record.
@@ -90,15 +90,15 @@ class TreeHealth:
         if self._has_lost_link:
             self._has_lost_link = False
             return Tree.EVERYBODY
-        if not is_wide and author not in self._parents:
+        if not is_wide and author not in self._parent_device_by_author:
             # The neighbours that want this author may all be downstream, leaving no path.
             return Tree.AUTHOR
         return Tree.NOBODY
 
     def doubt(self, name: Name, giver: DeviceId, now: int) -> None:
         """Note a record that came outside the broadcast tree, to check later whether the tree delivers it."""
-        if len(self._doubts) < _MAX_DOUBTS:
-            self._doubts.append(Doubt(now + LATE_MS, name, giver))
+        if len(self._pending_delivery_checks) < _MAX_PENDING_DELIVERY_CHECKS:
+            self._pending_delivery_checks.append(Doubt(now + LATE_MS, name, giver))
 
     def is_broken(self) -> bool:
         """Count a missed record, and tell whether the tree must change."""
@@ -109,18 +109,18 @@ class TreeHealth:
         return True
 
     def doubts_due(self, now: int) -> Iterator[Doubt]:
-        while self._doubts and self._doubts[0].due <= now:
-            yield self._doubts.popleft()
+        while self._pending_delivery_checks and self._pending_delivery_checks[0].due <= now:
+            yield self._pending_delivery_checks.popleft()
 
     def next_due(self) -> int | None:
-        return self._doubts[0].due if self._doubts else None
+        return self._pending_delivery_checks[0].due if self._pending_delivery_checks else None
 
 
 _PRUNE_INTERVAL_MS = 1000
 """The time after a prune in which duplicates cause no second prune, since they were already in flight."""
-_MAX_PRUNED = 64
+_MAX_REMEMBERED_PRUNE_TIMES = 64
 """The maximum number of authors for whom the time of a neighbour's last prune is remembered."""
-_SLACK_HOPS = 2
+_TOLERATED_EXTRA_HOPS = 2
 """The extra hops that a path in the shared tree may have, before a shorter path replaces it."""
 
 
@@ -135,7 +135,7 @@ class Trees:
 
     def begin(self, author: AuthorId, chosen: list[Neighbour]) -> None:
         """Start a broadcast tree for an author who has none, with the links to the `chosen` neighbours."""
-        is_first_tree = not any(n.branch.shared for n in self._neighbours)
+        is_first_tree = not any(other_neighbour.branch.shared for other_neighbour in self._neighbours)
         for neighbour in chosen:
             neighbour.branch.set_eager(author, True, Tree.EVERYBODY if is_first_tree else Tree.AUTHOR)
 
@@ -192,7 +192,7 @@ class Trees:
         neighbour.branch.set_eager(author, False, tree)
         neighbour.pruned.pop(author, None)
         neighbour.pruned[author] = now
-        if len(neighbour.pruned) > _MAX_PRUNED:
+        if len(neighbour.pruned) > _MAX_REMEMBERED_PRUNE_TIMES:
             neighbour.pruned.popitem(last=False)
         return [SendPrune(neighbour.device, author, tree)]
 
@@ -216,7 +216,11 @@ class Trees:
             or not self._interests.brings(device, author)
         ):
             return []
-        if parent.branch.shared and not new_parent.branch.shared and hops > 2 * (shorter_hops + _SLACK_HOPS):
+        if (
+            parent.branch.shared
+            and not new_parent.branch.shared
+            and hops > 2 * (shorter_hops + _TOLERATED_EXTRA_HOPS)
+        ):
             # Paths in a good shared tree are up to twice the shortest.
             tree = Tree.EVERYBODY
         elif self.health.is_known(author):

@@ -17,7 +17,7 @@ PUBLIC_NAME = "this device"
 GUEST_AGENT = "pkn-join/"
 """The prefix of the `agent` (program name) that a machine sends if it connects only to join."""
 _SIGNATURE_BYTES = 64
-_MAX_RECORDS = 8
+_MAX_ADMISSION_RECORDS = 8
 
 
 @value_class
@@ -65,8 +65,8 @@ def write_admission(blocks: list[bytes]) -> bytes:
 
 def read_admission(data: bytes, author: AuthorId, device: DeviceId) -> list[Record]:
     """Decode and verify the records in a `joined` message. Raises BadEncoding, BadField, RecordError."""
-    fields = Fields(decode(data, most_bytes=_MAX_RECORDS * limits.RECORD_BYTES))
-    blocks = checked_list(fields.take("records"), "records", 1, _MAX_RECORDS)
+    fields = Fields(decode(data, most_bytes=_MAX_ADMISSION_RECORDS * limits.RECORD_BYTES))
+    blocks = checked_list(fields.take("records"), "records", 1, _MAX_ADMISSION_RECORDS)
     records = [decode_record(checked_bytes(block, "records", 1, limits.RECORD_BYTES)) for block in blocks]
     for record in records:
         verify_record(record)

@@ -39,15 +39,15 @@ _HEADER_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
 MIN_BYTES = _HEADER_BYTES + _CHECKSUM_BYTES
 PIN_BYTES = 12
 """The size of a pin: the hash by which an invitation link names its circle."""
-_IP_ENTRY, _HOST_NAME_ENTRY, _INTRODUCER_ENTRY, _PIN_ENTRY = 0, 1, 2, 3
+_IP_ENTRY_TYPE, _HOST_NAME_ENTRY_TYPE, _INTRODUCER_ENTRY_TYPE, _PIN_ENTRY_TYPE = 0, 1, 2, 3
 """The types of the entries that follow an invitation's header.
 
 In an invitation link, the first pin entry is the hash that names the circle. An empty second pin entry says
 that the circle has a mailbox.
 """
 _MAX_ENTRY_BYTES = 63
-_IP_LENGTHS = (4, 16)
-_HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
+_IP_ADDRESS_BYTE_LENGTHS = (4, 16)
+_HOST_NAME_PATTERN = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
 
 
 class Kind(IntEnum):
@@ -123,7 +123,7 @@ def fitting_introducers(
     `beside` are the inviter's own addresses, which the invitation already has.
     """
     used_bytes = len(_encode_entries(beside, (), pin, mailbox))
-    return _choose_fitting(introducers, _encode_introducer, used_bytes)[:MAX_INTRODUCERS]
+    return _choose_addresses_that_fit(introducers, _encode_introducer, used_bytes)[:MAX_INTRODUCERS]
 
 
 def fitting_addresses(
@@ -134,22 +134,22 @@ def fitting_addresses(
     mailbox: bool = False,
 ) -> tuple[Address, ...]:
     """Choose the addresses that fit into an invitation. Earlier addresses have priority."""
-    return _choose_fitting(addresses, _encode_address, len(_encode_entries((), introducers, pin, mailbox)))[
-        :MAX_ADDRESSES
-    ]
+    return _choose_addresses_that_fit(
+        addresses, _encode_address, len(_encode_entries((), introducers, pin, mailbox))
+    )[:MAX_ADDRESSES]
 
 
-def _choose_fitting(
+def _choose_addresses_that_fit(
     addresses: Iterable[Address], encode_entry: Callable[[Address], bytes | None], used_bytes: int
 ) -> tuple[Address, ...]:
-    chosen: list[Address] = []
+    chosen_addresses: list[Address] = []
     free_bytes = MAX_BYTES - MIN_BYTES - used_bytes
     for address in addresses:
         entry = encode_entry(address)
-        if entry is not None and len(entry) <= free_bytes and address not in chosen:
-            chosen.append(address)
+        if entry is not None and len(entry) <= free_bytes and address not in chosen_addresses:
+            chosen_addresses.append(address)
             free_bytes -= len(entry)
-    return tuple(chosen)
+    return tuple(chosen_addresses)
 
 
 def encode_invitation(invitation: Invitation) -> bytes:
@@ -191,9 +191,12 @@ def decode_invitation(data: bytes) -> Invitation:
     expiry_offset = secret_offset + SECRET_BYTES
     entries = list(_decode_entries(body[_HEADER_BYTES:]))
     introducer_entries = [
-        entry for kind, content in entries if kind == _INTRODUCER_ENTRY for entry in _decode_entries(content)
+        entry
+        for kind, content in entries
+        if kind == _INTRODUCER_ENTRY_TYPE
+        for entry in _decode_entries(content)
     ]
-    pins = [content for entry, content in entries if entry == _PIN_ENTRY and kind == Kind.CIRCLE]
+    pins = [content for entry, content in entries if entry == _PIN_ENTRY_TYPE and kind == Kind.CIRCLE]
     pin = pins[0] if pins else b""
     if kind == Kind.CIRCLE and len(pin) != PIN_BYTES:
         raise BadInvitation(Flaw.TOO_NEW)
@@ -216,8 +219,8 @@ def _checksum(body: bytes) -> bytes:
 def _encode_entries(
     addresses: Iterable[Address], introducers: Iterable[Address], pin: bytes, mailbox: bool
 ) -> bytes:
-    pin_entry = _encode_entry(_PIN_ENTRY, pin) if pin else None
-    mailbox_entry = _encode_entry(_PIN_ENTRY, b"") if mailbox else None
+    pin_entry = _encode_entry(_PIN_ENTRY_TYPE, pin) if pin else None
+    mailbox_entry = _encode_entry(_PIN_ENTRY_TYPE, b"") if mailbox else None
     return b"".join(
         filter(
             None,
@@ -233,7 +236,7 @@ def _encode_entries(
 
 def _encode_introducer(address: Address) -> bytes | None:
     address_entry = _encode_address(address)
-    return None if address_entry is None else _encode_entry(_INTRODUCER_ENTRY, address_entry)
+    return None if address_entry is None else _encode_entry(_INTRODUCER_ENTRY_TYPE, address_entry)
 
 
 def _encode_address(address: Address) -> bytes | None:
@@ -241,11 +244,11 @@ def _encode_address(address: Address) -> bytes | None:
     port = address.port.to_bytes(_PORT_BYTES, "big")
     try:
         packed = ipaddress.ip_address(address.host).packed
-        kind = _IP_ENTRY
+        kind = _IP_ENTRY_TYPE
         content = packed + (b"" if address.port == DEFAULT_PORT else port)
     except ValueError:
-        kind, content = _HOST_NAME_ENTRY, port + address.host.lower().encode("ascii", "ignore")
-        if not _HOST_NAME.fullmatch(address.host.lower()):
+        kind, content = _HOST_NAME_ENTRY_TYPE, port + address.host.lower().encode("ascii", "ignore")
+        if not _HOST_NAME_PATTERN.fullmatch(address.host.lower()):
             return None
     return _encode_entry(kind, content)
 
@@ -270,9 +273,9 @@ def _decode_addresses(entries: Iterable[tuple[int, bytes]]) -> Iterator[Address]
     for kind, content in entries:
         address = (
             _decode_ip_address(content)
-            if kind == _IP_ENTRY
+            if kind == _IP_ENTRY_TYPE
             else _decode_named_address(content)
-            if kind == _HOST_NAME_ENTRY
+            if kind == _HOST_NAME_ENTRY_TYPE
             else None
         )
         if address is not None:
@@ -280,10 +283,10 @@ def _decode_addresses(entries: Iterable[tuple[int, bytes]]) -> Iterator[Address]
 
 
 def _decode_ip_address(content: bytes) -> Address | None:
-    if len(content) in _IP_LENGTHS:
+    if len(content) in _IP_ADDRESS_BYTE_LENGTHS:
         packed = content
         port = DEFAULT_PORT
-    elif len(content) - _PORT_BYTES in _IP_LENGTHS:
+    elif len(content) - _PORT_BYTES in _IP_ADDRESS_BYTE_LENGTHS:
         packed = content[:-_PORT_BYTES]
         port = int.from_bytes(content[-_PORT_BYTES:], "big")
     else:
@@ -297,7 +300,7 @@ def _decode_ip_address(content: bytes) -> Address | None:
 def _decode_named_address(content: bytes) -> Address | None:
     port = int.from_bytes(content[:_PORT_BYTES], "big")
     name = content[_PORT_BYTES:].decode("ascii", "replace")
-    return Address(name, port) if port and _HOST_NAME.fullmatch(name) else None
+    return Address(name, port) if port and _HOST_NAME_PATTERN.fullmatch(name) else None
 
 
 add_aliases(globals())

@@ -21,7 +21,7 @@ Windows cuts a `mailto:` address at about 2,000 characters. Long names would cut
 comes last.
 """
 
-_JOINING_STEPS = """\
+_JOINING_INSTRUCTIONS = """\
 1. Install pkn, if you do not have it yet.
 On Windows, ask me for its setup file, and double-click that.
 On a Mac or Linux, ask me for its folder, and follow the README there.
@@ -47,18 +47,18 @@ def write_message(invitation: Invitation, *, inviter: str, until: str) -> Invita
     # One of two teams with the same name is called OWNER/NAME, with the inviter's private name for the owner.
     if team := (invitation.circle or "").rpartition("/")[2]:
         role = "read and comment on" if invitation.reader else "read and write"
-        purpose = f"Please join our team in pkn, to {role} its pages."
-        warning = "Anybody who has it can join, so do not pass it on."
+        purpose_sentence = f"Please join our team in pkn, to {role} its pages."
+        secrecy_warning = "Anybody who has it can join, so do not pass it on."
     else:
-        purpose = "Let us be friends in pkn. We then read each other's notes for friends."
-        warning = "It works once, so do not pass it on."
+        purpose_sentence = "Let us be friends in pkn. We then read each other's notes for friends."
+        secrecy_warning = "It works once, so do not pass it on."
     fields = {TEAM_LABEL: team, INVITER_LABEL: inviter, "Valid until": until}
     paragraphs = (
-        purpose,
+        purpose_sentence,
         "\n".join(f"{label}: {value}" for label, value in fields.items() if value),
-        _JOINING_STEPS,
+        _JOINING_INSTRUCTIONS,
         _MAILBOX_HINT if invitation.mailbox else "My computer has to be on, best in the same network.",
-        f"This is your invitation.\n{warning}",
+        f"This is your invitation.\n{secrecy_warning}",
         invitation.invitation,
     )
     title = f"Join {team or inviter or 'me'}"

@@ -27,7 +27,7 @@ _DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 """Crockford's base 32: no I, L, O or U, and only characters that a QR code stores in 5.5 bits."""
 _DIGIT_VALUES = {digit: value for value, digit in enumerate(_DIGITS)} | {"O": 0, "I": 1, "L": 1}
 _BITS_PER_DIGIT = 5
-_LENGTH_DIGITS = 4
+_HEADER_DIGIT_COUNT = 4
 """The number of base-32 digits that hold an invitation's first two bytes. The second byte is the length."""
 
 
@@ -81,7 +81,7 @@ def _digit_count(length: int) -> int:
 def _decode_digits(digits: str) -> Invitation:
     if len(digits) < _digit_count(MIN_BYTES) // 2:
         raise BadInvitation(Flaw.NO_INVITATION)
-    first_bytes = _parse_base32(digits[:_LENGTH_DIGITS]) >> (_LENGTH_DIGITS * _BITS_PER_DIGIT - 16)
+    first_bytes = _parse_base32(digits[:_HEADER_DIGIT_COUNT]) >> (_HEADER_DIGIT_COUNT * _BITS_PER_DIGIT - 16)
     version = first_bytes >> 12
     length = first_bytes & 255
     digit_count = _digit_count(length)

@@ -64,7 +64,7 @@ class DraftStart:
 
     def key(self) -> bytes:
         """Return the hash that identifies this start and its draft."""
-        return _hash_node(
+        return _hash_tree_node(
             b"", [list(map(CidLink, self.versions)), self.time, self.title, list(self.tags), self.text]
         )
 
@@ -87,14 +87,14 @@ class Batch:
 
     def name(self, parent: bytes) -> bytes:
         """Return the hash that names this batch as a child of the node `parent`."""
-        return _hash_node(parent, [self.tab, self.seq, self.author, self.steps])
+        return _hash_tree_node(parent, [self.tab, self.seq, self.author, self.steps])
 
     def is_in(self, clock: Clock) -> bool:
         """Tell whether the branch with this clock includes the batch."""
         return self.seq <= clock.get(self.tab, 0)
 
 
-def _hash_node(parent: bytes, value: Value) -> bytes:
+def _hash_tree_node(parent: bytes, value: Value) -> bytes:
     return blake2b(parent + encode(value), digest_size=NAME_BYTES, person=b"pkn live v1").digest()
 
 

@@ -24,10 +24,10 @@ _MIN_CONTEXT_WORDS = 3
 
 With fewer words, as in "Call [erased]", an unrelated new line could match by chance.
 """
-_MAX_GAPS = 64
+_MAX_ERASURE_GAPS = 64
 _MAX_PHRASE_CHARS = 200
-_WORD = re.compile(r"\w+")
-_TOKEN = lazy_pattern(r"\s+|[\u2e80-\u9fff]|[^\W\u2e80-\u9fff]+|.")
+_WORD_PATTERN = re.compile(r"\w+")
+_TOKEN_PATTERN = lazy_pattern(r"\s+|[\u2e80-\u9fff]|[^\W\u2e80-\u9fff]+|.")
 _SPACED_SCRIPT_LETTERS = lazy_pattern(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+")
 """Letters of the scripts that put spaces between words."""
 
@@ -67,15 +67,15 @@ def merge_draft(
     `has_new_erasure` says that words were erased from the page since the draft began. `is_shared` says that
     colleagues had the draft open, so they may have published what was typed in it.
     """
-    clean = make_eraser(start, present, survivor, has_new_erasure=has_new_erasure, is_shared=is_shared)
-    start = start and start.cleaned(clean)
-    present = present.cleaned(clean)
+    erase_text = make_eraser(start, present, survivor, has_new_erasure=has_new_erasure, is_shared=is_shared)
+    start = start and start.cleaned(erase_text)
+    present = present.cleaned(erase_text)
     try:
         text = merge_texts(start.text if start else None, survivor.text, present.text, ("", "")).text
     except TooDifferent:
         base_lines = set(lines_of((start or survivor).text))
-        added = (line for line in lines_of(present.text) if line not in base_lines)
-        text = "\n\n".join((survivor.text.rstrip(), *added)) + "\n"
+        added_lines = (line for line in lines_of(present.text) if line not in base_lines)
+        text = "\n\n".join((survivor.text.rstrip(), *added_lines)) + "\n"
     if start is None:
         return DraftContent(survivor.title, survivor.tags, text)
     title, _ = merge_values(start.title, [survivor.title, present.title])
@@ -105,7 +105,7 @@ def make_eraser(
     erased_words = _erasable_words(before) - _erasable_words(f"{after} {GAP}") if has_new_erasure else set()
 
     def clean(text: str) -> str:
-        return _WORD.sub(
+        return _WORD_PATTERN.sub(
             lambda word: GAP if word[0].casefold() in erased_words else word[0], pattern.sub(GAP, text)
         )
 
@@ -120,7 +120,7 @@ def erase_as_in_saved(start: DraftContent | None, present: DraftContent, saved: 
 
 
 def _erasable_words(text: str) -> set[str]:
-    return {word.casefold() for word in _WORD.findall(text) if len(word) >= _MIN_ERASED_CHARS}
+    return {word.casefold() for word in _WORD_PATTERN.findall(text) if len(word) >= _MIN_ERASED_CHARS}
 
 
 def _phrase_pattern(phrase: str) -> str:
@@ -133,10 +133,10 @@ def _find_erased_phrases(before: str, present: str, survivor: DraftContent, min_
 
     Whole phrases are needed, since a secret may consist of words that are too short to be erased singly.
     """
-    after = survivor.full_text
+    survivor_text = survivor.full_text
     front_matter = FRONT_MATTER.match(survivor.text)
     old_lines = lines_of(before)
-    new_lines = lines_of(after)
+    new_lines = lines_of(survivor_text)
     front_matter_lines = set(lines_of(front_matter[0]) if front_matter else ())
     in_old = set(old_lines)
     in_new = set(new_lines)
@@ -149,22 +149,23 @@ def _find_erased_phrases(before: str, present: str, survivor: DraftContent, min_
         if line not in in_old
     )
     gaps = [(pieces[index], pieces[index + 1]) for pieces in split_lines for index in range(len(pieces) - 1)]
-    for left, right in gaps[:_MAX_GAPS]:
-        phrases = _find_between(left, right, changed_lines)
-        if not phrases and len(_WORD.findall(f"{left} {right}")) >= min_words:
+    for left, right in gaps[:_MAX_ERASURE_GAPS]:
+        phrases = _find_text_between(left, right, changed_lines)
+        if not phrases and len(_WORD_PATTERN.findall(f"{left} {right}")) >= min_words:
             phrases = [
-                phrase if right else phrase.split()[0] for phrase in _find_between(left, right, typed_lines)
+                phrase if right else phrase.split()[0]
+                for phrase in _find_text_between(left, right, typed_lines)
             ]
-        for phrase in phrases[:_MAX_GAPS]:
+        for phrase in phrases[:_MAX_ERASURE_GAPS]:
             if (
                 len(phrase) >= _MIN_ERASED_CHARS
                 and not ANY_GAP.search(phrase)
-                and not re.search(_phrase_pattern(phrase), after)
+                and not re.search(_phrase_pattern(phrase), survivor_text)
             ):
                 yield phrase
 
 
-def _find_between(left: str, right: str, lines: Sequence[str]) -> list[str]:
+def _find_text_between(left: str, right: str, lines: Sequence[str]) -> list[str]:
     begin = re.escape(left[-_CONTEXT_CHARS:]) or "^"
     end = re.escape(right[:_CONTEXT_CHARS]) or "$"
     pattern = re.compile(rf"{begin}(\S.{{0,{_MAX_PHRASE_CHARS}}}?){end}")
@@ -179,11 +180,11 @@ def find_added_passages(start: DraftContent, present: DraftContent) -> list[str]
     old_lines = lines_of(start.full_text)
     new_lines = lines_of(present.full_text)
     in_old = set(old_lines) - {""}
-    in_new = set(new_lines)
-    removed = _TOKEN.findall("\n".join(line for line in old_lines if line not in in_new))
-    added = _TOKEN.findall("\n".join("" if line in in_old else line for line in new_lines))
+    new_line_set = set(new_lines)
+    removed_tokens = _TOKEN_PATTERN.findall("\n".join(line for line in old_lines if line not in new_line_set))
+    added = _TOKEN_PATTERN.findall("\n".join("" if line in in_old else line for line in new_lines))
     try:
-        blocks = LineMatcher(None, removed, added).get_matching_blocks()
+        blocks = LineMatcher(None, removed_tokens, added).get_matching_blocks()
     except TooDifferent:
         blocks = []
     passages = []
@@ -196,4 +197,4 @@ def find_added_passages(start: DraftContent, present: DraftContent) -> list[str]
     stripped = (
         re.sub(r"\n{3,}", "\n\n", passage).strip() for passage in (*passages, "".join(added[position:]))
     )
-    return [passage for passage in stripped if _WORD.search(passage)]
+    return [passage for passage in stripped if _WORD_PATTERN.search(passage)]

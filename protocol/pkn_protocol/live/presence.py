@@ -7,11 +7,11 @@ from pkn_protocol.records.ids import Cid, DeviceId
 
 REPEAT_SECONDS = 20.0
 """The interval at which a device repeats its announcement while it has the page open."""
-LIFETIME_SECONDS = 45.0
+ANNOUNCEMENT_LIFETIME_SECONDS = 45.0
 """Lifetime of an announcement. It is long enough to survive one lost repetition."""
-_LOST_GRACE_SECONDS = 2.0
+_LOST_NEIGHBOUR_GRACE_SECONDS = 2.0
 MAX_ANNOUNCEMENTS = 1024
-MAX_PER_NEIGHBOUR = 256
+MAX_ANNOUNCEMENTS_PER_NEIGHBOUR = 256
 """Limit on the announcements from one neighbour, so that a flood from one cannot crowd out the others."""
 
 
@@ -36,10 +36,10 @@ class Presence:
                 return False
         elif source is not None and (
             len(self._entries) >= MAX_ANNOUNCEMENTS
-            or sum(entry[2] == source for entry in self._entries.values()) >= MAX_PER_NEIGHBOUR
+            or sum(entry[2] == source for entry in self._entries.values()) >= MAX_ANNOUNCEMENTS_PER_NEIGHBOUR
         ):
             return False
-        self._entries[key] = announcement, now + LIFETIME_SECONDS, source
+        self._entries[key] = announcement, now + ANNOUNCEMENT_LIFETIME_SECONDS, source
         return True
 
     def on_neighbour_lost(self, device: DeviceId, now: float) -> None:
@@ -49,7 +49,11 @@ class Presence:
         """
         for key, (announcement, expires_at, source) in self._entries.items():
             if announcement.writer.device == device:
-                self._entries[key] = announcement, min(expires_at, now + _LOST_GRACE_SECONDS), source
+                self._entries[key] = (
+                    announcement,
+                    min(expires_at, now + _LOST_NEIGHBOUR_GRACE_SECONDS),
+                    source,
+                )
 
     def expire(self, now: float) -> None:
         self._entries = {key: entry for key, entry in self._entries.items() if entry[1] > now}

@@ -14,7 +14,7 @@ from itertools import pairwise, takewhile
 from pkn_protocol.text.diff3 import Conflict, diff3
 from pkn_protocol.text.matching import LineMatcher
 
-_WORD = re.compile(r"\s*\S+|\s+")
+_WORD_OR_SPACE_PATTERN = re.compile(r"\s*\S+|\s+")
 _MIN_SHARED_WORDS = 3
 """The number of equal words at the start and end that makes two lines count as the same line.
 
@@ -30,10 +30,10 @@ def rejoin_texts(base: str, left: str, right: str) -> str:
     Raises TooDifferent if comparing the texts would take too long.
     """
     texts = [text.rstrip("\n").split("\n") for text in (base, left, right)]
-    pairs = [pair for text in texts[1:] for pair in pairwise(["", *text])]
+    adjacent_line_pairs = [pair for text in texts[1:] for pair in pairwise(["", *text])]
     # Both sides may have put a paragraph behind the same blank line.
-    paragraph_starts = {line for _, line in pairs if line.strip()} - {
-        line for previous, line in pairs if previous.strip()
+    paragraph_starts = {line for _, line in adjacent_line_pairs if line.strip()} - {
+        line for previous, line in adjacent_line_pairs if previous.strip()
     }
     lines: list[str] = []
     for chunk in diff3(*texts):
@@ -60,8 +60,8 @@ def _resolve_conflict(chunk: Conflict) -> Iterator[str]:
 def _merge_added_lines(left: Sequence[str], right: list[str]) -> Iterator[str]:
     for line in left:
         for index, candidate in enumerate(right[:_LOOKAHEAD_LINES]):
-            if (joined := _join_lines(line, candidate)) is not None:
-                yield from (*right[:index], joined)
+            if (joined_line := _join_lines(line, candidate)) is not None:
+                yield from (*right[:index], joined_line)
                 del right[: index + 1]
                 break
         else:
@@ -74,11 +74,11 @@ def _join_lines(left: str, right: str) -> str | None:
 
     Return None if the lines share too few words.
     """
-    short, long = sorted((left, right), key=len)
-    if short.strip() and long.startswith(short):
-        return long
-    left_words = _WORD.findall(left)
-    right_words = _WORD.findall(right)
+    shorter_line, longer_line = sorted((left, right), key=len)
+    if shorter_line.strip() and longer_line.startswith(shorter_line):
+        return longer_line
+    left_words = _WORD_OR_SPACE_PATTERN.findall(left)
+    right_words = _WORD_OR_SPACE_PATTERN.findall(right)
     prefix = _common_prefix_length(left_words, right_words)
     suffix = _common_prefix_length(left_words[prefix:][::-1], right_words[prefix:][::-1])
     shared_words = sum(

@@ -166,12 +166,12 @@ class LiveSession:
             for peer in self.peers.values()
             if me not in peer.route.path and len(peer.route.path) < MAX_HOPS
         )
-        best = min(
+        best_route = min(
             (self._route_as_host, *routes),
             key=lambda route: (route.since, route.path[0], len(route.path), route.path),
         )
-        if best != self.route:
-            self.route, self._offer_queue = best, OfferQueue()
+        if best_route != self.route:
+            self.route, self._offer_queue = best_route, OfferQueue()
             self._own_offers = {tab: (offer, None) for tab, (offer, _) in self._own_offers.items()}
 
     def _due_own_offers(self, now: float) -> Iterator[m.Submit]:

@@ -28,7 +28,7 @@ from pkn_protocol.records.ids import AuthorId
 
 MAX_TREE_BYTES = 24 * 1024 * 1024
 """Size limit of a tree: some 80,000 keystrokes, or five people who type for an hour without a pause."""
-MAX_TIPS = 256
+MAX_BRANCH_TIPS = 256
 """Limit on the branches of a tree. A tip is the last node of a branch."""
 MAX_TABS = 4096
 _NODE_OVERHEAD_BYTES = 200
@@ -122,7 +122,7 @@ class StepTree:
 
     def _add_node(self, name: bytes, parent: bytes, batch: Batch, source: bytes | None) -> bool:
         if (clock := self._tip_clocks.get(parent)) is None:
-            if len(self._tip_clocks) >= MAX_TIPS:
+            if len(self._tip_clocks) >= MAX_BRANCH_TIPS:
                 return False
             clock = clock_of(self.batches(self.branch(parent)))
         size = self.size + batch.size + _NODE_OVERHEAD_BYTES
@@ -136,8 +136,8 @@ class StepTree:
         self._tip_clocks.pop(parent, None)
         self._tip_clocks[name] = clock
         if (depth, name) > (len(self.line), self.head):
-            shared_count, names = self.find_fork(name)
-            self.line[shared_count:] = names
+            shared_prefix_length, names = self.find_fork(name)
+            self.line[shared_prefix_length:] = names
         return True
 
     def batches(self, names: Iterable[bytes]) -> list[Batch]:
@@ -157,9 +157,9 @@ class StepTree:
 
     def branch(self, name: bytes) -> list[bytes]:
         """List the names of the nodes from the start to the node `name`."""
-        shared_count, names = self.find_fork(name)
-        self.visited_nodes += shared_count
-        return self.line[:shared_count] + names
+        shared_prefix_length, names = self.find_fork(name)
+        self.visited_nodes += shared_prefix_length
+        return self.line[:shared_prefix_length] + names
 
     def find_unmerged_tip(self) -> bytes | None:
         """Find the last node of a side branch that has batches which the longest branch lacks."""
@@ -174,17 +174,17 @@ class StepTree:
         The sample has the last node of each branch. It also has nodes of the longest branch, at doubling
         distances from its end. The peer need not send these nodes or their ancestors.
         """
-        earlier = (self.line[-(2**power)] for power in range(len(self.line).bit_length()))
-        return tuple(dict.fromkeys((*self._tip_clocks, *earlier)))[:MAX_SUMMARY_NAMES]
+        earlier_node_names = (self.line[-(2**exponent)] for exponent in range(len(self.line).bit_length()))
+        return tuple(dict.fromkeys((*self._tip_clocks, *earlier_node_names)))[:MAX_SUMMARY_NAMES]
 
     def nodes_missing_from(self, peer_names: Iterable[bytes]) -> list[bytes]:
         """List the nodes that a peer lacks: all but `peer_names` and their ancestors."""
-        known = set()
+        names_known_to_peer = set()
         for name in peer_names:
-            while name in self.nodes and name not in known:
-                known.add(name)
+            while name in self.nodes and name not in names_known_to_peer:
+                names_known_to_peer.add(name)
                 name = self.nodes[name].parent
-        return [name for name in self.order if name not in known]
+        return [name for name in self.order if name not in names_known_to_peer]
 
     def group_into_runs(self, names: Iterable[bytes]) -> Iterator[Run]:
         """Group nodes into runs that each fit a message."""

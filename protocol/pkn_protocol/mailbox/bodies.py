@@ -125,11 +125,11 @@ def seal_letter(
     `keys` maps each recipient's public key to the epoch secrets that this recipient gets.
     """
     key_rings = {
-        recipient: b"".join(cid + secret for cid, secret in sorted(ring.items()))
-        for recipient, ring in keys.items()
+        recipient: b"".join(cid + secret for cid, secret in sorted(key_ring.items()))
+        for recipient, key_ring in keys.items()
     }
-    ring_keys = {ring: derive_key(b"ring", seed, ring) for ring in set(key_rings.values())}
-    boxes = sorted(derive_key(b"ring name", key) + seal(key, ring) for ring, key in ring_keys.items())
+    ring_keys = {key_ring: derive_key(b"ring", seed, key_ring) for key_ring in set(key_rings.values())}
+    boxes = sorted(derive_key(b"ring name", key) + seal(key, key_ring) for key_ring, key in ring_keys.items())
     body = [write_fields(circle=letter.circle), *map(join_frames, (letter.changes, letter.records, boxes))]
     return seal_file(
         kind,
@@ -137,7 +137,7 @@ def seal_letter(
         body,
         signer,
         seed,
-        ring_keys={recipient: ring_keys[ring] for recipient, ring in key_rings.items()},
+        ring_keys={recipient: ring_keys[key_ring] for recipient, key_ring in key_rings.items()},
     )
 
 

@@ -103,9 +103,9 @@ class CatalogueEntry:
 
     def as_damaged(self, now: int) -> CatalogueEntry:
         """Return a fresh entry that marks the file as `DAMAGED`, or as `RUINED` after an hour of damage."""
-        since = self.found if self.status in (FileStatus.DAMAGED, FileStatus.RUINED) else now
-        status = FileStatus.RUINED if now - since >= HOUR_MS else FileStatus.DAMAGED
-        return CatalogueEntry(self.name, self.kind, self.size, since, status, failed=now)
+        damaged_since = self.found if self.status in (FileStatus.DAMAGED, FileStatus.RUINED) else now
+        status = FileStatus.RUINED if now - damaged_since >= HOUR_MS else FileStatus.DAMAGED
+        return CatalogueEntry(self.name, self.kind, self.size, damaged_since, status, failed=now)
 
 
 class Catalogue:
@@ -115,7 +115,7 @@ class Catalogue:
         self.entries = {entry.name: entry for entry in entries}
         self.changed: set[str] = set()
         """The names of the entries that the caller has yet to save or delete."""
-        self._loss_count = 0
+        self._file_loss_count = 0
         self._last_loss_at = 0
 
     def put(self, entry: CatalogueEntry) -> None:
@@ -132,34 +132,34 @@ class Catalogue:
 
         Names that are not those of mailbox files are ignored.
         """
-        self._loss_count *= is_within(self._last_loss_at, 2 * DAY_MS, now)
-        wait = min(REPOST_DELAY_MS << self._loss_count, DAY_MS)
-        lost = []
+        self._file_loss_count *= is_within(self._last_loss_at, 2 * DAY_MS, now)
+        repost_delay_ms = min(REPOST_DELAY_MS << self._file_loss_count, DAY_MS)
+        lost_entries = []
         replaced = {name for entry in self.entries.values() if entry.cover for name in entry.cover.replaces}
         for entry in list(self.entries.values()):
             size = sizes.get(entry.name)
-            since = entry.missing_since or now
+            missing_since = entry.missing_since or now
             if size == entry.size:
                 if entry.missing_since:
                     self.put(replace(entry, missing_since=0))
             elif (
                 size is None
-                and _is_worth_waiting_for(entry)
+                and _holds_records_or_payload(entry)
                 and entry.name not in replaced
-                and is_within(since, wait, now)
+                and is_within(missing_since, repost_delay_ms, now)
             ):
-                self.put(replace(entry, missing_since=since))
+                self.put(replace(entry, missing_since=missing_since))
             else:
                 self.forget(entry.name)
-                lost.append(entry)
-        if any(entry.missing_since and entry.name not in replaced for entry in lost):
-            self._loss_count = self._loss_count + 1
+                lost_entries.append(entry)
+        if any(entry.missing_since and entry.name not in replaced for entry in lost_entries):
+            self._file_loss_count = self._file_loss_count + 1
             self._last_loss_at = now
         for name in sorted(sizes.keys() - self.entries.keys()):
             if kind := parse_file_kind(name):
                 status = FileStatus.UNREAD if sizes[name] <= MAX_FILE_BYTES else FileStatus.FOREIGN
                 self.put(CatalogueEntry(name, kind, min(sizes[name], 2**53), now, status))
-        return lost
+        return lost_entries
 
 
 def is_within(since: int, duration: int, now: int) -> bool:
@@ -167,5 +167,5 @@ def is_within(since: int, duration: int, now: int) -> bool:
     return 0 <= now - since < duration
 
 
-def _is_worth_waiting_for(entry: CatalogueEntry) -> bool:
+def _holds_records_or_payload(entry: CatalogueEntry) -> bool:
     return entry.kind is FileKind.PART or bool(entry.contents.records)

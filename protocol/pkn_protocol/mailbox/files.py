@@ -33,7 +33,7 @@ The limit leaves room for a letter that carries the longest possible log of memb
 MAX_FILE_NAMES = 4096
 """Limit on the file names in one list."""
 MAX_NAME_BYTES = 48
-_MAGIC = b"pkn mailbox 1\n"
+_FILE_MAGIC_PREFIX = b"pkn mailbox 1\n"
 _SIGNING_CONTEXT = b"pkn mailbox cover 1"
 _MAX_FIELDS_BYTES = 1024 * 1024
 """Size limit of one CBOR map.
@@ -162,14 +162,14 @@ def seal_file(
 
     A pack needs `secrets`, and a letter needs `ring_keys`, with one key for each recipient.
     """
-    ephemeral = Ed25519Key.from_seed(derive_key(b"ephemeral", seed))
-    nonce = ephemeral.public
+    ephemeral_key = Ed25519Key.from_seed(derive_key(b"ephemeral", seed))
+    nonce = ephemeral_key.public
     slots = b""
     body_key = derive_key(b"body", nonce, cover.secret, *secrets)
     if ring_keys is not None:
         body_key = derive_key(b"letter", seed)
         slots = _seal_slots(
-            ephemeral, {recipient: cover.secret + body_key + key for recipient, key in ring_keys.items()}
+            ephemeral_key, {recipient: cover.secret + body_key + key for recipient, key in ring_keys.items()}
         )
     header = join_frames([nonce, b"".join(LockMarks.of(nonce, (cover.secret, *secrets)).marks), slots])
     box = seal(body_key, join_frames(body), cover.author + cover.device)
@@ -181,7 +181,7 @@ def seal_file(
         digest=cover.digest,
     )
     signature = signer.key.sign(_bytes_to_sign(kind, cover.secret, header, fields, box))
-    return _MAGIC + join_frames(
+    return _FILE_MAGIC_PREFIX + join_frames(
         [header, seal(derive_key(b"cover", nonce, cover.secret), signature + fields), box]
     )
 
@@ -190,10 +190,10 @@ class SealedFile:
     """An encrypted file, opened step by step. The constructor and all methods raise only BadFile."""
 
     def __init__(self, kind: FileKind, data: bytes) -> None:
-        if not data.startswith(_MAGIC) or len(data) > MAX_FILE_BYTES:
+        if not data.startswith(_FILE_MAGIC_PREFIX) or len(data) > MAX_FILE_BYTES:
             raise BadFile("no file of this version")
         with errors_as_bad_file():
-            self._header, self._cover, self._box = split_frames(data, 3, start=len(_MAGIC))
+            self._header, self._cover, self._box = split_frames(data, 3, start=len(_FILE_MAGIC_PREFIX))
             nonce, marks, slots = split_frames(self._header, 3)
         if not is_valid_public_key(nonce) or len(marks) != _MARK_BYTES * (3 if kind is FileKind.PACK else 1):
             raise BadFile("the header does not fit the kind")

@@ -30,11 +30,11 @@ def is_place_abandoned(
     later_letters = _letters_after_move(team, entries)
     # A removed member could delete the notice, and copy later letters into the old place.
     letters = (entry.cover for entry in entries if entry.kind is FileKind.LETTER and entry.cover)
-    was_used_before_move = any(
+    device_wrote_before_move = any(
         cover.device == device and cover.secret in team.log and cover not in later_letters
         for cover in letters
     )
-    return was_used_before_move or has_move_notice(team, entries) or not later_letters
+    return device_wrote_before_move or has_move_notice(team, entries) or not later_letters
 
 
 def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirmed_update: Cid | None) -> bool:

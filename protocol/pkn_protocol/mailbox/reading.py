@@ -75,8 +75,8 @@ def files_to_open(
             return entry.status < FileStatus.FOREIGN
         if entry.cover is None:
             return entry.lock.find_cover_secret(cover_keys) is not None
-        is_ours = entry.kind is FileKind.PACK and entry.cover.secret in cover_keys
-        return is_ours and entry.lock.find_body_secrets(body_keys) is not None
+        is_own_team_pack = entry.kind is FileKind.PACK and entry.cover.secret in cover_keys
+        return is_own_team_pack and entry.lock.find_body_secrets(body_keys) is not None
 
     return [entry for entry in entries if entry.kind in kinds and entry.may_fetch(now) and can_open(entry)]
 
@@ -91,11 +91,11 @@ def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int
     own_entries = [
         entry for entry in entries if entry.kind in kinds and entry.cover and entry.cover.device == device
     ]
-    replaced = {name for entry in own_entries if entry.cover for name in entry.cover.replaces}
+    replaced_names = {name for entry in own_entries if entry.cover for name in entry.cover.replaces}
     return [
         entry
         for entry in own_entries
-        if entry.name not in replaced and entry.may_fetch(now)
+        if entry.name not in replaced_names and entry.may_fetch(now)
         if not is_within(entry.checked or entry.found, DAY_MS, now)
     ]
 
@@ -109,7 +109,7 @@ def letters_to_reread(
     entries: Iterable[CatalogueEntry], teams: Collection[Team], now: int
 ) -> list[CatalogueEntry]:
     """List the letters to read again, since a team's log has changed and may now accept more (rule 1)."""
-    logs_hash = letter_state_hash(teams)
+    team_logs_hash = letter_state_hash(teams)
 
     def has_more(entry: CatalogueEntry, cover: Cover) -> bool:
         team = next((candidate for candidate in teams if cover.secret in candidate.log), None)
@@ -122,7 +122,7 @@ def letters_to_reread(
         for entry in entries
         if entry.kind in LETTER_KINDS
         and entry.status is FileStatus.OPEN
-        and entry.basis != logs_hash
+        and entry.basis != team_logs_hash
         and entry.may_fetch(now)
         if entry.cover and has_more(entry, entry.cover)
     ]
@@ -150,8 +150,8 @@ def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> Lett
     merged_log = stored_log.extended(new_changes.values())
     team = Team(merged_log, {})
     removals = {change: act for change, act in merged_log.admin_acts(Remove) if change.id not in stored_log}
-    if until := _removal_wait_end(team, removals, letters, now):
-        return LetterOrder([], until)
+    if wait_end_time := _removal_wait_end(team, removals, letters, now):
+        return LetterOrder([], wait_end_time)
     disputing_authors = {removal.author for removal in removals if is_disputed(merged_log, removal)}
     changes_under_lost_devices = merged_log.made_under(
         change.id
@@ -159,19 +159,19 @@ def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> Lett
         for change in merged_log.changes
         if (change.author, change.by) == act.device and not merged_log.knows(loss.id, change.id)
     )
-    ordinary = []
-    disputed = []
+    ordinary_letter_groups = []
+    disputed_letters = []
     lost_device_letters = []
     for letter in sorted(letters, key=lambda letter: letter.cover.author not in team.people):
         cover = letter.cover
-        seats = _claimed_seats(merged_log, cover)
+        seats = _find_signer_seat_ids(merged_log, cover)
         if (cover.author, cover.device) in merged_log.lost or (seats and seats <= changes_under_lost_devices):
             lost_device_letters.append([letter])
         elif cover.author in disputing_authors or all(map(merged_log.is_void, seats)):
-            disputed.append(letter)
+            disputed_letters.append(letter)
         else:
-            ordinary.append([letter])
-    return LetterOrder([*ordinary, disputed, *lost_device_letters])
+            ordinary_letter_groups.append([letter])
+    return LetterOrder([*ordinary_letter_groups, disputed_letters, *lost_device_letters])
 
 
 def may_store_pack(local_state: MailboxLocalState, cover: Cover) -> bool:
@@ -199,20 +199,20 @@ def pack_state_hash(local_state: MailboxLocalState, cover: Cover, missing: Colle
 def packs_to_retry(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
     """List the packs to read again, because the store may now accept records that it did not take before."""
     local_state = snapshot.local_state
-    current = {pack.name for pack in snapshot.packs}
+    current_pack_names = {pack.name for pack in snapshot.packs}
     # A replaced pack is the last trace of its erased records' parts.
     packs = [
         pack
         for pack in snapshot.files_of_kind(FileKind.PACK)
-        if pack.name in current
+        if pack.name in current_pack_names
         or (pack.entry.status is FileStatus.OPEN and not snapshot.is_fully_stored(pack))
     ]
     return [
         pack.entry
         for pack in (packs if local_state.is_member and local_state.is_participating else ())
         if pack.entry.may_fetch(local_state.now)
-        and (missing := snapshot.missing_records(pack.entry))
-        and pack.entry.basis != pack_state_hash(local_state, pack.cover, missing)
+        and (missing_record_ids := snapshot.missing_records(pack.entry))
+        and pack.entry.basis != pack_state_hash(local_state, pack.cover, missing_record_ids)
     ]
 
 
@@ -237,13 +237,13 @@ def locked_packs(snapshot: MailboxSnapshot) -> list[SignedFile]:
         if snapshot.local_state.team.has_past(snapshot.local_state.me)
         else []
     )
-    replaced = {name for pack in packs for name in snapshot.replaced_by(pack)}
+    replaced_names = {name for pack in packs for name in snapshot.replaced_by(pack)}
     return [
         pack
         for pack in packs
         if pack.entry.status is FileStatus.LOCKED
         and snapshot.is_unread_pack(pack)
-        and pack.name not in replaced
+        and pack.name not in replaced_names
     ]
 
 
@@ -295,7 +295,7 @@ def _removal_wait_end(
     )
 
 
-def _claimed_seats(merged: ChangeLog, cover: Cover) -> set[Cid]:
+def _find_signer_seat_ids(merged: ChangeLog, cover: Cover) -> set[Cid]:
     """Return the ids of the admissions to the team (seats) that a letter shows for its own signer."""
     seats = merged.all_seats(cover.author)
     if len(seats) != len(merged.seats(cover.author)):

@@ -63,17 +63,17 @@ def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[C
     if len(own_receipts) == 1:
         [(file, previous)] = own_receipts
         # A leaver's daily receipt would restart the admin's wait.
-        is_fresh = file.name not in snapshot.reported_damaged and (
+        is_receipt_fresh = file.name not in snapshot.reported_damaged and (
             given_up_seats or is_within(file.cover.time, DAY_MS, local_state.now)
         )
-        is_complete = (
+        is_receipt_complete = (
             seen_before >= set(seen)
             and set(previous.damaged_files) >= set(damaged)
             and set(previous.last_packs) >= set(last_packs)
         )
         if (
-            is_fresh
-            and is_complete
+            is_receipt_fresh
+            and is_receipt_complete
             and (previous.refused_removers, previous.given_up_seats, previous.agent)
             == (local_state.refused_removers, given_up_seats, agent)
         ):
@@ -138,21 +138,21 @@ def delivered_records(snapshot: MailboxSnapshot) -> set[Cid]:
     """Find the user's records that another person has stored or posted, with their payloads."""
     me = snapshot.local_state.me
     records = snapshot.local_state.stored_records
-    seen = {
+    acknowledged_pack_names = {
         name for file, receipt in snapshot.receipts if file.cover.author != me for name in receipt.seen_packs
     }
     packs = [
         pack
         for pack in snapshot.files_of_kind(FileKind.PACK)
-        if pack.name in seen or (pack.is_sound and pack.cover.author != me)
+        if pack.name in acknowledged_pack_names or (pack.is_sound and pack.cover.author != me)
     ]
-    with_payload = frozenset[Cid]().union(*(pack.entry.contents.with_payload for pack in packs))
+    ids_with_payload = frozenset[Cid]().union(*(pack.entry.contents.with_payload for pack in packs))
     return {
         cid
         for cid in posted_records(snapshot, packs)
         if (record := records[cid]).is_own
         if record.has_payload is None
-        or cid in with_payload
+        or cid in ids_with_payload
         or (record.parts and all(map(snapshot.is_listed, record.parts)))
     }
 

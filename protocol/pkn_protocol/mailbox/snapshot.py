@@ -142,8 +142,8 @@ class MailboxSnapshot:
         files = self.files_of_kind(kind)
         if kind is FileKind.PACK:
             files = [file for file in files if file.entry.status is FileStatus.OPEN]
-        replaced = {name for file in files for name in self.replaced_by(file)}
-        return [file for file in files if file.name not in replaced]
+        replaced_names = {name for file in files for name in self.replaced_by(file)}
+        return [file for file in files if file.name not in replaced_names]
 
     def is_listed(self, name: str) -> bool:
         """Tell whether the storage listed a file when it was last read."""
@@ -190,8 +190,8 @@ class MailboxSnapshot:
     def reported_damaged(self) -> dict[str, int]:
         """The files that other devices report as damaged, each with the time of finding the latest report."""
         report_times: dict[str, int] = {}
-        oldest_first = sorted(self.receipts, key=lambda pair: pair[0].entry.found)
-        for file, receipt in oldest_first:
+        receipts_oldest_first = sorted(self.receipts, key=lambda pair: pair[0].entry.found)
+        for file, receipt in receipts_oldest_first:
             if file.cover.device == self.local_state.device:
                 continue
             for name in receipt.damaged_files:

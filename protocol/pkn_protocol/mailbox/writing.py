@@ -124,9 +124,9 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
         return []
     keys: dict[bytes, Sequence[bytes]] = {}
     for person in sorted(team.people | {local_state.me}):
-        gets_keys = local_state.is_member and person not in local_state.without_keys
+        person_gets_keys = local_state.is_member and person not in local_state.without_keys
         keys |= dict.fromkeys(
-            _recipient_keys(local_state, person), sorted(team.readable_by(person)) if gets_keys else []
+            _recipient_keys(local_state, person), sorted(team.readable_by(person)) if person_gets_keys else []
         )
     records = local_state.letter_records if local_state.is_member else ()
     digest = derive_key(
@@ -136,12 +136,12 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
         *(recipient + b"".join(keys[recipient]) for recipient in keys),
     )
     plans = []
-    current = [
+    current_letters = [
         letter
         for letter in snapshot.current_files(FileKind.LETTER)
         if letter.cover.device == local_state.device
     ]
-    if [letter.cover.digest for letter in current] != [digest] or current[
+    if [letter.cover.digest for letter in current_letters] != [digest] or current_letters[
         0
     ].name in snapshot.reported_damaged:
         own_letters = sorted(snapshot.own_files(FileKind.LETTER), key=lambda letter: letter.entry.found)[
@@ -225,68 +225,68 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
     wait is over. `limit` lowers the size of a full pack, after the storage has refused a larger file.
     """
     local_state = snapshot.local_state
-    stored = snapshot.local_state.stored_records
+    stored_records = snapshot.local_state.stored_records
     if not snapshot.may_write or local_state.team.writing_tag is None:
         return PostingPlan()
-    postable = _postable_records(snapshot)
+    postable_ids = _postable_records(snapshot)
     may_replace = local_state.is_participating and not local_state.is_paused
     valid_packs = [
         pack
         for pack in snapshot.packs
         if pack.is_sound and (may_replace or pack.name not in snapshot.reported_damaged)
     ]
-    unposted = postable - posted_records(snapshot, valid_packs)
+    unposted_ids = postable_ids - posted_records(snapshot, valid_packs)
     replacements = list(_plan_replacements(snapshot, limit)) if may_replace else []
     parts = sorted(
         cid
-        for cid in postable
-        if stored[cid].has_payload and any(map(snapshot.needs_part, stored[cid].parts or ()))
+        for cid in postable_ids
+        if stored_records[cid].has_payload and any(map(snapshot.needs_part, stored_records[cid].parts or ()))
     )
     has_deferred_work = False
     if not has_turn:
-        has_deferred_work = bool(unposted or replacements or parts)
-        parts = [cid for cid in parts if stored[cid].is_own]
-        own_unposted = {cid for cid in unposted if stored[cid].is_own}
+        has_deferred_work = bool(unposted_ids or replacements or parts)
+        parts = [cid for cid in parts if stored_records[cid].is_own]
+        own_unposted_ids = {cid for cid in unposted_ids if stored_records[cid].is_own}
         # An own record may be an erasure or a removal. Its consequences must be posted before the machine
         # goes to sleep.
-        in_void_packs = [
-            pack.entry.contents.records for pack in snapshot.packs if own_unposted and not pack.is_sound
+        void_pack_id_sets = [
+            pack.entry.contents.records for pack in snapshot.packs if own_unposted_ids and not pack.is_sound
         ]
-        unposted = unposted & own_unposted.union(*in_void_packs)
-        replacements = replacements if own_unposted else []
+        unposted_ids = unposted_ids & own_unposted_ids.union(*void_pack_id_sets)
+        replacements = replacements if own_unposted_ids else []
     for index, plan in enumerate(replacements):
         if limit and sum(snapshot.entries[name].size for name in plan.replaces) > limit:
-            unposted |= stored.keys() & plan.records
+            unposted_ids |= stored_records.keys() & plan.records
             replacements[index] = replace(
-                plan, records=tuple(cid for cid in plan.records if cid not in stored)
+                plan, records=tuple(cid for cid in plan.records if cid not in stored_records)
             )
-    by_epoch = defaultdict(list)
-    unposted = unposted.difference(*(plan.records for plan in replacements))
-    for cid in filter(unposted.__contains__, stored):
-        by_epoch[stored[cid].epoch].append(cid)
+    record_ids_by_epoch = defaultdict(list)
+    unposted_ids = unposted_ids.difference(*(plan.records for plan in replacements))
+    for cid in filter(unposted_ids.__contains__, stored_records):
+        record_ids_by_epoch[stored_records[cid].epoch].append(cid)
     new_packs = [
         PackPlan(epoch, tuple(group))
-        for epoch, records in by_epoch.items()
-        for group in _group_by_size(records, lambda cid: stored[cid].size, limit)
+        for epoch, records in record_ids_by_epoch.items()
+        for group in _group_by_size(records, lambda cid: stored_records[cid].size, limit)
     ]
     return PostingPlan([*new_packs, *replacements], parts, has_deferred_work)
 
 
 def posted_records(snapshot: MailboxSnapshot, packs: Iterable[SignedFile]) -> set[Cid]:
     """Find the locally stored records that `packs` already carry, and that need not be posted again."""
-    stored = snapshot.local_state.stored_records
-    posted = set()
+    stored_records = snapshot.local_state.stored_records
+    posted_ids = set()
     for pack in packs:
         contents = pack.entry.contents
         for cid in contents.records:
-            record = stored.get(cid)
+            record = stored_records.get(cid)
             if (
                 record
                 and record.epoch == contents.epoch
                 and (cid in contents.with_payload or not record.has_payload or record.parts is not None)
             ):
-                posted.add(cid)
-    return posted
+                posted_ids.add(cid)
+    return posted_ids
 
 
 def update_void_times(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
@@ -301,10 +301,10 @@ def update_void_times(snapshot: MailboxSnapshot) -> list[CatalogueEntry]:
 def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
     """List the files that nobody needs any more (rule 10). The part files of payloads come first."""
     local_state = snapshot.local_state
-    to_delete = set[str]()
+    names_to_delete = set[str]()
     if not (snapshot.may_write and local_state.is_participating):
         return []
-    ruined = {
+    ruined_file_names = {
         name
         for name, entry in snapshot.entries.items()
         if (entry.kind, entry.status) == (FileKind.PACK, FileStatus.RUINED)
@@ -314,10 +314,10 @@ def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
         is_own = file.cover.device == local_state.device
         is_old = local_state.now - entry.found >= RETENTION_MS
         if not file.is_sound:
-            if _void_duration(snapshot, file) >= (
+            if _time_since_voided_ms(snapshot, file) >= (
                 UNREAD_RETENTION_MS if snapshot.is_unread_pack(file) else RETENTION_MS
             ):
-                to_delete.add(file.name)
+                names_to_delete.add(file.name)
         # The key of an own pack can be lost in a restore. Then no erasure would ever reach that pack.
         elif (
             is_own
@@ -327,17 +327,17 @@ def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
                 or (entry.kind, entry.status) == (FileKind.PACK, FileStatus.LOCKED)
             )
         ):
-            to_delete.add(file.name)
+            names_to_delete.add(file.name)
         # A sync client may carry the writer's deletion before the upload.
         elif not is_own or is_old or entry.kind is FileKind.RECEIPT:
-            to_delete.update(snapshot.replaced_by(file))
+            names_to_delete.update(snapshot.replaced_by(file))
             if entry.kind is FileKind.PACK and not entry.missing_since:
-                to_delete.update(ruined.intersection(file.cover.replaces))
+                names_to_delete.update(ruined_file_names.intersection(file.cover.replaces))
     for entry in snapshot.entries.values():
         if entry.cover and (link := local_state.team.links.get(entry.cover.secret)):
             is_answered = entry.kind is FileKind.KNOCK and entry.cover.device == local_state.device
             if is_answered or local_state.now - max(entry.found, link[0]) >= RETENTION_MS:
-                to_delete.add(entry.name)
+                names_to_delete.add(entry.name)
     parts = {
         name
         for file in snapshot.files.values()
@@ -348,10 +348,10 @@ def plan_deletions(snapshot: MailboxSnapshot) -> list[str]:
         parts.difference_update(
             *(record.parts for record in local_state.stored_records.values() if record.parts)
         )
-    return list(filter(snapshot.is_listed, [*sorted(parts), *sorted(to_delete)]))
+    return list(filter(snapshot.is_listed, [*sorted(parts), *sorted(names_to_delete)]))
 
 
-def _void_duration(snapshot: MailboxSnapshot, file: SignedFile) -> int:
+def _time_since_voided_ms(snapshot: MailboxSnapshot, file: SignedFile) -> int:
     return file.entry.void_since and snapshot.local_state.now - file.entry.void_since
 
 
@@ -360,7 +360,7 @@ def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
     local_state = snapshot.local_state
     log = snapshot.log
     # The erasure may be late, or refused here. Then the two sides must not undo each other's work all day.
-    erased_by_others = {
+    ids_erased_by_others = {
         cid
         for pack in snapshot.files_of_kind(FileKind.PACK)
         for cid, key in (pack.entry.contents.named_erasures.items() if pack.is_sound else ())
@@ -372,7 +372,7 @@ def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
         cid
         for cid, record in local_state.stored_records.items()
         if local_state.is_participating or record.is_own
-    } - erased_by_others
+    } - ids_erased_by_others
 
 
 def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator[PackPlan]:
@@ -391,7 +391,7 @@ def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator
             or contents.epoch not in snapshot.local_state.team.epochs
         ):
             continue
-        if snapshot.is_unread_pack(pack) and _void_duration(snapshot, pack) < RETENTION_MS:
+        if snapshot.is_unread_pack(pack) and _time_since_voided_ms(snapshot, pack) < RETENTION_MS:
             continue
         is_reported_damaged = pack.is_sound and pack.name in snapshot.reported_damaged
         if is_reported_damaged or any(
@@ -419,19 +419,19 @@ def _find_duplicate_packs(oldest_first: Iterable[SignedFile], now: int) -> Itera
 
     Such duplicates arise when two members have posted the records of the same import.
     """
-    earlier = defaultdict[bytes, tuple[set[Cid], set[Cid]]](lambda: (set(), set()))
+    earlier_ids_by_epoch = defaultdict[bytes, tuple[set[Cid], set[Cid]]](lambda: (set(), set()))
     for name, entry, _, is_sound in oldest_first:
         if is_sound and not entry.missing_since and now - entry.found >= DAY_MS:
             contents = entry.contents
-            records, with_payload = earlier[contents.epoch]
+            records, ids_with_payload = earlier_ids_by_epoch[contents.epoch]
             if (
                 entry.size >= _MERGE_SIZE_LIMITS[0]
                 and set() < contents.records <= records
-                and contents.with_payload <= with_payload
+                and contents.with_payload <= ids_with_payload
             ):
                 yield name
             records.update(contents.records)
-            with_payload.update(contents.with_payload)
+            ids_with_payload.update(contents.with_payload)
 
 
 def _plan_replacement(snapshot: MailboxSnapshot, packs: Sequence[SignedFile]) -> PackPlan:

@@ -21,7 +21,7 @@ from pkn_protocol.records.targets import hash_former_name, name_key
 
 PLACEHOLDER_TITLE = "Erased"
 PLACEHOLDER_TEXT = "An admin erased this item, with its history and comments.\n"
-_MAX_LEVEL_AHEAD_MS = 365 * 86_400_000
+_ERASURE_LEVEL_SKEW_MS = 365 * 86_400_000
 """Limit on how far a version's erasure level (`cleaned`) may exceed the version's timestamp.
 
 Any writer can state a level, and an admin must always be able to state a higher one.
@@ -33,8 +33,8 @@ def stated_level(version: Record) -> int:
 
     Levels are timestamps. The result is capped at one year after the version's own time.
     """
-    cleaned = body_of(version).cleaned if version.item is not None else None
-    return min(cleaned or 0, version.time + _MAX_LEVEL_AHEAD_MS)
+    claimed_erasure_level = body_of(version).cleaned if version.item is not None else None
+    return min(claimed_erasure_level or 0, version.time + _ERASURE_LEVEL_SKEW_MS)
 
 
 def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> dict[Cid, int]:
@@ -42,11 +42,11 @@ def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> di
 
     A level is claimed by the version itself, or by an admin's drop that names the version as its survivor.
     """
-    stated = {version.id: stated_level(version) for version in versions if body_of(version).cleaned}
+    level_by_version = {version.id: stated_level(version) for version in versions if body_of(version).cleaned}
     for drop in admin_drops:
         if drop.about is not None and drop.cleaned:
-            stated[drop.about] = max(stated.get(drop.about, 0), drop.cleaned)
-    return stated
+            level_by_version[drop.about] = max(level_by_version.get(drop.about, 0), drop.cleaned)
+    return level_by_version
 
 
 def inherit_levels(history: VersionHistory, stated: Mapping[Cid, int]) -> dict[Cid, int]:
@@ -65,10 +65,10 @@ def find_late_versions(
     A version is *late* unless it has the highest erasure level, or is an ancestor of a version with that
     level.
     """
-    if not (highest := max((levels.get(cid, 0) for cid in valid_versions), default=0)):
+    if not (highest_level := max((levels.get(cid, 0) for cid in valid_versions), default=0)):
         return ()
-    covered = history.upto(cid for cid in valid_versions if levels[cid] == highest)
-    return tuple(sorted(set(valid_versions) - covered, key=history.sort_key, reverse=True))
+    top_level_ancestry = history.upto(cid for cid in valid_versions if levels[cid] == highest_level)
+    return tuple(sorted(set(valid_versions) - top_level_ancestry, key=history.sort_key, reverse=True))
 
 
 def next_level(state: ItemState, now: int) -> int:
@@ -90,15 +90,15 @@ def plan_drops(
     """
     owner = state.owner if state.circle else None
     # A link from `about` to a late version would put the late ones before it into the history.
-    unlinked = dict.fromkeys(
+    unlinked_ids = dict.fromkeys(
         record.id for record in records if about is None or record.id in state.late_versions
     )
-    linked = [record for record in records if record.id not in unlinked]
+    linked = [record for record in records if record.id not in unlinked_ids]
     erasure_fields: dict[str, Value] = {"ended": ended} if ended else {"cleaned": cleaned} if cleaned else {}
     drops = (
         [(ids, fields | erasure_fields) for ids, fields in drop_fields(linked, about, owner)] if about else []
     )
-    return drops + [(ids, {"owner": owner} if owner else {}) for ids in in_drops(list(unlinked))]
+    return drops + [(ids, {"owner": owner} if owner else {}) for ids in in_drops(list(unlinked_ids))]
 
 
 def is_deleted_by_end(record: Record) -> bool:
@@ -116,9 +116,9 @@ def is_old_placeholder(state: ItemState, head: Record, admin_drops: Iterable[Dro
     That release did not write the field `ended`. The caller must check that `head` was written with admin
     rights.
     """
-    is_only_trashed_head = state.is_trashed and state.heads == (head.id,)
+    is_trashed_sole_head = state.is_trashed and state.heads == (head.id,)
     return (
-        is_only_trashed_head
+        is_trashed_sole_head
         and resembles_placeholder(head)
         and any(drop.about == head.id for drop in admin_drops)
     )

@@ -121,9 +121,9 @@ class VersionHistory(Ancestry[Cid]):
                 candidate_plan, {cid for cid, is_available in text_availability.items() if is_available}
             ):
                 plan = candidate_plan
-        merged = [cid for cid, _ in plan]
-        unmerged = tuple(cid for cid in heads if cid not in merged)
-        return TextMerge(plan, *self._merge_fields(plan), unmerged, tuple(sorted(awaited)))
+        merged_heads = [cid for cid, _ in plan]
+        unmerged_heads = tuple(cid for cid in heads if cid not in merged_heads)
+        return TextMerge(plan, *self._merge_fields(plan), unmerged_heads, tuple(sorted(awaited)))
 
     def _merge_fields(self, plan: MergePlan[Cid]) -> tuple[str, tuple[str, ...]]:
         """Merge titles and tags in the same steps as the text.
@@ -143,8 +143,8 @@ class VersionHistory(Ancestry[Cid]):
 
     def base_of(self, versions: Sequence[Cid]) -> Item | None:
         """Return the body of the versions' nearest common ancestor, or None if it is ambiguous or missing."""
-        nearest = self.common_ancestors([[cid] for cid in versions])
-        bodies = [body_of(self.versions[cid]) for cid in nearest if cid in self.versions]
+        nearest_ancestors = self.common_ancestors([[cid] for cid in versions])
+        bodies = [body_of(self.versions[cid]) for cid in nearest_ancestors if cid in self.versions]
         return bodies[0] if len(bodies) == 1 else None
 
     def _mergeable_version(self, cid: Cid) -> Record | None:

@@ -10,7 +10,7 @@ from pkn_protocol.pages.history import VersionHistory
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 
-_COVERED_BIT = 1
+_MERGE_BASE_ANCESTOR_BIT = 1
 """The flag for a merge base that has been found, and for all its ancestors.
 
 The higher bits tell from which sides of the merge a version was reached.
@@ -56,31 +56,31 @@ class RecentHistory(VersionHistory):
 
         A side is a set of versions. A version counts as its own ancestor.
         """
-        flags: dict[Cid, int] = {}
+        flags_by_version: dict[Cid, int] = {}
         queue: list[tuple[int, Cid]] = []
-        uncovered = set[Cid]()
+        queued_base_candidates = set[Cid]()
         bases = []
 
         def add_flags(versions: Iterable[Cid], bits: int) -> None:
             for cid in versions:
-                if cid not in flags:
+                if cid not in flags_by_version:
                     heappush(queue, (-self._generation_of(cid), cid))
-                    uncovered.add(cid)
-                flags[cid] = flags.get(cid, 0) | bits
-                if bits & _COVERED_BIT:
-                    uncovered.discard(cid)
+                    queued_base_candidates.add(cid)
+                flags_by_version[cid] = flags_by_version.get(cid, 0) | bits
+                if bits & _MERGE_BASE_ANCESTOR_BIT:
+                    queued_base_candidates.discard(cid)
 
         for index, side in enumerate(sides):
             add_flags(side, 2 << index)
-        all_sides = (2 << len(sides)) - 2
-        while uncovered:
+        all_sides_mask = (2 << len(sides)) - 2
+        while queued_base_candidates:
             _, cid = heappop(queue)
-            uncovered.discard(cid)
+            queued_base_candidates.discard(cid)
             self.load_version(cid)
-            if flags[cid] == all_sides and is_eligible(cid):
+            if flags_by_version[cid] == all_sides_mask and is_eligible(cid):
                 bases.append(cid)
-                flags[cid] |= _COVERED_BIT
-            add_flags(self.parents.get(cid, ()), flags[cid])
+                flags_by_version[cid] |= _MERGE_BASE_ANCESTOR_BIT
+            add_flags(self.parents.get(cid, ()), flags_by_version[cid])
         return bases
 
     def load_version(self, cid: Cid) -> None:

@@ -66,8 +66,8 @@ class Rights:
 
         A stranger's drop may do so only if the stranger also wrote the version that stays.
         """
-        is_known = self.in_circle or drop.author == self.owner or self.context.is_near(drop.author)
-        return self.may_change(drop) and (is_known or drop.author == survivor_author)
+        is_author_known = self.in_circle or drop.author == self.owner or self.context.is_near(drop.author)
+        return self.may_change(drop) and (is_author_known or drop.author == survivor_author)
 
     def replacement_group(self, later: Record) -> tuple[AuthorId, bool] | None:
         """Return a key for grouping versions by which earlier versions they are allowed to replace.
@@ -95,12 +95,12 @@ def rights_of(versions: Sequence[Record], drops: Sequence[Drop], context: ItemCo
         (record.audience for record in (*first_versions, *filter(_is_in_circle, evidence), *evidence)), None
     )
     if owner is None:
-        claims = (
+        claimed_owners = (
             _claimed_owners_in_circle(audience, versions, drops)
             if _is_circle(audience)
-            else _claimed_owners_elsewhere(versions, drops, context)
+            else _claimed_owners_outside_circle(versions, drops, context)
         )
-        owner = claims.pop() if len(claims) == 1 else None
+        owner = claimed_owners.pop() if len(claimed_owners) == 1 else None
     rights_if_not_page = Rights(owner, audience, False, context)
     kinds = {
         version.kind
@@ -123,7 +123,7 @@ def _claimed_owners_in_circle(
     return {owner for record, owner in claims if owner and record.understood and record.audience == circle}
 
 
-def _claimed_owners_elsewhere(
+def _claimed_owners_outside_circle(
     versions: Sequence[Record], drops: Sequence[Drop], context: ItemContext
 ) -> set[AuthorId]:
     """Collect the people who claim to own an item that belongs to no circle.

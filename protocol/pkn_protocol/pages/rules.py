@@ -41,7 +41,7 @@ MOVED_FIELD = "moved"
 
 If the new item is private, the old item's retraction has this field too.
 """
-_MAX_NAMES = MAX_FORMER_NAMES + 2
+_MAX_NAME_HASHES = MAX_FORMER_NAMES + 2
 """Limit on an item's name hashes: those of its former names, its title and its file name."""
 
 
@@ -57,8 +57,8 @@ def compute_item_state(
 
     A withheld record (one that awaits an admin's acceptance) must be passed with `understood` set to False.
     """
-    ordered = sorted(records, key=lambda record: (record.time, record.id))
-    rights, valid_drops, history = _build_history(ordered, context)
+    records_oldest_first = sorted(records, key=lambda record: (record.time, record.id))
+    rights, valid_drops, history = _build_history(records_oldest_first, context)
     order = history.oldest_first()
     valid_versions = {
         cid: version for cid in order if (version := history.versions.get(cid)) and rights.may_change(version)
@@ -69,8 +69,8 @@ def compute_item_state(
         state, valid_versions = _apply_erasures(state, history, valid_versions, admin_drops, rights)
     if not valid_versions:
         return state, set()
-    oldest = next(iter(valid_versions.values()))
-    state = state._replace(creator=rights.owner or oldest.author, created_at=oldest.time)
+    oldest_version = next(iter(valid_versions.values()))
+    state = state._replace(creator=rights.owner or oldest_version.author, created_at=oldest_version.time)
     heads = [
         cid
         for cid in _find_heads(history, valid_versions, rights)
@@ -84,8 +84,8 @@ def compute_item_state(
     if not heads:
         return state, set(valid_versions)
     positions = _compute_positions(history, order, valid_versions)
-    position, trash = _resolve_placements(
-        [record for record in ordered if record.kind == places.KIND], rights
+    position, trash_setting = _resolve_placements(
+        [record for record in records_oldest_first if record.kind == places.KIND], rights
     )
     replaced_ids = {cid for drop in valid_drops for cid in drop.over}
     state = state._replace(
@@ -93,7 +93,7 @@ def compute_item_state(
         text_merge=_compute_text_merge(history, heads, valid_versions, valid_drops, rights),
         head_position=max(positions[cid] for cid in heads),
         placed_position=position,
-        trash=trash,
+        trash=trash_setting,
         earlier_items=inherited(
             owner_or_admin_versions, heads, lambda body: body.was, parents=history.parents
         )
@@ -176,7 +176,9 @@ def state_after_version(
         head_position=_position_of(version, state.head_position, is_first=False),
         earlier_items=authoritative_body.was or state.earlier_items,
         editors=authoritative_body.editors or state.editors,
-        name_hashes=tuple(dict.fromkeys((*_collect_name_hashes([version]), *state.name_hashes)))[:_MAX_NAMES],
+        name_hashes=tuple(dict.fromkeys((*_collect_name_hashes([version]), *state.name_hashes)))[
+            :_MAX_NAME_HASHES
+        ],
     )
 
 
@@ -211,8 +213,8 @@ def state_after_fork(
     )
     # A newcomer gets all versions before any text. A search for texts would read the history each time.
     candidates = (version.id, *state.text_merge.merged, *state.text_merge.unmerged)
-    readable = history.newest(filter(partial(_is_readable, history, context), candidates))
-    return _with_text_merge(state, history, readable, context)
+    readable_version_ids = history.newest(filter(partial(_is_version_readable, history, context), candidates))
+    return _with_text_merge(state, history, readable_version_ids, context)
 
 
 def state_after_fork_texts(
@@ -225,7 +227,7 @@ def state_after_fork_texts(
     """
     if state.circle is None or state.has_move_notice or not state.heads:
         return None
-    readable = history.find_merge_bases([state.heads], partial(_is_readable, history, context))
+    readable = history.find_merge_bases([state.heads], partial(_is_version_readable, history, context))
     return _with_text_merge(state, history, readable, context)
 
 
@@ -234,8 +236,8 @@ def state_after_text(state: ItemState, head: Record, context: ItemContext) -> It
 
     Return None if the state has to be recomputed with `compute_item_state`.
     """
-    is_plain = state.heads == (head.id,) and (state.circle is None or context.has_text(head))
-    return state._replace(text_merge=wording_of(head)) if is_plain else None
+    is_sole_readable_head = state.heads == (head.id,) and (state.circle is None or context.has_text(head))
+    return state._replace(text_merge=wording_of(head)) if is_sole_readable_head else None
 
 
 def state_after_placement(state: ItemState, record: Record, context: ItemContext) -> ItemState | None:
@@ -287,8 +289,8 @@ def _apply_erasures(
         if body_of(version).ended and version.item is not None and rights.is_by_admin(version)
     }
     endings = [body_of(version).ended for version in placeholders.values()]
-    if ended := min(filter(None, (*endings, *(drop.ended for drop in admin_drops))), default=None):
-        return state._replace(ended=ended), placeholders
+    if ending_reason := min(filter(None, (*endings, *(drop.ended for drop in admin_drops))), default=None):
+        return state._replace(ended=ending_reason), placeholders
     levels = inherit_levels(history, stated_levels(valid_versions.values(), admin_drops))
     if not levels:
         return state, valid_versions
@@ -299,7 +301,7 @@ def _apply_erasures(
     return state, {cid: version for cid, version in valid_versions.items() if cid not in late_ids}
 
 
-def _is_readable(history: RecentHistory, context: ItemContext, cid: Cid) -> bool:
+def _is_version_readable(history: RecentHistory, context: ItemContext, cid: Cid) -> bool:
     return history.is_valid(cid) and context.has_text(history.versions[cid])
 
 
@@ -311,9 +313,9 @@ def _with_text_merge(
     If no version is readable, the heads are merged instead.
     """
     versions = sorted(readable or state.heads, key=history.sort_key, reverse=True)
-    missing = set(state.heads).difference(readable)
+    heads_without_text = set(state.heads).difference(readable)
     return state._replace(
-        text_merge=_merge_versions(history, versions, versions[0], missing, context.has_text)
+        text_merge=_merge_versions(history, versions, versions[0], heads_without_text, context.has_text)
     )
 
 
@@ -343,13 +345,13 @@ def _find_heads(history: VersionHistory, versions: Mapping[Cid, Record], rights:
     groups: dict[object, list[Record]] = {}
     for version in versions.values():
         groups.setdefault(rights.replacement_group(version), []).append(version)
-    replaced = {
+    replaced_ids = {
         cid
         for group in groups.values()
         for cid in history.ancestors_of(version.id for version in group)
         if cid in versions and rights.may_replace(group[0], versions[cid])
     }
-    return sorted(versions.keys() - replaced, key=history.sort_key, reverse=True)
+    return sorted(versions.keys() - replaced_ids, key=history.sort_key, reverse=True)
 
 
 def _compute_text_merge(
@@ -363,13 +365,13 @@ def _compute_text_merge(
     readable = heads
     missing = {cid for cid in heads if not has_text(valid_versions[cid])}
     if missing and rights.in_circle:
-        with_text = {
+        versions_with_text = {
             cid: version
             for cid, version in valid_versions.items()
             if has_text(version) and not _is_owners_move_notice(version, rights)
         }
-        readable = _find_heads(history, with_text, rights) or heads
-    admin_survivors = {
+        readable = _find_heads(history, versions_with_text, rights) or heads
+    survivors_of_admin_drops = {
         drop.about for drop in valid_drops if rights.in_circle and rights.context.has_admin_right(drop.record)
     }
     survivors = {drop.about for drop in valid_drops}
@@ -377,7 +379,7 @@ def _compute_text_merge(
     def leader_rank(head: Cid) -> tuple[int, int, tuple[int, bytes]]:
         # A head that missed an erasure may have the erased words.
         ancestors = history.upto([head]) if survivors else set()
-        return len(admin_survivors & ancestors), len(survivors & ancestors), history.sort_key(head)
+        return len(survivors_of_admin_drops & ancestors), len(survivors & ancestors), history.sort_key(head)
 
     return _merge_versions(history, readable, max(readable, key=leader_rank), missing, has_text)
 
@@ -450,7 +452,9 @@ def _collect_name_hashes(newest_first: Iterable[Record]) -> tuple[bytes, ...]:
     hashes: dict[bytes, None] = {}
     seen = set[tuple[object, ...]]()
     for body in map(body_of, newest_first):
-        if (name_fields := (body.title, body.name, body.formerly)) not in seen and len(hashes) < _MAX_NAMES:
+        if (name_fields := (body.title, body.name, body.formerly)) not in seen and len(
+            hashes
+        ) < _MAX_NAME_HASHES:
             seen.add(name_fields)
             hashes |= dict.fromkeys((*name_hashes_of(body), *split_former_names(body.formerly)))
-    return tuple(hashes)[:_MAX_NAMES]
+    return tuple(hashes)[:_MAX_NAME_HASHES]

@@ -67,7 +67,7 @@ def find_forwarding_route(
         if side.owner is None or side.owner == people.me:
             return None
         has_ended = side.has_ended or ENDED in reported_statuses(side)
-        obstacle = _find_obstacle(side, people, side.owner, comment_id, has_ended=has_ended)
+        obstacle = _find_forwarding_obstacle(side, people, side.owner, comment_id, has_ended=has_ended)
         return ForwardingRoute(side.owner, referral.asker, side.relays, obstacle)
     copy = find_up_thread(side, about, lambda post: not (post.author == people.me and post.comment.onward))
     if copy is None or copy.comment.mark != PASSED_ON:
@@ -78,7 +78,7 @@ def find_forwarding_route(
     if speaker is None:
         return ForwardingRoute(copy.author, None, relays=False, obstacle=ForwardingObstacle.OLD_CARRIER)
     has_ended = side.has_ended or _has_referral_ended(side, copy)
-    obstacle = _find_obstacle(side, people, copy.author, comment_id, has_ended=has_ended)
+    obstacle = _find_forwarding_obstacle(side, people, copy.author, comment_id, has_ended=has_ended)
     return ForwardingRoute(copy.author, speaker, relays=True, obstacle=obstacle)
 
 
@@ -115,7 +115,7 @@ def find_up_thread(side: Side, start: Cid, predicate: Callable[[Post], bool]) ->
     return None
 
 
-def _find_obstacle(
+def _find_forwarding_obstacle(
     side: Side, people: KnownPeople, carrier: AuthorId, comment_id: Cid | None, *, has_ended: bool
 ) -> ForwardingObstacle | None:
     team = side.audience if name_in(side.audience or "") else None
@@ -133,13 +133,13 @@ def _find_obstacle(
 
 def _has_referral_ended(question: Side, copy: Post) -> bool:
     """Tell whether the go-between has reported the end of the forwarded question that `copy` came from."""
-    ended = {
+    ended_referral_ids = {
         report.referral
         for report in forwarding_reports(question)
         if report.carrier == copy.author and report.has_ended
     }
     if copy.comment.via is not None:
-        return copy.comment.via in ended
+        return copy.comment.via in ended_referral_ids
     # Release 0.7 wrote neither `via` nor `referred`, so such a copy belongs to an end without a beginning.
     referred = (post.comment.base[:1] for post in question.statuses if post.comment.status == REFERRED)
-    return bool(ended.difference(*referred))
+    return bool(ended_referral_ids.difference(*referred))

@@ -25,7 +25,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS, REFERRED, original_of, referral_in
 from pkn_protocol.values import value_class
 
-MAX_COPIES = 6 * MAX_ANSWERS
+MAX_COPIED_COMMENTS = 6 * MAX_ANSWERS
 """Limit on the comments that are copied for one forwarded question, replies and edits included.
 
 Each copy shows up in its readers' news.
@@ -121,7 +121,9 @@ def find_binding(question: Side, candidate: ReferralCandidate, me: AuthorId) -> 
 
     Only the user's own records count as evidence, since a team's admin can edit a referral.
     """
-    reports = (post for post in _own_statuses(question, me, candidate) if post.comment.status == REFERRED)
+    reports = (
+        post for post in _find_own_status_posts(question, me, candidate) if post.comment.status == REFERRED
+    )
     # A private status only stands in for the status that the asker received.
     report = min(reports, key=lambda post: post.record.audience == PRIVATE, default=None)
     versions = sorted(
@@ -148,12 +150,12 @@ class _DutyPlanner:
     """
 
     def __init__(self, carried: CarriedQuestion, people: KnownPeople, device: DeviceId) -> None:
-        self._carried = carried
+        self._carried_question = carried
         self._question = carried.question
         self._people = people
         self._device = device
         self._sides = (carried.question, *(candidate.side for candidate in carried.referrals))
-        self._duplicates = {
+        self._oldest_copy_by_duplicate = {
             comment_id: oldest_copy
             for side in self._sides
             for comment_id, oldest_copy in duplicate_copies(side).items()
@@ -167,14 +169,14 @@ class _DutyPlanner:
         self._copy_by_original = {
             comment_id: post
             for comment_id, post in self._own_copies
-            if post.comment_id not in self._duplicates
+            if post.comment_id not in self._oldest_copy_by_duplicate
         }
         self._versions = {cid: record for side in self._sides for cid, record in side.comments_by_id.items()}
         self._posts = {comment_id: post for side in self._sides for comment_id, post in side.posts.items()}
 
     def plan(self) -> Iterator[Duty]:
         being_copied: set[Cid] = set()
-        for candidate in self._carried.referrals:
+        for candidate in self._carried_question.referrals:
             binding = find_binding(self._question, candidate, self._people.me)
             if self._must_retract(candidate, binding):
                 yield RetractDuty(candidate.side.item, candidate.side.audience)
@@ -182,15 +184,15 @@ class _DutyPlanner:
             if binding is None or self._question.version is None or self._question.has_ended:
                 continue
             yield from self._plan_reports(candidate, binding)
-            copies = self._plan_copies(candidate) if self._is_open(candidate.side) else []
+            copies = self._plan_copies(candidate) if self._is_referral_open(candidate.side) else []
             being_copied.update(copy.original.comment_id for copy in copies if isinstance(copy, CopyDuty))
-            if self._acts_for(binding.signer):
+            if self._is_responsible_for_device(binding.signer):
                 yield from copies
         for original, copy in self._own_copies:
-            if original not in being_copied or copy.comment_id in self._duplicates:
+            if original not in being_copied or copy.comment_id in self._oldest_copy_by_duplicate:
                 yield from self._plan_retraction(original, copy)
 
-    def _acts_for(self, signer: DeviceId) -> bool:
+    def _is_responsible_for_device(self, signer: DeviceId) -> bool:
         """Tell whether this device has to do the work of the device `signer`.
 
         It has to if it is `signer` itself, or if `signer` has been removed.
@@ -209,10 +211,10 @@ class _DutyPlanner:
             return False
         # The trash must not destroy the notes that the asker got, and these go with the referral.
         return binding.quoted_version in question.dropped or (
-            question.is_trashed and not self._has_brought_notes(referral)
+            question.is_trashed and not self._has_delivered_enclosure(referral)
         )
 
-    def _has_brought_notes(self, referral: Side) -> bool:
+    def _has_delivered_enclosure(self, referral: Side) -> bool:
         """Tell whether the asker got an answer with an attached note through this referral.
 
         If it is unknown which referral an answer came through, it counts for this one.
@@ -238,7 +240,7 @@ class _DutyPlanner:
             return self._people.search_distances.get(person) == 1
         return audience in self._people.circles
 
-    def _is_open(self, referral: Side) -> bool:
+    def _is_referral_open(self, referral: Side) -> bool:
         return not referral.has_ended and self._can_reach_asker() and self._can_reach_recipient(referral)
 
     def _plan_reports(self, candidate: ReferralCandidate, binding: ReferralBinding) -> Iterator[Duty]:
@@ -247,19 +249,19 @@ class _DutyPlanner:
         me = self._people.me
         if referral.version is None and not referral.has_ended:
             return
-        base = (referral.item, binding.quoted_version)
-        if binding.report is None and self._acts_for(binding.signer):
+        report_base_ids = (referral.item, binding.quoted_version)
+        if binding.report is None and self._is_responsible_for_device(binding.signer):
             # Release 0.7 wrote none. The user was not told then that the asker would learn of it.
-            yield ReportDuty(question, REFERRED, PRIVATE, base)
-        is_over = referral.has_ended or not self._can_reach_recipient(referral)
+            yield ReportDuty(question, REFERRED, PRIVATE, report_base_ids)
+        is_referral_over = referral.has_ended or not self._can_reach_recipient(referral)
         end_report = None
-        if is_over and question.owner and self._is_known_to_asker(referral, binding):
-            end_report = ReportDuty(question, ENDED, circle_of_one(question.owner), base)
+        if is_referral_over and question.owner and self._is_known_to_asker(referral, binding):
+            end_report = ReportDuty(question, ENDED, circle_of_one(question.owner), report_base_ids)
         end_statuses = [
-            post for post in _own_statuses(question, me, candidate) if post.comment.status == ENDED
+            post for post in _find_own_status_posts(question, me, candidate) if post.comment.status == ENDED
         ]
         yield from self._reconcile_status(end_report, end_statuses, binding)
-        if not is_over:
+        if not is_referral_over:
             reported = [post for post in referral.statuses if post.author == me]
             yield from self._reconcile_status(self._current_status_report(referral), reported, binding)
 
@@ -284,13 +286,13 @@ class _DutyPlanner:
         Each device retracts only the statuses that it wrote itself. So two devices that disagree do not undo
         each other's work.
         """
-        stale = [post for post in reports if desired is None or post.comment.status != desired.status]
+        stale_reports = [post for post in reports if desired is None or post.comment.status != desired.status]
         yield from (
             RetractDuty(post.comment_id, post.record.audience)
-            for post in stale
-            if self._acts_for(post.record.by)
+            for post in stale_reports
+            if self._is_responsible_for_device(post.record.by)
         )
-        if desired and len(stale) == len(reports) and self._acts_for(binding.signer):
+        if desired and len(stale_reports) == len(reports) and self._is_responsible_for_device(binding.signer):
             yield desired
 
     def _plan_copies(self, candidate: ReferralCandidate) -> list[CopyDuty | ForbidDuty]:
@@ -312,16 +314,16 @@ class _DutyPlanner:
         replies = onward_posts(question, asker)
         id_on_other_side = {original: copy.comment_id for original, copy in self._copy_by_original.items()}
         id_on_other_side |= {copy.comment_id: original for original, copy in self._own_copies}
-        routes = [(post, referral, question, asker) for post in answers.values()]
+        copy_routes = [(post, referral, question, asker) for post in answers.values()]
         for reply in replies.values():
             copy = find_up_thread(question, reply.comment_id, lambda post: post.comment_id not in replies)
             if copy and (answer := answers.get(id_on_other_side.get(copy.comment_id, copy.comment_id))):
-                routes.append((reply, question, referral, answer.author))
+                copy_routes.append((reply, question, referral, answer.author))
         duties: list[CopyDuty | ForbidDuty] = []
-        for post, source, target, reader in routes:
+        for post, source, target, reader in copy_routes:
             existing_copy = self._copy_by_original.get(post.comment_id)
             parent = post.comment.about
-            if post.comment_id in self._carried.forbidden or target.version is None:
+            if post.comment_id in self._carried_question.forbidden or target.version is None:
                 continue
             if existing_copy is None and (
                 deleted_copy_id := self._find_deleted_copy(post, target, candidate)
@@ -329,18 +331,18 @@ class _DutyPlanner:
                 duties.append(ForbidDuty(deleted_copy_id, target, post.comment_id))
                 continue
             is_copied = post.record.id in candidate.copied_versions or (
-                existing_copy and not self._is_outdated(existing_copy, post)
+                existing_copy and not self._is_copy_outdated(existing_copy, post)
             )
             is_parent_forwarded = (
                 parent in answers or parent in replies
-            ) and parent not in self._carried.forbidden
+            ) and parent not in self._carried_question.forbidden
             waits_for_parent = (
                 existing_copy is None and is_parent_forwarded and parent not in id_on_other_side
             )
             if not is_copied and not waits_for_parent:
                 about = id_on_other_side.get(parent, target.version.id)
                 duties.append(CopyDuty(post, source, target, about, reader, referral.item, existing_copy))
-        return duties[: max(MAX_COPIES - self._count_copies(candidate), 0)]
+        return duties[: max(MAX_COPIED_COMMENTS - self._count_copies(candidate), 0)]
 
     def _count_copies(self, candidate: ReferralCandidate) -> int:
         own_records = (record for record in self._versions.values() if record.author == self._people.me)
@@ -352,12 +354,12 @@ class _DutyPlanner:
 
         A copy that the forwarding rules retracted automatically does not count.
         """
-        copy_id = self._carried.last_copy_ids.get(original.comment_id)
+        copy_id = self._carried_question.last_copy_ids.get(original.comment_id)
         return (
             copy_id if copy_id in target.dropped or original.record.id in candidate.copied_versions else None
         )
 
-    def _is_outdated(self, copy: Post, original: Post) -> bool:
+    def _is_copy_outdated(self, copy: Post, original: Post) -> bool:
         """Tell whether `copy` repeats an earlier version of the comment than `original`.
 
         A copied version that is not stored here need not be earlier: it may be a later one that has yet to
@@ -371,15 +373,15 @@ class _DutyPlanner:
     def _plan_retraction(self, original_id: Cid, copy: Post) -> Iterator[RetractDuty]:
         original = self._posts.get(original_id)
         is_dropped = any(not side.dropped.isdisjoint(copy.comment.base) for side in self._sides)
-        is_deleted = original is None and (original_id in self._carried.retracted or is_dropped)
-        is_stale = copy.comment_id in self._duplicates or (
-            original is not None and self._is_outdated(copy, original)
+        is_deleted = original is None and (original_id in self._carried_question.retracted or is_dropped)
+        is_stale = copy.comment_id in self._oldest_copy_by_duplicate or (
+            original is not None and self._is_copy_outdated(copy, original)
         )
-        if is_deleted or (is_stale and self._acts_for(copy.record.by)):
+        if is_deleted or (is_stale and self._is_responsible_for_device(copy.record.by)):
             yield RetractDuty(copy.comment_id, copy.record.audience)
 
 
-def _own_statuses(question: Side, me: AuthorId, candidate: ReferralCandidate) -> Iterator[Post]:
+def _find_own_status_posts(question: Side, me: AuthorId, candidate: ReferralCandidate) -> Iterator[Post]:
     for post in question.statuses:
         base = post.comment.base
         if post.author == me and len(base) == 2 and base[0] == candidate.side.item:

@@ -119,12 +119,12 @@ class Side:
         replaced = {
             (record.author, replaced_id) for record in self.comments for replaced_id in record.replaces
         }
-        newest: dict[Cid, Post] = {}
+        newest_post_by_id: dict[Cid, Post] = {}
         for record in sorted(self.comments, key=lambda record: (record.time, record.id)):
             comment_id = record.replaces[0] if record.replaces else record.id
             first = self.comments_by_id.get(comment_id, record)
             # Nobody edits another person's comment by naming it.
             is_current = first.author == record.author and (record.author, record.id) not in replaced
             if is_current and isinstance(record.body, Comment):
-                newest[comment_id] = Post(comment_id, first.time, record, record.body)
-        return sorted(newest.values(), key=lambda post: (post.time, post.comment_id))
+                newest_post_by_id[comment_id] = Post(comment_id, first.time, record, record.body)
+        return sorted(newest_post_by_id.values(), key=lambda post: (post.time, post.comment_id))

@@ -53,10 +53,10 @@ def question_status_of(side: Side, people: KnownPeople) -> QuestionStatus:
 
     A forwarded question is solved or closed if the person who forwarded it reports that of the original.
     """
-    reported = reported_statuses(side)
-    if closing_marks(side) or CLOSED in reported:
+    status_reports = reported_statuses(side)
+    if closing_marks(side) or CLOSED in status_reports:
         return QuestionStatus.CLOSED
-    if solution_of(side) or SOLVED in reported:
+    if solution_of(side) or SOLVED in status_reports:
         return QuestionStatus.SOLVED
     return QuestionStatus.ANSWERED if answers_on(side, people) else QuestionStatus.OPEN
 
@@ -77,7 +77,7 @@ def answers_on(side: Side, people: KnownPeople) -> list[Post]:
 
 def closing_marks(side: Side) -> list[Post]:
     """List the asker's comments that close the question."""
-    return _asker_marks(side, CLOSED)
+    return _posts_marked_by_asker(side, CLOSED)
 
 
 def solution_choice_of(side: Side) -> SolutionChoice | None:
@@ -85,7 +85,7 @@ def solution_choice_of(side: Side) -> SolutionChoice | None:
 
     An earlier choice never comes back into force, even if the newest choice has lapsed.
     """
-    marks = _asker_marks(side, SOLVED)
+    marks = _posts_marked_by_asker(side, SOLVED)
     if not marks:
         return None
     mark = max(marks, key=lambda post: (effective_time_of(side, post), post.record.time, post.comment_id))
@@ -129,5 +129,5 @@ def forwarding_reports(question: Side) -> list[ForwardingReport]:
     return list(reports.values())
 
 
-def _asker_marks(side: Side, mark: str) -> list[Post]:
+def _posts_marked_by_asker(side: Side, mark: str) -> list[Post]:
     return [post for post in side.posts.values() if post.author == side.owner and post.comment.mark == mark]

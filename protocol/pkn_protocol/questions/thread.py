@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.referrals import ANSWER_SEPARATOR, REPLY_SEPARATOR, original_of
 
-_LAST_LINK = re.compile(r"\[[^\[\]\n]*\](\(pkn:\w+\))\Z")
+_TRAILING_LINK_PATTERN = re.compile(r"\[[^\[\]\n]*\](\(pkn:\w+\))\Z")
 
 
 class ThreadEntry(NamedTuple):
@@ -58,11 +58,11 @@ def duplicate_copies(side: Side) -> dict[Cid, Cid]:
 
     Map the id of each later copy to the id of the oldest copy, which is the one that is kept.
     """
-    oldest: dict[tuple[AuthorId, Cid], Cid] = {}
+    oldest_copy_ids: dict[tuple[AuthorId, Cid], Cid] = {}
     duplicates = {}
     for post_id, post in side.posts.items():
         if original := original_of(post.record):
-            oldest_id = oldest.setdefault((post.author, original), post_id)
+            oldest_id = oldest_copy_ids.setdefault((post.author, original), post_id)
             if oldest_id != post_id:
                 duplicates[post_id] = oldest_id
     return duplicates
@@ -79,7 +79,7 @@ def strip_fallback_text(comment: Comment, text: str) -> str:
         else ()
     )
     text = text.removeprefix(next(filter(text.startswith, prefixes), ""))
-    link = _LAST_LINK.search(text) if comment.encloses else None
+    link = _TRAILING_LINK_PATTERN.search(text) if comment.encloses else None
     if link and comment.encloses and link[1] == f"(pkn:{cid_text(comment.encloses)})":
         return text[: link.start()].rstrip()
     return text

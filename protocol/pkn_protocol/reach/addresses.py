@@ -10,13 +10,13 @@ from ipaddress import IPv4Address, IPv4Interface, IPv6Address, ip_address, ip_ne
 
 from pkn_protocol.channel.messages import Endpoint, Offer
 
-_MIN_PORT = 1024
+_MIN_DIALLABLE_PORT = 1024
 """The lowest port that a peer may ask this machine to dial, apart from `_TLS_PORT`.
 
 Lower ports belong to other services, which a false address must not disturb.
 """
 _TLS_PORT = 443
-_GLOBAL_UNICAST = ip_network("2000::/3")
+_IPV6_GLOBAL_UNICAST_RANGE = ip_network("2000::/3")
 _PRIVATE_RANGES = (
     "10.0.0.0/8",
     "172.16.0.0/12",
@@ -41,7 +41,7 @@ def is_public(host: str) -> bool:
     if ip is None or ip.is_multicast:
         return False
     # Other ranges of IPv6 can wrap a private address of IPv4.
-    if isinstance(ip, IPv6Address) and (ip not in _GLOBAL_UNICAST or ip.sixtofour is not None):
+    if isinstance(ip, IPv6Address) and (ip not in _IPV6_GLOBAL_UNICAST_RANGE or ip.sixtofour is not None):
         return False
     return ip.is_global or any(ip in network for network in _DOCUMENTATION_RANGES)
 
@@ -58,7 +58,11 @@ def is_beside(listener: Endpoint, peer: str) -> bool:
     That peer could then dial the listening address too.
     """
     peer_range = _private_range(peer)
-    return peer_range is not None and listener[1] >= _MIN_PORT and _private_range(listener[0]) == peer_range
+    return (
+        peer_range is not None
+        and listener[1] >= _MIN_DIALLABLE_PORT
+        and _private_range(listener[0]) == peer_range
+    )
 
 
 @lru_cache(maxsize=1024)
@@ -85,7 +89,7 @@ def as_observed(offer: Offer, seen: str) -> Offer:
 
 def punch_targets(mine: Offer, theirs: Offer) -> list[Endpoint]:
     """List the endpoints for hole punching: one public address for each IP family that both sides have."""
-    if not mine.port or theirs.port < _MIN_PORT:
+    if not mine.port or theirs.port < _MIN_DIALLABLE_PORT:
         return []
     # Few routers pass a packet from the inside back to the inside.
     hosts = {is_ipv6(host): host for host in theirs.hosts if is_public(host) and host not in mine.hosts}
@@ -102,20 +106,20 @@ def dial_targets(mine: Offer, theirs: Offer, interfaces: Collection[IPv4Interfac
     """
     own_ipv4 = _ipv4_hosts(mine.hosts)
     peer_ipv4 = _ipv4_hosts(theirs.hosts)
-    has_other_router = bool(own_ipv4 and peer_ipv4 and own_ipv4 != peer_ipv4)
+    is_behind_other_router = bool(own_ipv4 and peer_ipv4 and own_ipv4 != peer_ipv4)
 
     def is_allowed(host: str) -> bool:
         if is_public(host):
             return host not in mine.hosts
         ip = ip_address(host)
-        if has_other_router or ip.is_loopback or ip.is_link_local:
+        if is_behind_other_router or ip.is_loopback or ip.is_link_local:
             return False
         return any(ip in interface.network for interface in interfaces)
 
     return [
         (host, port)
         for host, port in dict.fromkeys(theirs.listeners)
-        if (port >= _MIN_PORT or port == _TLS_PORT) and is_allowed(host)
+        if (port >= _MIN_DIALLABLE_PORT or port == _TLS_PORT) and is_allowed(host)
     ]
 
 
@@ -127,7 +131,7 @@ def may_follow(host: str, port: int, *, named_at: str) -> bool:
     """
     ip = _parse_ip(host)
     source = _parse_ip(named_at)
-    if ip is None or (port < _MIN_PORT and port != _TLS_PORT):
+    if ip is None or (port < _MIN_DIALLABLE_PORT and port != _TLS_PORT):
         return False
     if is_public(host):
         return True
@@ -141,9 +145,9 @@ def may_dial_public_address(host: str, port: int, *, peer_host: str) -> bool:
     if _parse_ip(host) is not None:
         return "%" not in host and may_follow(host, port, named_at=peer_host)
     # The last label begins with a letter, since resolvers read 127.1 and 0x7f000001 as addresses.
-    is_name = re.fullmatch(r"([a-z0-9-]{1,63}\.)*[a-z][a-z0-9-]{0,62}", host) is not None
+    is_host_name = re.fullmatch(r"([a-z0-9-]{1,63}\.)*[a-z][a-z0-9-]{0,62}", host) is not None
     is_foreign_localhost = f".{host}".endswith(".localhost") and not is_loopback(peer_host)
-    return is_name and not is_foreign_localhost and (port >= _MIN_PORT or port == _TLS_PORT)
+    return is_host_name and not is_foreign_localhost and (port >= _MIN_DIALLABLE_PORT or port == _TLS_PORT)
 
 
 def _ipv4_hosts(hosts: Iterable[str]) -> set[str]:

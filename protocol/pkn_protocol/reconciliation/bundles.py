@@ -24,7 +24,7 @@ from pkn_protocol.reconciliation.rows import NAME_BYTES
 from pkn_protocol.reconciliation.short_ids import cut
 
 _T = TypeVar("_T", bound=Group | Part | RowIds)
-_ENVELOPE_BYTES, _PERIOD_BYTES = 48, 5
+_PART_OVERHEAD_BYTES, _BYTES_PER_PERIOD = 48, 5
 """The most bytes that a part takes besides its data, and that each period of a group takes."""
 _NAMES_PER_MESSAGE = 16_384
 """Limit on the row names (hash prefixes) in one message. They take 64 KiB, and leave room for groups."""
@@ -37,16 +37,16 @@ def groups_messages(
     *full_chunks, last_chunk = cut(names, _NAMES_PER_MESSAGE * NAME_BYTES) or [b""]
     for chunk in full_chunks:
         yield Groups(number, chunk, (), more=True)
-    for bundle, more in _split_into_bundles(groups):
-        yield Groups(number, last_chunk, tuple(bundle), more=more or bool(rest))
+    for bundle, has_more_bundles in _split_into_bundles(groups):
+        yield Groups(number, last_chunk, tuple(bundle), more=has_more_bundles or bool(rest))
         last_chunk = b""
     if rest:
         yield from parts_messages(number, rest)
 
 
 def parts_messages(number: int, parts: Iterable[Part]) -> Iterator[Parts]:
-    for bundle, more in _split_into_bundles(parts):
-        yield Parts(number, tuple(bundle), more)
+    for bundle, has_more_bundles in _split_into_bundles(parts):
+        yield Parts(number, tuple(bundle), has_more_bundles)
 
 
 def asks_messages(number: int, asks: Sequence[IdsAsk]) -> Iterator[MoreIds]:
@@ -58,12 +58,12 @@ def asks_messages(number: int, asks: Sequence[IdsAsk]) -> Iterator[MoreIds]:
 def lacks_messages(number: int, groups: Sequence[Part], rows: Sequence[RowIds]) -> Iterator[Lacks]:
     """Yield the `Lacks` messages that tell the initiator which ids it is missing."""
     parts: list[Part | RowIds] = [*groups, *rows]
-    for bundle, more in _split_into_bundles(parts):
+    for bundle, has_more_bundles in _split_into_bundles(parts):
         yield Lacks(
             number,
             tuple(part for part in bundle if isinstance(part, Part)),
             tuple(part for part in bundle if isinstance(part, RowIds)),
-            more,
+            has_more_bundles,
         )
 
 
@@ -76,7 +76,7 @@ def _split_into_bundles(parts: Iterable[_T]) -> Iterator[tuple[list[_T], bool]]:
     bytes_left = MAX_DATA_BYTES
     for part in parts:
         periods = len(part.periods) if isinstance(part, Group) else 0
-        size = len(part.data) + _ENVELOPE_BYTES + periods * _PERIOD_BYTES
+        size = len(part.data) + _PART_OVERHEAD_BYTES + periods * _BYTES_PER_PERIOD
         if bundle and (size > bytes_left or len(bundle) >= MAX_PARTS):
             yield bundle, True
             bundle = []

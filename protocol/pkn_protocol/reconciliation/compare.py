@@ -140,7 +140,7 @@ class Initiator:
         self._own_rows: SumTable = {}
         self._solver: RowSolver | None = None
         self._difference = RowDifference((), b"")
-        self._groups: GroupSource | None = None
+        self._group_source: GroupSource | None = None
         self._pending_requests: list[IdsAsk] = []
         self._missing_by_group: dict[int, list[ShortId | Cid]] = {}
         self._missing_rows: list[LackingRow] = []
@@ -172,7 +172,7 @@ class Initiator:
             case MoreIds(), _Phase.IDS:
                 return self._on_more_ids(message)
             case Lacks(), _Phase.IDS:
-                return self._on_lacks(message)
+                return self._on_lacks_message(message)
             case _:
                 raise _unexpected_message_error(message)
 
@@ -182,9 +182,9 @@ class Initiator:
         self._phase = _Phase.ROWS
         self._own_rows = rows
         self._solver = RowSolver(self._key, rows)
-        buffered = self._buffered_rows
+        buffered_messages = self._buffered_rows
         self._buffered_rows = []
-        return tuple(effect for message in buffered for effect in self._on_rows(message))
+        return tuple(effect for message in buffered_messages for effect in self._on_rows(message))
 
     def own_ids(self, ids: IdTable) -> Effects:
         """Continue with the local ids that `NeedIds` asked for."""
@@ -192,9 +192,9 @@ class Initiator:
         self._phase = _Phase.IDS
         rows = sorted(self._difference.here, key=newest_first)
         peer_row_count = len(self._difference.there) // NAME_BYTES
-        self._groups = GroupSource(self._key, rows, ids, rows_there=peer_row_count)
-        groups, rest = self._groups.first()
-        return tuple(groups_messages(self.number, self._difference.there, groups, rest))
+        self._group_source = GroupSource(self._key, rows, ids, rows_there=peer_row_count)
+        groups, remaining_parts = self._group_source.first()
+        return tuple(groups_messages(self.number, self._difference.there, groups, remaining_parts))
 
     def _on_rows(self, message: Rows) -> Effects:
         if self._solver is None:
@@ -210,22 +210,22 @@ class Initiator:
         return (NeedIds(rows),)
 
     def _on_more_ids(self, message: MoreIds) -> Effects:
-        if self._groups is None:
+        if self._group_source is None:
             raise _unexpected_message_error(message)
         self._pending_requests += message.asks
-        if len(self._pending_requests) > len(self._groups):
+        if len(self._pending_requests) > len(self._group_source):
             raise ChannelError(CloseCode.BAD_MESSAGE, "more groups are asked for than there are")
         if message.more:
             return ()
         requests = self._pending_requests
         self._pending_requests = []
-        return tuple(parts_messages(self.number, self._groups.answer(requests)))
+        return tuple(parts_messages(self.number, self._group_source.answer(requests)))
 
-    def _on_lacks(self, message: Lacks) -> Effects:
-        if self._groups is None:
+    def _on_lacks_message(self, message: Lacks) -> Effects:
+        if self._group_source is None:
             raise _unexpected_message_error(message)
         for part in message.groups:
-            if part.group >= len(self._groups):
+            if part.group >= len(self._group_source):
                 raise ChannelError(CloseCode.BAD_MESSAGE, "ids of a group that is not there")
             self._missing_by_group.setdefault(part.group, []).extend(self._parse_ids(part.form, part.data))
         for row in message.rows:
@@ -238,10 +238,10 @@ class Initiator:
         if message.more:
             return ()
         for number, missing_ids in self._missing_by_group.items():
-            scope, author, _ = self._groups.rows(number)[0]
-            period = max(period for _, _, period in self._groups.rows(number))
+            scope, author, _ = self._group_source.rows(number)[0]
+            period = max(period for _, _, period in self._group_source.rows(number))
             self._missing_rows.append(LackingRow(scope, author, period, tuple(missing_ids)))
-        return self._finish(_sorted_result(self._missing_rows, self._is_partial))
+        return self._finish(_build_lacking_result(self._missing_rows, self._is_partial))
 
     def _parse_ids(self, form: Form, data: bytes) -> tuple[ShortId | Cid, ...]:
         if form not in (Form.SHORT, Form.WHOLE) or not data:
@@ -323,7 +323,7 @@ class Responder:
         _require_phase(self._phase, _Phase.OWN_IDS)
         self._phase = _Phase.IDS
         self._ids_only_here = {row: ids.get(row, ()) for row in self._rows_only_here}
-        return self._request_or_finish(self._solver.own_ids(ids))
+        return self._request_ids_or_finish(self._solver.own_ids(ids))
 
     def _add_row_names(self, names: bytes) -> None:
         self._row_names += names
@@ -348,9 +348,9 @@ class Responder:
 
     def _on_parts_complete(self) -> Effects:
         self._solver.check_whole()
-        return self._request_or_finish(self._solver.solve())
+        return self._request_ids_or_finish(self._solver.solve())
 
-    def _request_or_finish(self, requests: list[IdsAsk]) -> Effects:
+    def _request_ids_or_finish(self, requests: list[IdsAsk]) -> Effects:
         if requests:
             return tuple(asks_messages(self.number, requests))
         self._phase = _Phase.OVER
@@ -358,7 +358,7 @@ class Responder:
             LackingRow(rows[0][0], rows[0][1], max(row[2] for row in rows), ids)
             for rows, ids in self._solver.lacked_here()
         ]
-        return (*self._build_lacks_messages(), _sorted_result(rows, self._is_partial))
+        return (*self._build_lacks_messages(), _build_lacking_result(rows, self._is_partial))
 
     def _build_lacks_messages(self) -> Iterator[Message]:
         rows = []
@@ -376,17 +376,17 @@ def within_limit(rows: Iterable[Key], counts: SumTable) -> tuple[tuple[Key, ...]
 
     Return these rows, and whether any row was left out.
     """
-    selected: list[Key] = []
+    selected_rows: list[Key] = []
     id_budget = MAX_LISTED_IDS
     for row in sorted(rows, key=newest_first):
         id_budget -= counts[row][0]
         if id_budget < 0:
-            return tuple(selected), True
-        selected.append(row)
-    return tuple(selected), False
+            return tuple(selected_rows), True
+        selected_rows.append(row)
+    return tuple(selected_rows), False
 
 
-def _sorted_result(rows: Iterable[LackingRow], is_partial: bool) -> Lacking:
+def _build_lacking_result(rows: Iterable[LackingRow], is_partial: bool) -> Lacking:
     non_empty = [row for row in rows if row.ids]
     return Lacking(
         tuple(sorted(non_empty, key=lambda row: newest_first((row.scope, row.author, row.period)))),

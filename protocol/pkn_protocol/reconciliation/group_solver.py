@@ -47,13 +47,13 @@ class _GroupState:
         Raises:
             ChannelError: the list holds something twice.
         """
-        theirs = dict.fromkeys(cut(bytes(self.data), UNIT_BYTES[self.form]))
-        if len(theirs) != self.peer_id_count:
+        peer_id_set = dict.fromkeys(cut(bytes(self.data), UNIT_BYTES[self.form]))
+        if len(peer_id_set) != self.peer_id_count:
             raise ChannelError(CloseCode.BAD_MESSAGE, "a list with the same id twice")
-        ours = dict.fromkeys(own_ids)
-        missing = (id_bytes for id_bytes in theirs if id_bytes not in ours)
+        own_id_set = dict.fromkeys(own_ids)
+        missing = (id_bytes for id_bytes in peer_id_set if id_bytes not in own_id_set)
         self.missing_here = tuple(map(record_cid if self.form is Form.WHOLE else ShortId, missing))
-        self.missing_there = b"".join(id_bytes for id_bytes in ours if id_bytes not in theirs)
+        self.missing_there = b"".join(id_bytes for id_bytes in own_id_set if id_bytes not in peer_id_set)
         self.missing_form = self.form
 
 
@@ -72,7 +72,7 @@ class GroupSolver:
         self._decoder: Decoder | None = None
         self._decoder_indices: dict[int, int] = {}
         """A map from the number of each group that arrives as symbols to its index in the decoder."""
-        self._unsolved: set[int] = set()
+        self._unsolved_group_numbers: set[int] = set()
 
     @property
     def rows(self) -> tuple[Key, ...]:
@@ -103,11 +103,11 @@ class GroupSolver:
             if not 0 < expected_bytes <= FIRST_SYMBOLS * SYMBOL_BYTES:
                 raise ChannelError(CloseCode.BAD_MESSAGE, "a first code of no or too many symbols")
         self._groups.append(_GroupState(rows, group.total, group.form, expected_bytes, bytearray(group.data)))
-        self._unsolved.add(len(self._groups) - 1)
+        self._unsolved_group_numbers.add(len(self._groups) - 1)
 
     def take_part(self, part: Part) -> None:
         """Add further data to a group. Raises ChannelError if that data was not requested."""
-        if part.group not in self._unsolved:
+        if part.group not in self._unsolved_group_numbers:
             raise ChannelError(CloseCode.BAD_MESSAGE, "a part of a group that was not asked for")
         group = self._groups[part.group]
         if part.form is not group.form or len(group.data) + len(part.data) > group.expected_bytes:
@@ -117,7 +117,8 @@ class GroupSolver:
     def check_whole(self) -> None:
         """Raise ChannelError if requested data is missing. Call this after the last message."""
         if any(
-            len(self._groups[number].data) != self._groups[number].expected_bytes for number in self._unsolved
+            len(self._groups[number].data) != self._groups[number].expected_bytes
+            for number in self._unsolved_group_numbers
         ):
             raise ChannelError(CloseCode.BAD_MESSAGE, "fewer ids came than were asked for")
 
@@ -143,12 +144,12 @@ class GroupSolver:
         All requested data must have arrived.
         """
         requests: list[IdsAsk] = []
-        unsolved = sorted(self._unsolved)
+        unsolved = sorted(self._unsolved_group_numbers)
         coded = [number for number in unsolved if self._groups[number].form is Form.CODE]
-        requests += self._solve_codes(coded)
+        requests += self._solve_coded_groups(coded)
         for number in unsolved:
             if self._groups[number].form is not Form.CODE:
-                requests += self._solve_list(number)
+                requests += self._solve_listed_group(number)
         # Update the groups only after both passes, since a request can change a group's form.
         for request in requests:
             group = self._groups[request.group]
@@ -157,7 +158,7 @@ class GroupSolver:
             group.request_count += 1
             count = request.count if request.form is Form.CODE else group.peer_id_count
             group.expected_bytes = UNIT_BYTES[request.form] * (1 if request.form is Form.PRINT else count)
-        self._unsolved = {request.group for request in requests}
+        self._unsolved_group_numbers = {request.group for request in requests}
         return requests
 
     def lacked_here(self) -> Iterator[tuple[tuple[Key, ...], tuple[ShortId | Cid, ...]]]:
@@ -172,14 +173,14 @@ class GroupSolver:
             if group.missing_there:
                 yield from in_parts(number, group.missing_form, group.missing_there)
 
-    def _solve_codes(self, numbers: Sequence[int]) -> Iterator[IdsAsk]:
+    def _solve_coded_groups(self, numbers: Sequence[int]) -> Iterator[IdsAsk]:
         if self._decoder is None or not numbers:
             return
-        counts = np.zeros(len(self._decoder_indices), np.int64)
+        new_symbol_counts = np.zeros(len(self._decoder_indices), np.int64)
         for number in numbers:
-            counts[self._decoder_indices[number]] = len(self._groups[number].data) // SYMBOL_BYTES
+            new_symbol_counts[self._decoder_indices[number]] = len(self._groups[number].data) // SYMBOL_BYTES
         data = b"".join(self._groups[number].data for number in numbers)
-        self._decoder.add(Symbols.from_bytes(data), counts)
+        self._decoder.add(Symbols.from_bytes(data), new_symbol_counts)
         is_complete_by_set = self._decoder.complete()
         estimates = self._decoder.estimates()
         only_there, only_here = self._decoder.differences()
@@ -200,7 +201,7 @@ class GroupSolver:
                 )
                 yield IdsAsk(number, Form.CODE, count) if count else IdsAsk(number, Form.SHORT)
 
-    def _solve_list(self, number: int) -> Iterator[IdsAsk]:
+    def _solve_listed_group(self, number: int) -> Iterator[IdsAsk]:
         group = self._groups[number]
         match group.form:
             case Form.SHORT if not are_distinct(group.own_short_ids):

@@ -29,11 +29,11 @@ LISTED_AT_ONCE = 30
 
 The list saves a round trip or bytes. The threshold is lower if many groups differ.
 """
-_MOSTLY_NEW_RATIO, _MAX_LISTED_IF_NEW = 4, 1024
+_MOSTLY_NEW_ROWS_RATIO, _MAX_LISTED_NEW_IDS = 4, 1024
 """The rule for rows that are mostly new to the peer.
 
-If the peer can have at most one in `_MOSTLY_NEW_RATIO` of the differing rows, groups of up to
-`_MAX_LISTED_IF_NEW` ids are sent as plain lists.
+If the peer can have at most one in `_MOSTLY_NEW_ROWS_RATIO` of the differing rows, groups of up to
+`_MAX_LISTED_NEW_IDS` ids are sent as plain lists.
 """
 UNIT_BYTES: Mapping[Form, int] = {
     Form.CODE: SYMBOL_BYTES,
@@ -99,23 +99,25 @@ class GroupSource:
         symbol_count = first_symbols(len(self._rows))
         # For ids that the peer is missing altogether, a list is shortest: it names just what is then fetched.
         max_listed = (
-            _list_threshold(symbol_count)
-            if rows_there * _MOSTLY_NEW_RATIO > len(rows)
-            else _MAX_LISTED_IF_NEW
+            _max_plain_list_ids(symbol_count)
+            if rows_there * _MOSTLY_NEW_ROWS_RATIO > len(rows)
+            else _MAX_LISTED_NEW_IDS
         )
         if rows_there == 0:
             max_listed = max(map(len, short_id_sets), default=0)
-        self._forms = [
+        self._encoding_per_group = [
             Form.WHOLE if not are_distinct(group) else Form.SHORT if len(group) <= max_listed else Form.CODE
             for group in short_id_sets
         ]
-        self._coded_groups = [number for number, form in enumerate(self._forms) if form is Form.CODE]
-        self._encoder_indices = {number: index for index, number in enumerate(self._coded_groups)}
-        self._encoder = Encoder(key, [short_id_sets[number] for number in self._coded_groups])
+        self._coded_group_numbers = [
+            number for number, form in enumerate(self._encoding_per_group) if form is Form.CODE
+        ]
+        self._encoder_indices = {number: index for index, number in enumerate(self._coded_group_numbers)}
+        self._encoder = Encoder(key, [short_id_sets[number] for number in self._coded_group_numbers])
         self._first_symbol_count = symbol_count
         self._request_counts: dict[int, int] = {}
         self._sent_lists: set[tuple[int, Form]] = {
-            (number, form) for number, form in enumerate(self._forms) if form is not Form.CODE
+            (number, form) for number, form in enumerate(self._encoding_per_group) if form is not Form.CODE
         }
 
     def __len__(self) -> int:
@@ -129,16 +131,20 @@ class GroupSource:
 
         Each group carries as much of its data as fits into one message.
         """
-        symbols_by_group = self._encode_symbols(dict.fromkeys(self._coded_groups, self._first_symbol_count))
+        symbols_by_group = self._encode_symbols(
+            dict.fromkeys(self._coded_group_numbers, self._first_symbol_count)
+        )
         groups = []
-        rest = []
-        for number, (rows, ids, form) in enumerate(zip(self._rows, self._ids, self._forms, strict=True)):
+        remaining_parts = []
+        for number, (rows, ids, form) in enumerate(
+            zip(self._rows, self._ids, self._encoding_per_group, strict=True)
+        ):
             data = symbols_by_group[number] if form is Form.CODE else whole_data(form, ids)
-            head, *tail = in_parts(number, form, data)
+            first_part, *later_parts = in_parts(number, form, data)
             periods = tuple(row[2] for row in rows)
-            groups.append(Group(rows[0][0], rows[0][1], periods, len(ids), form, head.data))
-            rest += tail
-        return groups, rest
+            groups.append(Group(rows[0][0], rows[0][1], periods, len(ids), form, first_part.data))
+            remaining_parts += later_parts
+        return groups, remaining_parts
 
     def answer(self, asks: Sequence[IdsAsk]) -> Iterator[Part]:
         """Yield the symbols or id lists that the responder has requested.
@@ -182,7 +188,7 @@ class GroupSource:
 
     def _encode_symbols(self, counts: Mapping[int, int]) -> dict[int, bytes]:
         """Encode the next symbols of some groups. `counts` gives their number for each group."""
-        counts_by_set = np.zeros(len(self._coded_groups), np.int64)
+        counts_by_set = np.zeros(len(self._coded_group_numbers), np.int64)
         for number, count in counts.items():
             counts_by_set[self._encoder_indices[number]] = count
         data = self._encoder.take(counts_by_set).to_bytes()
@@ -194,6 +200,6 @@ class GroupSource:
         return symbols_by_group
 
 
-def _list_threshold(symbol_count: int) -> int:
+def _max_plain_list_ids(symbol_count: int) -> int:
     """Return the most ids for which a group is sent as a list, instead of as `symbol_count` symbols."""
     return min(LISTED_AT_ONCE, symbol_count * SYMBOL_BYTES // SHORT_BYTES)

@@ -26,7 +26,7 @@ MAX_REQUESTS_PER_SET = 48
 
 With an honest peer, fewer than 12 requests are needed.
 """
-_ROUGH_ESTIMATE_SYMBOLS = 64
+_GOOD_ESTIMATE_MIN_SYMBOLS = 64
 """The number of received symbols below which the estimate of the differences counts as rough.
 
 A rough estimate may be off by about a third. So only one symbol is requested for each estimated difference.
@@ -34,16 +34,16 @@ That is surely too few to decode, but it improves the estimate.
 """
 _SYMBOLS_PER_DIFFERENCE = 1.36
 """The number of symbols per difference that suffices in nearly half of the cases."""
-_SAFETY_MARGIN, _ROUGH_SAFETY_MARGIN = 1.15, 1.6
+_SYMBOL_COST_FACTOR, _ROUGH_SAFETY_MARGIN = 1.15, 1.6
 """Factors by which the expected cost of symbols is raised before it is compared with the cost of a list.
 
 They favour the list, since symbols that turn out to be too few are wasted. `_ROUGH_SAFETY_MARGIN` applies
 while the estimate of the differences is rough.
 """
-_STEP_FRACTION, _MIN_STEP_SYMBOLS = 0.08, 8
+_FOLLOW_UP_SYMBOL_FRACTION, _MIN_FOLLOW_UP_SYMBOLS = 0.08, 8
 """The size of a follow-up request.
 
-It is `_STEP_FRACTION` of the symbols received so far, but at least `_MIN_STEP_SYMBOLS`.
+It is `_FOLLOW_UP_SYMBOL_FRACTION` of the symbols received so far, but at least `_MIN_FOLLOW_UP_SYMBOLS`.
 """
 _REQUESTS_BEFORE_DOUBLING = 4
 """The number of requests after which each further request doubles in size.
@@ -71,18 +71,19 @@ def next_symbols(made: int, differences: float, total: int, asks: int) -> int:
     `made` is the number of symbols received so far, and `asks` the number of requests so far. `differences`
     is the estimated number of differences.
     """
-    is_rough = made < _ROUGH_ESTIMATE_SYMBOLS and made < differences
+    is_rough = made < _GOOD_ESTIMATE_MIN_SYMBOLS and made < differences
     step = (
         made
-        if made < _MIN_STEP_SYMBOLS
-        else max(_MIN_STEP_SYMBOLS, _STEP_FRACTION * made) * 2 ** max(0, asks - _REQUESTS_BEFORE_DOUBLING)
+        if made < _MIN_FOLLOW_UP_SYMBOLS
+        else max(_MIN_FOLLOW_UP_SYMBOLS, _FOLLOW_UP_SYMBOL_FRACTION * made)
+        * 2 ** max(0, asks - _REQUESTS_BEFORE_DOUBLING)
     )
     goal = max(differences * (1 if is_rough else _SYMBOLS_PER_DIFFERENCE), made + step)
     expected = max(goal, _SYMBOLS_PER_DIFFERENCE * differences)
     list_bytes = total * SHORT_BYTES
     if asks >= MAX_REQUESTS_PER_SET or goal > most_symbols(total) or made * SYMBOL_BYTES >= list_bytes:
         return 0
-    margin = _ROUGH_SAFETY_MARGIN if is_rough else _SAFETY_MARGIN
+    margin = _ROUGH_SAFETY_MARGIN if is_rough else _SYMBOL_COST_FACTOR
     return 0 if margin * (expected - made) * SYMBOL_BYTES >= list_bytes else int(goal) - made
 
 

@@ -44,8 +44,8 @@ class RowSource:
     def first(self) -> Iterator[Rows]:
         """Return the first messages: the list of all rows if that is short, or else the first symbols."""
         if len(self._items) * ITEM_BYTES <= FIRST_SYMBOLS * SYMBOL_BYTES:
-            return self._list_messages()
-        return self._symbol_messages(FIRST_SYMBOLS)
+            return self._build_list_messages()
+        return self._build_symbol_messages(FIRST_SYMBOLS)
 
     def more(self, ask: MoreRows) -> Iterator[Rows]:
         """Return the messages with the requested symbols. A count of 0 requests the list of all rows.
@@ -56,10 +56,10 @@ class RowSource:
         if self._has_sent_list or self._request_count > MAX_REQUESTS_PER_SET + 1:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows are asked for once more than can be of use")
         if ask.count == 0:
-            return self._list_messages()
+            return self._build_list_messages()
         if self._encoder.symbol_counts[0] + ask.count > most_symbols(len(self._items)):
             raise ChannelError(CloseCode.OVER_BUDGET, "more symbols of rows are asked for than a list costs")
-        return self._symbol_messages(ask.count)
+        return self._build_symbol_messages(ask.count)
 
     def named(self, names: bytes) -> list[Key]:
         """Return the rows whose hashes begin with one of the 4-byte `names`."""
@@ -67,12 +67,12 @@ class RowSource:
         own_prefixes = (self._items & np.uint64((1 << (8 * NAME_BYTES)) - 1)).astype(np.uint32)
         return [self._row_keys[index] for index in np.flatnonzero(are_among(own_prefixes, prefixes)).tolist()]
 
-    def _symbol_messages(self, count: int) -> Iterator[Rows]:
+    def _build_symbol_messages(self, count: int) -> Iterator[Rows]:
         return self._split_into_messages(
             Form.CODE, self._encoder.take(np.array([count])).to_bytes(), SYMBOL_BYTES
         )
 
-    def _list_messages(self) -> Iterator[Rows]:
+    def _build_list_messages(self) -> Iterator[Rows]:
         self._has_sent_list = True
         return self._split_into_messages(Form.SHORT, self._items.astype("<u8").tobytes(), ITEM_BYTES)
 
@@ -92,7 +92,7 @@ class RowSolver:
         self._items = row_items(key, rows)
         self._decoder: Decoder | None = None
         self._peer_row_count: int | None = None
-        self._form: Form | None = None
+        self._received_encoding: Form | None = None
         self._expected_symbols = FIRST_SYMBOLS
         self._chunks: list[bytes] = []
         self._request_count = 0
@@ -113,10 +113,10 @@ class RowSolver:
             self._peer_row_count = rows.total
         if rows.form not in (Form.CODE, Form.SHORT) or rows.total != self._peer_row_count:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows of another form or number")
-        if self._form is None:
+        if self._received_encoding is None:
             # The first message may have either form. Later messages must have the requested form.
-            self._form = rows.form
-        if rows.form is not self._form:
+            self._received_encoding = rows.form
+        if rows.form is not self._received_encoding:
             raise ChannelError(CloseCode.BAD_MESSAGE, "rows in another form than was asked for")
         self._chunks.append(rows.data)
         size = sum(map(len, self._chunks))
@@ -156,7 +156,7 @@ class RowSolver:
         symbol_count = int(decoder.lengths[0])
         estimate = float(decoder.estimates()[0])
         self._expected_symbols = next_symbols(symbol_count, estimate, total, self._request_count)
-        self._form = Form.CODE if self._expected_symbols else Form.SHORT
+        self._received_encoding = Form.CODE if self._expected_symbols else Form.SHORT
         self._request_count += 1
         return self._expected_symbols
 

@@ -38,15 +38,17 @@ NAME_BYTES = 4
 The initiator refers to the peer's rows by their names. Among 100,000 rows, one name in 40,000 also matches
 another row, whose ids are then sent needlessly.
 """
-_MODULUS = 1 << (8 * SUM_BYTES)
-_KEY_DOMAIN = b"pkn compare key1"
-_ROOT_DOMAIN = b"pkn compare root"
-_ROW_DOMAIN = b"pkn compare row1"
+_HASH_SUM_MODULUS = 1 << (8 * SUM_BYTES)
+_KEY_HASH_DOMAIN = b"pkn compare key1"
+_ROOT_HASH_DOMAIN = b"pkn compare root"
+_ROW_HASH_DOMAIN = b"pkn compare row1"
 
 
 def comparison_key(session: bytes, number: int) -> bytes:
     """Derive a comparison's key from the connection's transcript, which includes both sides' nonces."""
-    return blake2b(number.to_bytes(8, "big"), key=session, digest_size=KEY_BYTES, person=_KEY_DOMAIN).digest()
+    return blake2b(
+        number.to_bytes(8, "big"), key=session, digest_size=KEY_BYTES, person=_KEY_HASH_DOMAIN
+    ).digest()
 
 
 def row_bytes(key: Key, row: RowSum) -> bytes:
@@ -59,11 +61,11 @@ def row_bytes(key: Key, row: RowSum) -> bytes:
 
 def row_items(key: bytes, rows: SumTable) -> Words:
     """Hash each row to an 8-byte item for set reconciliation, in the order of the table."""
-    hashed = b"".join(
-        blake2b(row_bytes(row, row_sum), key=key, digest_size=ITEM_BYTES, person=_ROW_DOMAIN).digest()
+    packed_row_hashes = b"".join(
+        blake2b(row_bytes(row, row_sum), key=key, digest_size=ITEM_BYTES, person=_ROW_HASH_DOMAIN).digest()
         for row, row_sum in rows.items()
     )
-    return np.frombuffer(hashed, "<u8").astype(np.uint64)
+    return np.frombuffer(packed_row_hashes, "<u8").astype(np.uint64)
 
 
 class ConnectionRoot:
@@ -92,10 +94,10 @@ class ConnectionRoot:
         """Replace a row's old value with its new one, in constant time. None or a count of 0 means absent."""
         if old is not None and old[0]:
             self._row_count -= 1
-            self._hash_sum = (self._hash_sum - _hash_row(key, old)) % _MODULUS
+            self._hash_sum = (self._hash_sum - _hash_row(key, old)) % _HASH_SUM_MODULUS
         if new is not None and new[0]:
             self._row_count += 1
-            self._hash_sum = (self._hash_sum + _hash_row(key, new)) % _MODULUS
+            self._hash_sum = (self._hash_sum + _hash_row(key, new)) % _HASH_SUM_MODULUS
 
     def moved(self, at: int, changes: Iterable[tuple[Key, RowSum | None, RowSum | None]]) -> None:
         """Move to the instant `at`. `changes` has the key, old value and new value of each changed row."""
@@ -106,23 +108,23 @@ class ConnectionRoot:
     def add(self, other: ConnectionRoot) -> None:
         """Add the rows of another root. The two must have no rows in common."""
         self._row_count += other._row_count
-        self._hash_sum = (self._hash_sum + other._hash_sum) % _MODULUS
+        self._hash_sum = (self._hash_sum + other._hash_sum) % _HASH_SUM_MODULUS
 
     def take(self, other: ConnectionRoot) -> None:
         """Subtract the rows of another root. These rows must have been added to this root before."""
         self._row_count -= other._row_count
-        self._hash_sum = (self._hash_sum - other._hash_sum) % _MODULUS
+        self._hash_sum = (self._hash_sum - other._hash_sum) % _HASH_SUM_MODULUS
 
     def digest(self, key: bytes) -> bytes:
         """Return the digest that is sent to the peer, keyed with the key of a comparison."""
         encoded = self._row_count.to_bytes(8, "big") + self._hash_sum.to_bytes(SUM_BYTES, "big")
-        return blake2b(encoded, key=key, digest_size=ROOT_BYTES, person=_ROOT_DOMAIN).digest()
+        return blake2b(encoded, key=key, digest_size=ROOT_BYTES, person=_ROOT_HASH_DOMAIN).digest()
 
 
 def root_of(rows: SumTable, at: int) -> ConnectionRoot:
     """Compute the root of all rows from scratch."""
     value = sum(_hash_row(key, row) for key, row in rows.items() if row[0])
-    return ConnectionRoot(at, sum(1 for row in rows.values() if row[0]), value % _MODULUS)
+    return ConnectionRoot(at, sum(1 for row in rows.values() if row[0]), value % _HASH_SUM_MODULUS)
 
 
 def _hash_row(key: Key, row: RowSum) -> int:

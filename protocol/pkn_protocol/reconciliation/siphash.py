@@ -15,12 +15,12 @@ Words: TypeAlias = NDArray[np.uint64]
 """An array of unsigned 64-bit integers."""
 KEY_BYTES = 16
 ITEM_BYTES = 8
-_BATCH_ITEMS = 8192
+_ITEMS_PER_BATCH = 8192
 """The number of items that are hashed together, so that the state stays in the CPU's cache."""
 _COMPRESSION_ROUNDS = 2
 _FINALISATION_ROUNDS = 4
 _INITIAL_STATE = (0x736F6D6570736575, 0x646F72616E646F6D, 0x6C7967656E657261, 0x7465646279746573)
-_LENGTH_WORD = np.uint64(ITEM_BYTES << 56)
+_FINAL_LENGTH_BLOCK = np.uint64(ITEM_BYTES << 56)
 
 
 def siphash(key: bytes, items: Words) -> Words:
@@ -36,16 +36,16 @@ def siphash(key: bytes, items: Words) -> Words:
         np.uint64(word) ^ key_halves[index % 2] for index, word in enumerate(_INITIAL_STATE)
     )
     values = np.empty(len(items), np.uint64)
-    for offset in range(0, len(items), _BATCH_ITEMS):
-        values[offset : offset + _BATCH_ITEMS] = _hash_batch(
-            initial_state, items[offset : offset + _BATCH_ITEMS]
+    for offset in range(0, len(items), _ITEMS_PER_BATCH):
+        values[offset : offset + _ITEMS_PER_BATCH] = _hash_batch(
+            initial_state, items[offset : offset + _ITEMS_PER_BATCH]
         )
     return values
 
 
 def _hash_batch(initial_state: tuple[np.uint64, ...], items: Words) -> Words:
     state = [np.full(len(items), word, np.uint64) for word in initial_state]
-    for word in (items, _LENGTH_WORD):
+    for word in (items, _FINAL_LENGTH_BLOCK):
         state[3] ^= word
         _run_rounds(state, _COMPRESSION_ROUNDS)
         state[0] ^= word

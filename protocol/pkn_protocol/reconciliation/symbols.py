@@ -24,14 +24,14 @@ MAX_SYMBOLS = 1 << 17
 A set that needs more is sent as a plain list.
 """
 _WIRE_DTYPE: Final = np.dtype([("item", "<u8"), ("check", "<u8"), ("count", "u1")])
-_MULTIPLIER = np.uint64(6364136223846793005)
-_INCREMENT = np.uint64(1442695040888963407)
+_RANDOM_GENERATOR_MULTIPLIER = np.uint64(6364136223846793005)
+_RANDOM_GENERATOR_INCREMENT = np.uint64(1442695040888963407)
 """The constants of Knuth's random generator for MMIX (The Art of Computer Programming, volume 2, 3.3.4)."""
 _RANDOM_BITS = np.uint64(24)
 _RANDOM_SHIFT = np.uint64(64 - 24)
-_ONE = np.uint64(1)
-_TWO = np.uint64(2)
-_MAX_THRESHOLD = np.uint64(MAX_SYMBOLS * (MAX_SYMBOLS + 1))
+_UINT64_ONE = np.uint64(1)
+_UINT64_TWO = np.uint64(2)
+_MAX_NEXT_INDEX_THRESHOLD = np.uint64(MAX_SYMBOLS * (MAX_SYMBOLS + 1))
 
 
 @value_class
@@ -46,9 +46,9 @@ class Symbols:
         return len(self.counts)
 
     def to_bytes(self) -> bytes:
-        wire = np.empty(len(self), _WIRE_DTYPE)
-        wire["item"], wire["check"], wire["count"] = self.items, self.checks, self.counts
-        return wire.tobytes()
+        wire_array = np.empty(len(self), _WIRE_DTYPE)
+        wire_array["item"], wire_array["check"], wire_array["count"] = self.items, self.checks, self.counts
+        return wire_array.tobytes()
 
     def part(self, start: int, end: int) -> Symbols:
         return Symbols(self.items[start:end], self.checks[start:end], self.counts[start:end])
@@ -85,14 +85,14 @@ def advance(indices: Words, states: Words) -> tuple[Words, Words]:
 
     An index of `MAX_SYMBOLS` or more is not exact, but never comes out below `MAX_SYMBOLS`.
     """
-    states = states * _MULTIPLIER + _INCREMENT
-    random_values = (states >> _RANDOM_SHIFT) + _ONE
-    threshold = (((indices + _ONE) * (indices + _TWO)) << _RANDOM_BITS) // random_values
-    np.minimum(threshold, _MAX_THRESHOLD, out=threshold)
+    states = states * _RANDOM_GENERATOR_MULTIPLIER + _RANDOM_GENERATOR_INCREMENT
+    random_values = (states >> _RANDOM_SHIFT) + _UINT64_ONE
+    threshold = (((indices + _UINT64_ONE) * (indices + _UINT64_TWO)) << _RANDOM_BITS) // random_values
+    np.minimum(threshold, _MAX_NEXT_INDEX_THRESHOLD, out=threshold)
     # Below 2^53 a double's square root, rounded down, is the whole root.
-    root = np.sqrt(threshold.astype(np.float64)).astype(np.uint64)
-    root += root * (root + _ONE) <= threshold
-    return root - _ONE, states
+    square_root = np.sqrt(threshold.astype(np.float64)).astype(np.uint64)
+    square_root += square_root * (square_root + _UINT64_ONE) <= threshold
+    return square_root - _UINT64_ONE, states
 
 
 def share(index: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -56,7 +56,7 @@ _STATUS_FIELD = "!status"
 The `!` makes older programs disregard the whole record. If they ignored only the field, they would show the
 report as an answer.
 """
-_FORMERLY_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.MAX_FORMER_NAMES + 1, HANDLE_BYTES)
+_FORMER_NAMES_FIELD_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.MAX_FORMER_NAMES + 1, HANDLE_BYTES)
 _MAX_EARLIER_KEYS_BYTES = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 
 
@@ -68,13 +68,13 @@ def read_body(kind: str, fields: Fields) -> Body:
     Raises:
         BadField: a field is missing or wrong.
     """
-    reader = _READERS.get(kind)
+    reader = _BODY_READER_BY_KIND.get(kind)
     return Unknown() if reader is None else reader(fields)
 
 
 def write_body(body: Body) -> dict[str, Value]:
     """Return a body's fields for encoding, without absent and empty ones."""
-    return _WRITERS[type(body)](body)
+    return _BODY_WRITER_BY_TYPE[type(body)](body)
 
 
 def read_payload(value: Value | None) -> Payload | None:
@@ -173,7 +173,7 @@ def _read_vectors(value: Value | None) -> tuple[Vector, ...]:
 
 def _write_item(body: Item) -> dict[str, Value]:
     fields: dict[str, Value] = {"title": body.title}
-    for name, value, default in zip(_ITEM_FIELDS, _item_values(body), _ITEM_DEFAULTS, strict=True):
+    for name, value, default in zip(_ITEM_FIELDS, _get_item_field_values(body), _ITEM_DEFAULTS, strict=True):
         if value != default:
             fields[name] = _ITEM_FIELDS[name].write(value)
     return fields
@@ -205,17 +205,17 @@ def _read_comment(fields: Fields) -> Comment:
 
 def _read_quote(comment: Fields, name: str, max_bytes: int) -> Quote:
     fields = Fields(comment.take(name) or {})
-    exact = fields.text("exact", max_bytes)
+    quoted_text = fields.text("exact", max_bytes)
     occurrence = None
     before, after = (fields.optional_text(key, limits.MAX_QUOTE_CONTEXT_BYTES) for key in ("before", "after"))
     if (count := fields.optional_integer("count", 2, limits.TIME_MOST)) is not None:
-        likeness = fields.integer("likeness", 0, 2 * limits.MAX_QUOTE_CONTEXT_BYTES)
-        occurrence = QuoteOccurrence(fields.integer("index", 0, count - 1), count, likeness)
-    return Quote(exact, before or "", after or "", occurrence)
+        duplicate_context_bytes = fields.integer("likeness", 0, 2 * limits.MAX_QUOTE_CONTEXT_BYTES)
+        occurrence = QuoteOccurrence(fields.integer("index", 0, count - 1), count, duplicate_context_bytes)
+    return Quote(quoted_text, before or "", after or "", occurrence)
 
 
 def _write_quote(quote: Quote) -> dict[str, Value]:
-    value = _omit_empty(exact=quote.exact, before=quote.before, after=quote.after)
+    value = _omit_empty_fields(exact=quote.exact, before=quote.before, after=quote.after)
     if (occurrence := quote.twins) is not None:
         value |= {"index": occurrence.index, "count": occurrence.count, "likeness": occurrence.likeness}
     return value
@@ -225,7 +225,7 @@ def _write_comment(body: Comment) -> dict[str, Value]:
     fields: dict[str, Value] = {"about": CidLink(body.about), "text": body.text}
     if body.status is not None:
         fields[_STATUS_FIELD] = body.status
-    return fields | _omit_empty(
+    return fields | _omit_empty_fields(
         mentions=list(body.mentions) or None,
         base=[CidLink(cid) for cid in body.base] or None,
         patch=body.patch,
@@ -254,10 +254,10 @@ def _read_grant(fields: Fields) -> Grant:
     if len(packed) % BOX_BYTES:
         raise BadField(f"boxes: a multiple of {BOX_BYTES} bytes is expected")
     boxes = tuple(packed[offset : offset + BOX_BYTES] for offset in range(0, len(packed), BOX_BYTES))
-    earlier = fields.optional_bytes("earlier", 1, _MAX_EARLIER_KEYS_BYTES) or b""
+    sealed_earlier_keys = fields.optional_bytes("earlier", 1, _MAX_EARLIER_KEYS_BYTES) or b""
     part = fields.optional_integer("part", 1, 65535) or 0
     owner = fields.optional_bytes(_GRANT_OWNER_FIELD, KEY_BYTES, KEY_BYTES)
-    return Grant(tag, epoch, boxes, earlier, part, None if owner is None else AuthorId(owner))
+    return Grant(tag, epoch, boxes, sealed_earlier_keys, part, None if owner is None else AuthorId(owner))
 
 
 def _write_grant(body: Body) -> dict[str, Value]:
@@ -272,7 +272,7 @@ def _write_grant(body: Body) -> dict[str, Value]:
     return fields
 
 
-def _omit_empty(**fields: Value | None) -> dict[str, Value]:
+def _omit_empty_fields(**fields: Value | None) -> dict[str, Value]:
     return {name: value for name, value in fields.items() if value is not None and value != ""}
 
 
@@ -327,7 +327,7 @@ _ITEM_FIELDS = {
     "mentions": _FieldCodec(_lenient_reader(Fields.authors, limits.MENTIONS), list),
     "editors": _FieldCodec(_lenient_reader(Fields.text, limits.NAME_BYTES)),
     "owner": _FieldCodec(lambda fields, _: read_owner(fields)),
-    "formerly": _bytes_codec(lambda size: size in _FORMERLY_SIZES),
+    "formerly": _bytes_codec(lambda size: size in _FORMER_NAMES_FIELD_SIZES),
     "rank": _FieldCodec(_lenient_reader(read_rank, limits.MAX_RANK_BYTES)),
     "placed": _FieldCodec(read_time),
     "source": _bytes_codec(lambda size: size == HANDLE_BYTES),
@@ -354,10 +354,10 @@ _ITEM_FIELDS = {
 
 An attribute that has its default value is left out of the record.
 """
-_item_values = attrgetter(*_ITEM_FIELDS)
-_ITEM_DEFAULTS = _item_values(Item(""))
+_get_item_field_values = attrgetter(*_ITEM_FIELDS)
+_ITEM_DEFAULTS = _get_item_field_values(Item(""))
 
-_READERS: dict[str, Callable[[Fields], Body]] = {
+_BODY_READER_BY_KIND: dict[str, Callable[[Fields], Body]] = {
     **dict.fromkeys(ITEM_KINDS, _read_item),
     "comment": _read_comment,
     "rating": lambda fields: Rating(fields.record("about"), fields.integer("value", 1, 5)),
@@ -390,17 +390,17 @@ _READERS: dict[str, Callable[[Fields], Body]] = {
     ),
 }
 
-_WRITERS: dict[type, Callable[..., dict[str, Value]]] = {
+_BODY_WRITER_BY_TYPE: dict[type, Callable[..., dict[str, Value]]] = {
     Item: _write_item,
     Comment: _write_comment,
     Rating: lambda body: {"about": CidLink(body.about), "value": body.value},
     Tagging: lambda body: {"about": CidLink(body.about), "tags": list(body.tags)},
-    Share: lambda body: _omit_empty(about=CidLink(body.about), note=body.note),
+    Share: lambda body: _omit_empty_fields(about=CidLink(body.about), note=body.note),
     Retraction: lambda body: {},
-    DeviceRetraction: lambda body: _omit_empty(
+    DeviceRetraction: lambda body: _omit_empty_fields(
         device=body.device, payload=None if body.remaining is None else write_payload(body.remaining)
     ),
-    Profile: lambda body: _omit_empty(name=body.name, description=body.description),
+    Profile: lambda body: _omit_empty_fields(name=body.name, description=body.description),
     Vouch: lambda body: {"person": body.person, "vouched": body.vouched},
     Device: lambda body: {"device": body.device, "name": body.name, "countersig": body.countersignature},
     Setting: lambda body: {"key": body.key, "value": body.value},

@@ -73,10 +73,10 @@ def encode_checked(value: Value) -> bytes:
 
 def _encode(value: Value, *, check: bool) -> bytes:
     try:
-        ordered = _with_sorted_keys(value)
+        key_sorted_value = _with_sorted_keys(value)
         if check:
-            _check_and_measure(ordered, MAX_NESTING_DEPTH)
-        return cbor2.dumps(ordered, default=_write_link)
+            _check_and_measure_value(key_sorted_value, MAX_NESTING_DEPTH)
+        return cbor2.dumps(key_sorted_value, default=_write_link)
     except BadEncoding:
         raise
     except (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError) as error:
@@ -96,7 +96,7 @@ def decode(block: bytes, *, most_bytes: int, most_levels: int = MAX_NESTING_DEPT
         value = _load_cbor(block)
     except (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError, MemoryError) as error:
         raise BadEncoding(f"not canonical DAG-CBOR: {error}") from error
-    if _check_and_measure(value, most_levels) != len(block):
+    if _check_and_measure_value(value, most_levels) != len(block):
         raise BadEncoding("not canonical DAG-CBOR: a length or an integer is not in its shortest form")
     return cast("Value", value)
 
@@ -105,8 +105,8 @@ def _load_cbor(block: bytes) -> object:
     if _IS_CBOR2_5:
         check_heads(block)
         # A duplicate key is caught by the check of the block's length.
-        hook: Any = lambda _decoder, tag: _read_link(tag.value, False)  # noqa: E731
-        return cbor2.loads(block, tag_hook=hook, max_depth=2 * MAX_NESTING_DEPTH)
+        tag_hook: Any = lambda _decoder, tag: _read_link(tag.value, False)  # noqa: E731
+        return cbor2.loads(block, tag_hook=tag_hook, max_depth=2 * MAX_NESTING_DEPTH)
     return cbor2.loads(
         block,
         semantic_decoders=_TAG_DECODERS,
@@ -179,7 +179,7 @@ def _utf8_size(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode("utf-8"))
 
 
-def _head_size(number: int) -> int:
+def _cbor_header_size(number: int) -> int:
     """Return the number of bytes that CBOR needs for a length or a non-negative integer."""
     if number < 24:
         return 1
@@ -208,20 +208,20 @@ def _measure_keys(keys: tuple[object, ...]) -> int:
         if sort_key <= previous:
             raise BadEncoding("not canonical DAG-CBOR: the keys of a map are not in order")
         previous = sort_key
-        size += _head_size(sort_key[0]) + sort_key[0]
+        size += _cbor_header_size(sort_key[0]) + sort_key[0]
     return size
 
 
-def _check_and_measure(value: object, levels_left: int) -> int:
+def _check_and_measure_value(value: object, levels_left: int) -> int:
     """Validate a value against the data model, and return the size of its canonical encoding.
 
     Raises:
         BadEncoding: it lies outside the data model, or the keys of a map are not in order.
     """
-    return _check_and_measure_all((value,), levels_left)
+    return _check_and_measure_values((value,), levels_left)
 
 
-def _check_and_measure_all(values: Iterable[Any], levels_left: int) -> int:
+def _check_and_measure_values(values: Iterable[Any], levels_left: int) -> int:
     # One call per container, not per value, since this runs for each record and each message.
     size = 0
     for value in values:
@@ -231,11 +231,11 @@ def _check_and_measure_all(values: Iterable[Any], levels_left: int) -> int:
             if kind is str and "\0" in value:
                 raise BadEncoding("text with a NUL character")
             length = len(value) if kind is bytes or value.isascii() else len(value.encode("utf-8"))
-            size += length + (1 if length < 24 else 2 if length < 256 else _head_size(length))
+            size += length + (1 if length < 24 else 2 if length < 256 else _cbor_header_size(length))
         elif kind is int:
             if not -LARGEST_INTEGER <= value <= LARGEST_INTEGER:
                 raise BadEncoding("an integer beyond 2^53")
-            size += _head_size(value if value >= 0 else -1 - value)
+            size += _cbor_header_size(value if value >= 0 else -1 - value)
         elif kind is CidLink:
             size += _LINK_BYTES
         elif kind is bool:
@@ -243,11 +243,13 @@ def _check_and_measure_all(values: Iterable[Any], levels_left: int) -> int:
         elif kind is dict or kind is list or kind is tuple:
             if levels_left <= 0:
                 raise BadEncoding("nested too deep")
-            size += _head_size(len(value))
+            size += _cbor_header_size(len(value))
             if kind is dict:
-                size += _measure_keys(tuple(value)) + _check_and_measure_all(value.values(), levels_left - 1)
+                size += _measure_keys(tuple(value)) + _check_and_measure_values(
+                    value.values(), levels_left - 1
+                )
             else:
-                size += _check_and_measure_all(value, levels_left - 1)
+                size += _check_and_measure_values(value, levels_left - 1)
         else:
             raise BadEncoding(f"a value of a kind that records do not have ({kind.__name__})")
     return size

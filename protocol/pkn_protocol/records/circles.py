@@ -26,14 +26,14 @@ from pkn_protocol.records.model import Grant, Record, Sealed
 from pkn_protocol.records.signing import Ed25519Key, SigningKey, is_valid_public_key
 from pkn_protocol.values import dataclass
 
-_TAG_DOMAIN = b"pkn circle tag 1"
+_EPOCH_TAG_HASH_DOMAIN = b"pkn circle tag 1"
 _EPOCH_DOMAIN = b"pkn epoch id   1"
 _RECORD_KEY_DOMAIN = b"pkn record key 1"
-_COMMITMENT_DOMAIN = b"pkn commitment 1"
+_KEY_COMMITMENT_DOMAIN = b"pkn commitment 1"
 _EARLIER_KEYS_DOMAIN = b"pkn earlier    1"
 _MEMBER_PROOF_DOMAIN = b"pkn membership 1"
-_OPEN_PROOF_DOMAIN = b"pkn membership 2"
-_BARE_PROOF_DOMAIN = b"pkn membership 3"
+_OPEN_CIRCLE_PROOF_DOMAIN = b"pkn membership 2"
+_BARE_KEY_PROOF_DOMAIN = b"pkn membership 3"
 PROOF_BYTES = 32
 CIRCLE_FIELD = "circle"
 """The field of a grant that names its circle. A grant for the circle `trusted` lacks the field."""
@@ -64,7 +64,7 @@ class EpochKey:
     @cached_property
     def tag(self) -> bytes:
         """A 16-byte label for records sealed with this key. Only members can link it to the circle."""
-        return _keyed_hash(self.secret, b"", TAG_BYTES, _TAG_DOMAIN)
+        return _keyed_hash(self.secret, b"", TAG_BYTES, _EPOCH_TAG_HASH_DOMAIN)
 
 
 def circle_of_one(person: AuthorId) -> str:
@@ -106,7 +106,9 @@ def seal_record(inner: Record, *, epoch: EpochKey, key: SigningKey, nonce: bytes
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
         inner.block, _associated_data(inner.author, inner.time, epoch.tag), nonce, record_key
     )
-    body = Sealed(epoch.tag, nonce, _keyed_hash(record_key, b"", KEY_BYTES, _COMMITMENT_DOMAIN), bytes(box))
+    body = Sealed(
+        epoch.tag, nonce, _keyed_hash(record_key, b"", KEY_BYTES, _KEY_COMMITMENT_DOMAIN), bytes(box)
+    )
     return sign_record(
         author=inner.author, key=key, time=inner.time, kind="sealed", body=body, expires=inner.expires
     )
@@ -119,12 +121,12 @@ def open_sealed(outer: Record, epoch: EpochKey) -> Record:
         CannotOpen: the record was sealed with another key, or its content is not a valid record of the same
             author for this audience.
     """
-    inner = open_unverified(outer, epoch)
+    inner_record = open_unverified(outer, epoch)
     try:
-        verify_record(inner)
+        verify_record(inner_record)
     except RecordError as error:
         raise CannotOpen(f"what is sealed is no valid record: {error}") from error
-    return inner
+    return inner_record
 
 
 def open_unverified(outer: Record, epoch: EpochKey) -> Record:
@@ -133,7 +135,7 @@ def open_unverified(outer: Record, epoch: EpochKey) -> Record:
     if not isinstance(body, Sealed) or not compare_digest(body.tag, epoch.tag):
         raise CannotOpen("not sealed under this epoch")
     record_key = _keyed_hash(epoch.secret, body.nonce, KEY_BYTES, _RECORD_KEY_DOMAIN)
-    if not compare_digest(_keyed_hash(record_key, b"", KEY_BYTES, _COMMITMENT_DOMAIN), body.commitment):
+    if not compare_digest(_keyed_hash(record_key, b"", KEY_BYTES, _KEY_COMMITMENT_DOMAIN), body.commitment):
         raise CannotOpen("the commitment is to another key")
     try:
         block = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
@@ -176,10 +178,10 @@ def grant_bodies(
     # Sort by bytes, so that the position of a member's box does not reveal when it joined.
     boxes.sort()
     earlier_secrets = b"".join(key.secret for key in earlier[: limits.EARLIER_KEYS])
-    sealed_earlier = b""
+    sealed_earlier_keys = b""
     if earlier_secrets:
         earlier_key = _keyed_hash(epoch.secret, nonce, KEY_BYTES, _EARLIER_KEYS_DOMAIN)
-        sealed_earlier = nonce + bytes(
+        sealed_earlier_keys = nonce + bytes(
             nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
                 earlier_secrets, epoch.tag, nonce, earlier_key
             )
@@ -190,7 +192,7 @@ def grant_bodies(
             epoch.tag,
             epoch.epoch_id,
             tuple(boxes[offset : offset + boxes_per_grant]),
-            sealed_earlier,
+            sealed_earlier_keys,
             offset // boxes_per_grant,
         )
         for offset in range(0, len(boxes), boxes_per_grant)
@@ -261,7 +263,7 @@ def open_circle_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
 
     This proof is sent along with the `membership_proof`. Releases that predate named circles do not send it.
     """
-    return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _OPEN_PROOF_DOMAIN)
+    return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _OPEN_CIRCLE_PROOF_DOMAIN)
 
 
 def bare_key_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
@@ -269,7 +271,7 @@ def bare_key_proof(epoch: EpochKey, transcript: bytes, role: bytes) -> bytes:
 
     That missing record is a membership change or a roster. The proof is for another of the user's devices.
     """
-    return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _BARE_PROOF_DOMAIN)
+    return _keyed_hash(epoch.secret, transcript + role, PROOF_BYTES, _BARE_KEY_PROOF_DOMAIN)
 
 
 def seal_box(message: bytes, device: DeviceId, seed: bytes) -> bytes:
@@ -291,8 +293,8 @@ def seal_box(message: bytes, device: DeviceId, seed: bytes) -> bytes:
 
 def _dummy_box(seed: bytes) -> bytes:
     # It must be indistinguishable from another member's box, so it begins with a real public key.
-    public, secret = nacl.bindings.crypto_box_seed_keypair(seed)
-    return bytes(public) + blake2b(bytes(secret), digest_size=BOX_BYTES - KEY_BYTES).digest()
+    public_key, secret = nacl.bindings.crypto_box_seed_keypair(seed)
+    return bytes(public_key) + blake2b(bytes(secret), digest_size=BOX_BYTES - KEY_BYTES).digest()
 
 
 def _associated_data(author: AuthorId, time: int, tag: bytes) -> bytes:

@@ -110,7 +110,7 @@ def verify_record(record: Record) -> None:
         BadSignature: a signature is not valid under the strict rules of the module `signing`.
         InvalidKey: see `check_signatures`.
     """
-    check_signatures(record, [verify(*signed) for signed in signatures_of(record)])
+    check_signatures(record, [verify(*signed_message) for signed_message in signatures_of(record)])
 
 
 def signatures_of(record: Record) -> list[Signed]:
@@ -135,10 +135,10 @@ def check_signatures(record: Record, valid: Sequence[bool]) -> None:
         raise BadSignature("the signature does not belong to this record and the key in `by`")
     if not all(valid):
         raise BadSignature("the device has not countersigned")
-    _check_named_key(record.body)
+    _check_body_public_key(record.body)
 
 
-def _check_named_key(body: Body) -> None:
+def _check_body_public_key(body: Body) -> None:
     key = (
         body.person
         if isinstance(body, Vouch)
@@ -256,13 +256,13 @@ def _check_field_consistency(record: Record) -> None:
         raise BadField("item: a retraction names what it retracts")
     if record.expires is not None and isinstance(body, Retraction | DeviceRetraction):
         raise BadField("expires: a retraction does not expire")
-    by_author_key = bytes(record.by) == bytes(record.author)
+    signed_with_author_key = bytes(record.by) == bytes(record.author)
     if isinstance(body, Device | DeviceRetraction):
-        if not by_author_key:
+        if not signed_with_author_key:
             raise BadField("by: only the author key signs for devices")
         if bytes(body.device) == bytes(record.author):
             raise BadField("device: an author key is not a device key")
-    elif by_author_key:
+    elif signed_with_author_key:
         raise BadField("by: the author key signs for devices alone")
     if record.kind in PUBLIC_KINDS and record.audience is not None:
         raise BadField(f"audience: a {record.kind} has none")

@@ -74,6 +74,6 @@ def listed_from(parts: Collection[DeparturePart]) -> int | None:
     Return None until all parts of at least one departure have arrived.
     """
     part_counts = Counter((part.record.by, part.record.time, part.parts) for part in parts)
-    if all(count < expected for (_, _, expected), count in part_counts.items()):
+    if all(count < expected_part_count for (_, _, expected_part_count), count in part_counts.items()):
         return None
     return max((part.floor + 1 for part in parts if part.floor is not None), default=0)

@@ -54,11 +54,11 @@ class Drop:
 def read_drop(record: Record) -> Drop:
     """Parse a `drop` record. A malformed field counts as absent."""
     fields = Fields(dict(record.extra))
-    over = fields.added("over", Fields.records, REPLACES)
+    bridged_ancestor_ids = fields.added("over", Fields.records, REPLACES)
     return Drop(
         record,
         about_of(record),
-        over or (),
+        bridged_ancestor_ids or (),
         read_owner(fields),
         read_time(fields, "cleaned"),
         read_ended(fields),
@@ -73,8 +73,8 @@ def drop_fields(
     Return a pair for each record: the ids for its field `replaces`, and its other fields.
     """
     ids = [record.id for record in dropped]
-    replaced: Iterable[Cid] = (cid for record in dropped if record.is_item for cid in record.replaces)
-    over = sorted(set(replaced).difference(ids))
+    replaced_ids: Iterable[Cid] = (cid for record in dropped if record.is_item for cid in record.replaces)
+    over = sorted(set(replaced_ids).difference(ids))
     common_fields: dict[str, Value] = {"about": CidLink(survivor)}
     if owner is not None:
         common_fields["owner"] = owner

@@ -59,12 +59,12 @@ def read_insertions(records: Iterable[Record]) -> list[Insertion]:
 def inserted(shared: bytes, insertions: Iterable[Insertion]) -> bytes:
     """Put the hidden comments back into `shared`, which is the published content or a prefix of it."""
     parts = []
-    copied_to = 0
+    copied_end_offset = 0
     for offset, text in insertions:
-        if copied_to <= offset <= len(shared):
-            parts += [shared[copied_to:offset], text]
-            copied_to = offset
-    return b"".join([*parts, shared[copied_to:]])
+        if copied_end_offset <= offset <= len(shared):
+            parts += [shared[copied_end_offset:offset], text]
+            copied_end_offset = offset
+    return b"".join([*parts, shared[copied_end_offset:]])
 
 
 def about_of(record: Record) -> Cid | None:

@@ -35,10 +35,10 @@ class Membership:
 
     def changed(self, before: Collection[AuthorId], after: Collection[AuthorId], time: int) -> Membership:
         """Return the membership after the owner changes the members from `before` to `after` at `time`."""
-        joined = {person: joined_at for person, joined_at in self.joined.items() if person in after}
-        joined |= {person: time for person in after if person not in before}
-        left = {**self.left, **{mark(person): time for person in before if person not in after}}
-        return Membership(joined, _latest_departures(left, current_members=after))
+        join_times = {person: joined_at for person, joined_at in self.joined.items() if person in after}
+        join_times |= {person: time for person in after if person not in before}
+        departure_times = {**self.left, **{mark(person): time for person in before if person not in after}}
+        return Membership(join_times, _latest_departures(departure_times, current_members=after))
 
     def fields(self, members: Sequence[AuthorId]) -> dict[str, Value]:
         """Encode the fields `joined` and `left` of a roster that lists `members`."""
@@ -61,12 +61,12 @@ def read_membership(fields: Fields, members: Sequence[AuthorId]) -> Membership:
     """Read the fields `joined` and `left` of a roster that lists `members`. Raises BadField if malformed."""
     joined_bytes = len(members) * _TIME_BYTES
     entry_bytes = _PERSON_HASH_BYTES + _TIME_BYTES
-    joined = fields.optional_bytes("joined", joined_bytes, joined_bytes) or bytes(joined_bytes)
+    packed_join_times = fields.optional_bytes("joined", joined_bytes, joined_bytes) or bytes(joined_bytes)
     left = fields.optional_bytes("left", 0, MAX_MEMBERS * entry_bytes) or b""
     if len(left) % entry_bytes:
         raise BadField("left: an entry is cut off")
     times = (
-        int.from_bytes(joined[offset : offset + _TIME_BYTES])
+        int.from_bytes(packed_join_times[offset : offset + _TIME_BYTES])
         for offset in range(0, joined_bytes, _TIME_BYTES)
     )
     entries = (left[offset : offset + entry_bytes] for offset in range(0, len(left), entry_bytes))
@@ -101,9 +101,9 @@ def merged_members(
                 admissions[person] = (time, first_epoch)
     remaining = [person for person, (time, _) in admissions.items() if time > left.get(mark(person), -1)]
     remaining = sorted(remaining, key=lambda person: (admissions[person][0], person))[:MAX_MEMBERS]
-    joined = {person: admissions[person][0] for person in remaining if admissions[person][0]}
+    join_times = {person: admissions[person][0] for person in remaining if admissions[person][0]}
     return {person: admissions[person][1] for person in remaining}, Membership(
-        joined, _latest_departures(left, current_members=remaining)
+        join_times, _latest_departures(left, current_members=remaining)
     )
 
 

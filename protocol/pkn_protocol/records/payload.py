@@ -125,10 +125,10 @@ def decode_manifest(block: bytes, *, stored: int, level: int) -> tuple[ManifestE
     if fields.rest:
         raise BadManifest("a field that is not known")
     bytes_per_entry = BLOCK_BYTES * FAN_OUT ** (level - 1)
-    expected = [bytes_per_entry] * (stored // bytes_per_entry) + (
+    expected_lengths = [bytes_per_entry] * (stored // bytes_per_entry) + (
         [stored % bytes_per_entry] if stored % bytes_per_entry else []
     )
-    if [entry.length for entry in entries] != expected:
+    if [entry.length for entry in entries] != expected_lengths:
         raise BadManifest("its lengths are not those of the tree for this size")
     if not all(is_raw_cid(entry.cid) if level == 1 else is_record_cid(entry.cid) for entry in entries):
         raise BadManifest("an entry of the wrong kind for its level")

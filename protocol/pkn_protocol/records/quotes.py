@@ -37,9 +37,9 @@ def current_marks(marks: Sequence[Record]) -> list[Record]:
 
     The newest comes first.
     """
-    superseded = {cid for mark in marks if isinstance(mark.body, Comment) for cid in mark.body.base}
-    current = (mark for mark in marks if mark.id not in superseded)
-    return sorted(current, key=lambda mark: (mark.time, mark.id), reverse=True)
+    superseded_ids = {cid for mark in marks if isinstance(mark.body, Comment) for cid in mark.body.base}
+    unsuperseded_marks = (mark for mark in marks if mark.id not in superseded_ids)
+    return sorted(unsuperseded_marks, key=lambda mark: (mark.time, mark.id), reverse=True)
 
 
 def is_resolved(marks: Sequence[Record]) -> bool:

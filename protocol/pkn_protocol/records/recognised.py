@@ -36,12 +36,12 @@ In a recording, a paragraph's position is its time in seconds instead.
 MAX_POSITION = 10_000 * POSITIONS_PER_PAGE
 MAX_PARAGRAPH_BYTES = 3000
 """Size limit of a paragraph. It still fits into one comment if all its characters are escaped."""
-_MARKUP = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
-_ESCAPED = re.compile(r"\\(.)")
+_MARKUP_CHAR_PATTERN = re.compile(r"[\\`*_\[\]<>!~|$%&@#=^{]")
+_ESCAPED_CHAR_PATTERN = re.compile(r"\\(.)")
 _SPACES_AND_CONTROLS = re.compile(r"[\s\0-\x1f\x7f-\x9f]+")
-_START = attrgetter("start")
-_END = attrgetter("end")
-_PRIORITY = attrgetter("erasures", "edits", "reading")
+_GET_PART_START = attrgetter("start")
+_GET_PART_END = attrgetter("end")
+_GET_PART_PRIORITY = attrgetter("erasures", "edits", "reading")
 
 
 class Paragraph(NamedTuple):
@@ -164,9 +164,9 @@ def read_part(record: Record) -> RecognisedPart | None:
         )
     except BadField:
         return None
-    if any(earlier >= later for earlier, later in pairwise(positions)):
+    if any(earlier_position >= later_position for earlier_position, later_position in pairwise(positions)):
         return None
-    texts = (collapse_whitespace(_ESCAPED.sub(r"\1", line.partition("] ")[2])) for line in lines)
+    texts = (collapse_whitespace(_ESCAPED_CHAR_PATTERN.sub(r"\1", line.partition("] ")[2])) for line in lines)
     paragraphs = tuple(Paragraph(*pair) for pair in zip(positions, texts, strict=True) if pair[1])
     is_last = fields.take("last") is True
     has_gaps = fields.take("gaps") is True
@@ -178,7 +178,7 @@ def write_part(version: Record, part: RecognisedPart) -> tuple[Comment, dict[str
     text = HEADING + "".join(
         _format_paragraph(paragraph, recognition_kind_of(version)) for paragraph in part.paragraphs
     )
-    optional: dict[str, Value] = {
+    optional_fields: dict[str, Value] = {
         "at": [paragraph.position for paragraph in part.paragraphs],
         "last": part.is_last,
         "edits": min(part.edits, TIME_MOST),
@@ -186,7 +186,7 @@ def write_part(version: Record, part: RecognisedPart) -> tuple[Comment, dict[str
         "reading": min(part.reading, TIME_MOST),
         "gaps": part.has_gaps,
     }
-    fields = {name: value for name, value in optional.items() if value}
+    fields = {name: value for name, value in optional_fields.items() if value}
     return Comment(version.id, text, mark=RECOGNISED_MARK), {"start": part.start, "end": part.end, **fields}
 
 
@@ -216,7 +216,7 @@ def resolve_parts(parts: Iterable[tuple[int, RecognisedPart]]) -> RecognisedText
     """
     ranked = sorted(
         parts,
-        key=lambda timed_part: (*_PRIORITY(timed_part[1]), timed_part[0], timed_part[1].id),
+        key=lambda timed_part: (*_GET_PART_PRIORITY(timed_part[1]), timed_part[0], timed_part[1].id),
         reverse=True,
     )
     first_erased_run = min(
@@ -228,12 +228,16 @@ def resolve_parts(parts: Iterable[tuple[int, RecognisedPart]]) -> RecognisedText
         if part.reading > first_erased_run and not part.erasures:
             late_parts.append(part)
             continue
-        first = bisect_right(winners, part.start, key=_END)
-        last = bisect_left(winners, part.end, key=_START)
+        first = bisect_right(winners, part.start, key=_GET_PART_END)
+        last = bisect_left(winners, part.end, key=_GET_PART_START)
         overlapping = winners[first:last]
-        gaps = zip((part.start, *map(_END, overlapping)), (*map(_START, overlapping), part.end), strict=True)
+        gaps = zip(
+            (part.start, *map(_GET_PART_END, overlapping)),
+            (*map(_GET_PART_START, overlapping), part.end),
+            strict=True,
+        )
         winners[first:last] = sorted(
-            (*overlapping, *(part.clipped(*gap) for gap in gaps if gap[0] < gap[1])), key=_START
+            (*overlapping, *(part.clipped(*gap) for gap in gaps if gap[0] < gap[1])), key=_GET_PART_START
         )
     ids = {part.id for part in winners}
     return RecognisedText(
@@ -248,4 +252,4 @@ def _truncate_paragraph(paragraph: Paragraph) -> Paragraph:
 def _format_paragraph(paragraph: Paragraph, kind: str | None) -> str:
     position, text = paragraph
     label = format_duration(position) if kind == SPEECH else f"p. {position // POSITIONS_PER_PAGE}"
-    return f"\n\n[{label}] " + _MARKUP.sub(r"\\\g<0>", text)
+    return f"\n\n[{label}] " + _MARKUP_CHAR_PATTERN.sub(r"\\\g<0>", text)

@@ -44,7 +44,7 @@ _LENGTH_BYTES = 4
 # 64 bytes are reserved for the map with its keys, the heads of its lists, and the part's numbers.
 _MAX_ENTRIES_BYTES = MAX_CONTENT_BYTES - _LENGTH_BYTES - 64
 # Each content key is used once.
-_NONCE = bytes(NONCE_BYTES)
+_ZERO_NONCE = bytes(NONCE_BYTES)
 
 
 @value_class
@@ -99,13 +99,13 @@ def unknown_to(held: Sequence[KnownPerson], states: Sequence[DatedState]) -> set
     to nobody else. The reason is that a person with a petname disappears from a backup only when another
     person gets that petname.
     """
-    recorded = {person.author: person for person in merged_people(states)}
-    petnames = {person.petname.casefold() for person in recorded.values() if person.petname}
+    recorded_people = {person.author: person for person in merged_people(states)}
+    petnames = {person.petname.casefold() for person in recorded_people.values() if person.petname}
     is_complete = all(state.whole for state in states)
 
     def is_unknown(person: KnownPerson) -> bool:
-        if person.author in recorded:
-            return person.since > recorded[person.author].since
+        if person.author in recorded_people:
+            return person.since > recorded_people[person.author].since
         return person.trust != TRUSTED or (
             is_complete and bool(person.petname) and str(person.petname).casefold() not in petnames
         )
@@ -121,16 +121,16 @@ def merged_people(states: Sequence[DatedState]) -> list[KnownPerson]:
     An incomplete backup removes only trusted people in this way. That errs on the safe side, since trust
     gives access, and a block takes access away.
     """
-    latest: dict[AuthorId, KnownPerson] = {}
+    latest_entry_by_author: dict[AuthorId, KnownPerson] = {}
     for state in sorted(states, key=lambda state: state.time, reverse=True):
         for person in state.people:
-            previous = latest.get(person.author)
+            previous = latest_entry_by_author.get(person.author)
             if previous is None or previous.since < person.since:
-                latest[person.author] = person
+                latest_entry_by_author[person.author] = person
     people_by_state = [(state, {person.author for person in state.people}) for state in states]
     return [
         person
-        for person in latest.values()
+        for person in latest_entry_by_author.values()
         if not any(
             state.time >= person.since
             and person.author not in people
@@ -223,18 +223,18 @@ def _encrypt_content(
     padded = padded.ljust(max(MIN_CONTENT_BYTES, 1 << (len(padded) - 1).bit_length()), b"\0")
     secret = next(seeds)
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
-        padded, _associated_data(author, time), _NONCE, secret
+        padded, _associated_data(author, time), _ZERO_NONCE, secret
     )
     return {"keys": b"".join(seal_box(secret, reader, next(seeds)) for reader in readers), "box": bytes(box)}
 
 
 def _decrypt_state(secret: bytes, box: bytes, record: Record) -> SelfState | None:
     try:
-        padded = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
-            box, _associated_data(record.author, record.time), _NONCE, secret
+        padded_content = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
+            box, _associated_data(record.author, record.time), _ZERO_NONCE, secret
         )
-        length = int.from_bytes(padded[:_LENGTH_BYTES], "big")
-        content = bytes(padded[_LENGTH_BYTES : _LENGTH_BYTES + length])
+        length = int.from_bytes(padded_content[:_LENGTH_BYTES], "big")
+        content = bytes(padded_content[_LENGTH_BYTES : _LENGTH_BYTES + length])
         return _read_state(decode(content, most_bytes=MAX_CONTENT_BYTES))
     except (nacl.exceptions.CryptoError, BadEncoding, BadField, ValueError, TypeError):
         return None
@@ -262,9 +262,12 @@ def _write_state(state: SelfState) -> dict[str, Value]:
 def _read_state(value: Value) -> SelfState:
     fields = Fields(value)
     people = [
-        _name_values(entry, "author", "trust", "petname", "since") for entry in _read_list(fields, "people")
+        _list_entry_to_fields(entry, "author", "trust", "petname", "since")
+        for entry in _read_list(fields, "people")
     ]
-    epochs = [_name_values(entry, "secret", "circle", "made") for entry in _read_list(fields, "epochs")]
+    epochs = [
+        _list_entry_to_fields(entry, "secret", "circle", "made") for entry in _read_list(fields, "epochs")
+    ]
     return SelfState(
         tuple(
             KnownPerson(
@@ -292,7 +295,7 @@ def _read_list(fields: Fields, name: str) -> list[Value]:
     return checked_list(fields.take(name), name, 0, MAX_CONTENT_BYTES)
 
 
-def _name_values(value: Value, *names: str) -> Fields:
+def _list_entry_to_fields(value: Value, *names: str) -> Fields:
     """Give names to the values of a list entry. Ignore further values, which later programs may append."""
     return Fields(
         dict(zip(names, checked_list(value, names[0], len(names), MAX_CONTENT_BYTES), strict=False))

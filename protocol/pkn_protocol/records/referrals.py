@@ -54,8 +54,8 @@ def referral_in(record: Record) -> Referral | None:
 
 def is_enclosure(record: Record) -> bool:
     """Tell whether a record is an enclosure: a note for one person that is attached to a comment."""
-    is_marked = record.kind == "note" and isinstance(record.body, Item) and record.body.onward
-    return is_marked and only_member(record.audience or "") is not None
+    is_onward_note = record.kind == "note" and isinstance(record.body, Item) and record.body.onward
+    return is_onward_note and only_member(record.audience or "") is not None
 
 
 def is_kept_note(record: Record) -> bool:

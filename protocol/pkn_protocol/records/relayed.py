@@ -59,15 +59,15 @@ def open_relayed(record: Record, *, is_verified: bool = False) -> Relayed | None
         return None
     try:
         blocks = checked_list(record.extra.get("records"), "records", 2, MAX_CARRIED_RECORDS)
-        remark, *others = [
+        remark, *other_records = [
             decode_record(checked_bytes(block, "records", 1, limits.INNER_BYTES)) for block in blocks
         ]
-        if not _is_for_relaying(record, remark):
+        if not _may_relay_remark(record, remark):
             return None
-        name = _read_claimed_name(remark, others)
+        name = _read_claimed_name(remark, other_records)
         if not is_verified:
-            for inner in (remark, *others):
-                verify_record(inner)
+            for inner_record in (remark, *other_records):
+                verify_record(inner_record)
         return Relayed(remark, name)
     except (RecordError, BadEncoding):
         return None
@@ -91,7 +91,7 @@ def _read_claimed_name(remark: Record, others: Sequence[Record]) -> str | None:
     return next((profile.body.name for profile in profiles if isinstance(profile.body, Profile)), None)
 
 
-def _is_for_relaying(record: Record, remark: Record) -> bool:
+def _may_relay_remark(record: Record, remark: Record) -> bool:
     """Tell whether a remark is another person's, is on this item, and is addressed to the relaying author."""
     return (
         remark.understood

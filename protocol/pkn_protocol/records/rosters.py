@@ -45,7 +45,7 @@ The names of all a circle's people then fit into the room that a grant otherwise
 """
 MAX_EPOCHS = 65_535
 _FIRST_EPOCH_BYTES = 2
-_ENTRY_BYTES = KEY_BYTES + _FIRST_EPOCH_BYTES
+_MEMBER_ENTRY_BYTES = KEY_BYTES + _FIRST_EPOCH_BYTES
 _OWNER_HASH_BYTES = 16
 _OWNER_HASH_CHARS = 26
 _OWNER_DOMAIN = b"pkn circle owner"
@@ -156,8 +156,8 @@ class NamedCircle:
 
     def epoch_tags_in_order(self) -> list[bytes]:
         """List the tags of the epochs, without those of a deleted circle of this name."""
-        numbered = sorted((number, tag) for tag, number in self.epochs.items())
-        return [tag for number, tag in numbered if number >= self.last.start]
+        numbered_tags = sorted((number, tag) for tag, number in self.epochs.items())
+        return [tag for number, tag in numbered_tags if number >= self.last.start]
 
     def has_epoch_ended(self, tag: bytes) -> bool:
         """Tell whether the members may have changed since the epoch with this tag began."""
@@ -172,8 +172,8 @@ class NamedCircle:
         if person not in self.people:
             return []
         first_epoch = 0 if person == self.owner else max(self.last.members[person], self.last.start)
-        readable = [(number, tag) for tag, number in self.epochs.items() if number >= first_epoch]
-        return [tag for _, tag in sorted(readable, reverse=True)]
+        readable_epochs = [(number, tag) for tag, number in self.epochs.items() if number >= first_epoch]
+        return [tag for _, tag in sorted(readable_epochs, reverse=True)]
 
 
 @lru_cache(maxsize=1024)
@@ -230,19 +230,19 @@ def seal_roster(
     packed_members = b"".join(
         key + members[key].to_bytes(_FIRST_EPOCH_BYTES, "big") for key in sorted(members)
     )
-    optional = {} if membership is None else membership.fields(sorted(members))
+    optional_fields = {} if membership is None else membership.fields(sorted(members))
     if start:
-        optional["start"] = start
+        optional_fields["start"] = start
     if names:
-        optional["names"] = "/".join(
+        optional_fields["names"] = "/".join(
             member_name(names.get(person, "")) for person in (owner, *sorted(members))
         )
     if changes is not None:
-        optional["changes"] = changes
+        optional_fields["changes"] = changes
     if quit_at:
-        optional["quit"] = quit_at
+        optional_fields["quit"] = quit_at
     box = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_encrypt(
-        encode({"name": name, "number": number, "members": packed_members, **optional}),
+        encode({"name": name, "number": number, "members": packed_members, **optional_fields}),
         epoch.tag + owner,
         nonce,
         _roster_key(epoch, nonce),
@@ -252,13 +252,13 @@ def seal_roster(
 
 def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
     """Decrypt the roster in a grant. Return None if the roster is absent or invalid."""
-    sealed = grant.extra.get(ROSTER_FIELD)
-    if not isinstance(grant.body, Grant) or not grant.understood or not isinstance(sealed, bytes):
+    sealed_roster = grant.extra.get(ROSTER_FIELD)
+    if not isinstance(grant.body, Grant) or not grant.understood or not isinstance(sealed_roster, bytes):
         return None
     if grant.body.tag != epoch.tag or grant.body.owner is not None:
         return None
-    nonce = sealed[:NONCE_BYTES]
-    box = sealed[NONCE_BYTES:]
+    nonce = sealed_roster[:NONCE_BYTES]
+    box = sealed_roster[NONCE_BYTES:]
     try:
         content = nacl.bindings.crypto_aead_xchacha20poly1305_ietf_decrypt(
             box, epoch.tag + grant.author, nonce, _roster_key(epoch, nonce)
@@ -266,16 +266,16 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         fields = Fields(decode(bytes(content), most_bytes=limits.RECORD_BYTES))
         name = fields.text("name", CIRCLE_NAME_BYTES)
         number = fields.integer("number", 0, MAX_EPOCHS)
-        start = fields.optional_integer("start", 0, number) or 0
-        packed_members = fields.bytes("members", 0, MAX_MEMBERS * _ENTRY_BYTES)
+        start_epoch_number = fields.optional_integer("start", 0, number) or 0
+        packed_members = fields.bytes("members", 0, MAX_MEMBERS * _MEMBER_ENTRY_BYTES)
         entries = [
-            packed_members[offset : offset + _ENTRY_BYTES]
-            for offset in range(0, len(packed_members), _ENTRY_BYTES)
+            packed_members[offset : offset + _MEMBER_ENTRY_BYTES]
+            for offset in range(0, len(packed_members), _MEMBER_ENTRY_BYTES)
         ]
         membership = read_membership(fields, [AuthorId(entry[:KEY_BYTES]) for entry in entries])
     except (nacl.exceptions.CryptoError, BadEncoding, BadField, ValueError, TypeError):
         return None
-    if not is_circle_name(name) or len(packed_members) % _ENTRY_BYTES:
+    if not is_circle_name(name) or len(packed_members) % _MEMBER_ENTRY_BYTES:
         return None
     members = {AuthorId(entry[:KEY_BYTES]): int.from_bytes(entry[KEY_BYTES:], "big") for entry in entries}
     # Earlier programs ignore these fields, so a bad one must not make the roster count as absent.
@@ -292,7 +292,7 @@ def open_roster(grant: Record, epoch: EpochKey) -> Roster | None:
         grant.time,
         grant.id,
         membership,
-        start,
+        start_epoch_number,
         names,
         quit_at if isinstance(quit_at, int) else 0,
         Cid(changes) if isinstance(changes, bytes) else None,
@@ -310,11 +310,11 @@ def _parse_member_names(value: object, people: Sequence[AuthorId]) -> dict[Autho
 
 def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
     """Merge rosters, given in any order, into the state of each circle. The result is keyed by `audience`."""
-    by_circle: dict[str, list[Roster]] = {}
+    rosters_by_circle: dict[str, list[Roster]] = {}
     for roster in rosters:
-        by_circle.setdefault(roster.circle, []).append(roster)
+        rosters_by_circle.setdefault(roster.circle, []).append(roster)
     circles = {}
-    for circle, circle_rosters in by_circle.items():
+    for circle, circle_rosters in rosters_by_circle.items():
         # An epoch keeps its number. If rosters disagree, the lowest number gives the key to the fewest
         # people.
         epochs: dict[bytes, int] = {}
@@ -348,9 +348,9 @@ def _find_leavers(rosters: Sequence[Roster], last: Roster, quit_times: set[int])
     first_epochs = {
         person: first_epoch for roster in rosters for person, first_epoch in roster.members.items()
     }
-    joined = {person: time for roster in rosters for person, time in roster.membership.joined.items()}
+    join_times = {person: time for roster in rosters for person, time in roster.membership.joined.items()}
     # Another device of the owner may have removed a person before this one let them leave.
-    removed = {
+    removal_times = {
         person_hash: time
         for roster in rosters
         for person_hash, time in roster.membership.left.items()
@@ -360,7 +360,7 @@ def _find_leavers(rosters: Sequence[Roster], last: Roster, quit_times: set[int])
         person: first_epoch
         for person, first_epoch in first_epochs.items()
         if last.membership.left.get(mark(person)) in quit_times
-        and removed.get(mark(person), 0) <= joined.get(person, 0)
+        and removal_times.get(mark(person), 0) <= join_times.get(person, 0)
     }
 
 

@@ -16,7 +16,7 @@ TRUST = "trust"
 PETNAME = "petname"
 ADDRESS = "address"
 CONFIG = "config"
-_AUDIENCE = "private"
+_PRIVATE_AUDIENCE = "private"
 
 
 @value_class
@@ -46,7 +46,7 @@ def own_setting(record: Record, author: AuthorId) -> OwnSetting | None:
     if (
         isinstance(body, Setting)
         and record.understood
-        and (record.author, record.audience) == (author, _AUDIENCE)
+        and (record.author, record.audience) == (author, _PRIVATE_AUDIENCE)
     ):
         return OwnSetting(record, body.key, body.value)
     return None
@@ -66,6 +66,6 @@ def sign_setting(
         time=time if after is None else max(time, after.record.time + 1),
         kind="setting",
         body=Setting(key, value),
-        audience=_AUDIENCE,
+        audience=_PRIVATE_AUDIENCE,
     )
     return OwnSetting(record, key, value)

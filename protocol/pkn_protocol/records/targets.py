@@ -29,7 +29,7 @@ This holds even if the link seems to name one of the record's other targets.
 TRUNCATED = bytes(KEY_BYTES)
 """The key that marks a table as truncated, because the record had no room for all entries."""
 # Elsewhere a # may belong to the name of a file.
-_ANCHOR = re.compile(r"(\.[A-Za-z0-9]+|/)#.*")
+_URL_FRAGMENT_PATTERN = re.compile(r"(\.[A-Za-z0-9]+|/)#.*")
 _UNRESOLVED_PREFIX = NOWHERE[:3]
 # A pattern that begins with its dot is tried at dots only.
 _NOTE_SUFFIX = re.compile(r"\.(?<=[^/]\.)(?:md|markdown|txt|org|html?)$")
@@ -37,8 +37,8 @@ _NOTE_SUFFIX = re.compile(r"\.(?<=[^/]\.)(?:md|markdown|txt|org|html?)$")
 
 def name_key(name: str) -> str:
     """Normalise a title, file name or path to the form in which links compare names."""
-    folded = unicodedata.normalize("NFC", name.encode("utf-8", "replace").decode()).casefold()
-    words = _NOTE_SUFFIX.sub("", folded).replace("_", " ").replace("-", " ").split()
+    casefolded_name = unicodedata.normalize("NFC", name.encode("utf-8", "replace").decode()).casefold()
+    words = _NOTE_SUFFIX.sub("", casefolded_name).replace("_", " ").replace("-", " ").split()
     return " ".join(words).replace(" /", "/").replace("/ ", "/")
 
 
@@ -78,7 +78,7 @@ def link_key(href: str) -> bytes:
     if href.startswith("[[") and href.endswith("]]"):
         normalised = "[[" + href[2:-2].replace("\\|", "|").strip() + "]]"
     else:
-        normalised = unquote(_ANCHOR.sub(r"\1", href) if "#" in href else href)
+        normalised = unquote(_URL_FRAGMENT_PATTERN.sub(r"\1", href) if "#" in href else href)
     return blake2b(normalised.encode("utf-8", "replace"), digest_size=KEY_BYTES).digest()
 
 

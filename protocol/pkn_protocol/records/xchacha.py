@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.ciphers.algorithms import ChaCha20
 LARGE_BYTES = 64 * 1024
 """The size from which OpenSSL is used. Its speed then clearly outweighs the cost of deriving the subkey."""
 _CHACHA_CONSTANT = b"expand 32-byte k"
-_EIGHT_UINT32 = struct.Struct("<8I")
+_EIGHT_UINT32_STRUCT = struct.Struct("<8I")
 
 
 def encrypt(key: bytes, nonce: bytes, plaintext: bytes, associated: bytes) -> bytes:
@@ -45,9 +45,9 @@ def _derive_cipher(key: bytes, nonce: bytes) -> tuple[ChaCha20Poly1305, bytes]:
     # HChaCha20 is the first and last row of a ChaCha20 block, before the input is added to it.
     block = Cipher(ChaCha20(key, nonce[:16]), None).encryptor().update(bytes(64))
     pairs = zip(
-        _EIGHT_UINT32.unpack(block[:16] + block[48:]),
-        _EIGHT_UINT32.unpack(_CHACHA_CONSTANT + nonce[:16]),
+        _EIGHT_UINT32_STRUCT.unpack(block[:16] + block[48:]),
+        _EIGHT_UINT32_STRUCT.unpack(_CHACHA_CONSTANT + nonce[:16]),
         strict=True,
     )
-    subkey = _EIGHT_UINT32.pack(*((word - input_word) & 0xFFFFFFFF for word, input_word in pairs))
+    subkey = _EIGHT_UINT32_STRUCT.pack(*((word - input_word) & 0xFFFFFFFF for word, input_word in pairs))
     return ChaCha20Poly1305(subkey), bytes(4) + nonce[16:]

@@ -43,15 +43,15 @@ class SeenQueries:
 
     def __init__(self, most: int = _MAX_SEEN_QUERIES) -> None:
         self._limit = most
-        self._seen: dict[bytes, None] = {}
+        self._seen_query_ids: dict[bytes, None] = {}
 
     def is_new(self, query_id: bytes) -> bool:
         """Remember an id, and tell whether it is new."""
-        if query_id in self._seen:
+        if query_id in self._seen_query_ids:
             return False
-        self._seen[query_id] = None
-        while len(self._seen) > self._limit:
-            del self._seen[next(iter(self._seen))]
+        self._seen_query_ids[query_id] = None
+        while len(self._seen_query_ids) > self._limit:
+            del self._seen_query_ids[next(iter(self._seen_query_ids))]
         return True
 
 

@@ -75,7 +75,7 @@ def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | 
     item = record.body
     if not isinstance(item, Item):
         return Terms({}, 0)
-    classes: dict[int, int] = {}
+    frequency_classes: dict[int, int] = {}
     length = 0
     has_full_text = text is not None
     text = text or sketch
@@ -83,10 +83,10 @@ def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | 
         with suppress(BadSketch):
             text = decode_sketch(trusted_sketch)
     if text is not None:
-        classes = dict(text.classes)
+        frequency_classes = dict(text.classes)
         length = text.length
     extra_stems = tag_stems(item)
-    if not classes:
+    if not frequency_classes:
         lang = analysed_as(item)
         extra_stems += analyse(item.title, lang)
         if item.name is not None:
@@ -94,8 +94,8 @@ def plain_terms(record: Record, text: Sketch | None = None, *, sketch: Sketch | 
     if not has_full_text:
         # For a whole text, `names_of` adds the tags.
         for stem in extra_stems:
-            classes.setdefault(stem, 0)
-    return Terms(classes, length_of(length, extra_stems))
+            frequency_classes.setdefault(stem, 0)
+    return Terms(frequency_classes, length_of(length, extra_stems))
 
 
 def text_stems(item: Item, content: str, seen: Callable[[str], str] | None = None) -> IndexedText:
@@ -175,10 +175,10 @@ def text_score(
     if not has_words(query, terms, lang):
         return None
     classes = [best_class(term, terms.classes) for term in query.terms]
-    return bm25(classes, terms.length, statistics) + _name_bonus(terms.names, query, statistics)
+    return bm25(classes, terms.length, statistics) + _title_and_tag_bonus(terms.names, query, statistics)
 
 
-def _name_bonus(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
+def _title_and_tag_bonus(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
     """Return the bonus for matches in an item's name."""
     if query.stems.isdisjoint(names):
         return 0.0
@@ -253,7 +253,7 @@ def full_text_scores(
         scores.append(
             bm25_of(row[:term_count], length, statistics)
             + heading_score
-            + _name_bonus(names, query, statistics)
+            + _title_and_tag_bonus(names, query, statistics)
         )
     return scores
 
@@ -264,13 +264,13 @@ def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> 
     The first half of the list has each term's count in the text. The second half has its count in the
     headings.
     """
-    row = [0] * (2 * len(query.terms))
+    term_counts = [0] * (2 * len(query.terms))
     counts = vector.counts(query.keys)
     for key in query.stems.intersection(names).union(counts):
         count = counts[key] or 1
         for column in query.columns_by_key[key]:
-            row[column] = max(row[column], count)
-    return row
+            term_counts[column] = max(term_counts[column], count)
+    return term_counts
 
 
 def has_words(query: Query, terms: Terms, lang: str) -> bool:

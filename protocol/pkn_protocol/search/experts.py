@@ -25,10 +25,10 @@ ASKED = 10
 """Number of top experts who see a question in their news."""
 MIN_SHARE_OF_BEST = 0.25
 """Minimum score relative to the best expert's, so that a passing mention does not count."""
-_MIN_COVERED_WORDS, _MIN_COVERED_WEIGHT = 3, 0.5
+_MIN_MATCHED_QUESTION_WORDS, _MIN_MATCHED_WEIGHT_SHARE = 3, 0.5
 """The least number of a question's words that a note must contain.
 
-These words must also make up at least `_MIN_COVERED_WEIGHT` of the weight of all the question's words.
+These words must also make up at least `_MIN_MATCHED_WEIGHT_SHARE` of the weight of all the question's words.
 """
 MIN_SHARED_WORDS = 2
 """The least number of words that a note must share with a question to match by words.
@@ -82,7 +82,7 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
     items_by_author: dict[AuthorId, list[tuple[Cid, float]]] = defaultdict(list)
     for author, item, score in hits:
         items_by_author[author].append((item, score))
-    ranked = [
+    ranked_experts = [
         RankedExpert(
             author,
             sum(score * FADING**position for position, (_, score) in enumerate(items)),
@@ -90,7 +90,7 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
         )
         for author, items in items_by_author.items()
     ]
-    return sorted(ranked, key=lambda expert: (-expert.score, expert.author))
+    return sorted(ranked_experts, key=lambda expert: (-expert.score, expert.author))
 
 
 def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) -> bool:
@@ -130,7 +130,10 @@ def find_covering_notes(weights: Sequence[float], notes_by_word: Sequence[NDArra
     )
     coverage = np.bincount(note_indices, np.repeat(weights, [*map(len, notes_by_word)])) / sum(weights)
     return set(
-        notes[(counts >= min(_MIN_COVERED_WORDS, len(weights))) & (coverage >= _MIN_COVERED_WEIGHT)].tolist()
+        notes[
+            (counts >= min(_MIN_MATCHED_QUESTION_WORDS, len(weights)))
+            & (coverage >= _MIN_MATCHED_WEIGHT_SHARE)
+        ].tolist()
     )
 
 

@@ -22,11 +22,11 @@ FORWARDED_MS = 250.0
 """Time for which a peer keeps its slot while it forwards."""
 MAX_ANSWER_PARTS = 2
 """An answer has the sender's own results, then forwarded ones."""
-_SETTLED_ANSWERS = 2
+_UNCHANGED_ANSWERS_TO_SETTLE = 2
 """After this many answers in a row without a change, the top has settled."""
-_MAX_SETTLED_ANSWERS = 4
+_MAX_ANSWERS_TO_SETTLE = 4
 """Upper limit of the unchanged answers in a row that are needed to stop asking."""
-_MAX_EXTRA_NODES = 1
+_PEER_EXTRA_NODE_LIMIT = 1
 """Extra nodes that a peer may get from unspent budget. More would gain little."""
 _STRANGER_DISTANCE = 99
 """Distance by which a peer beyond the horizon is sorted."""
@@ -83,11 +83,11 @@ class FanOut:
 
     def start(self, candidates: Iterable[PeerCandidate], now: float) -> list[Effect]:
         """Start asking the candidates, with the local scores as a base."""
-        ordered = []
+        sorted_candidates = []
         if self.budget.hops > 0 and self.budget.nodes > 0:
-            ordered = sorted(candidates, key=_candidate_sort_key)
-        self._waiting = [peer for peer in ordered if not peer.colleague]
-        effects = self._ask_colleagues(ordered, now)
+            sorted_candidates = sorted(candidates, key=_candidate_sort_key)
+        self._waiting = [peer for peer in sorted_candidates if not peer.colleague]
+        effects = self._ask_colleagues(sorted_candidates, now)
         self._parts = max(1, min(len(self._waiting), self.budget.nodes))
         self._nodes = self.budget.nodes
         self._patience.begin(now)
@@ -149,16 +149,16 @@ class FanOut:
 
     def wake_at(self, now: float) -> float | None:
         """Return the time of the next `tick`, or None if no answer is pending."""
-        pending = self._pending_peers()
-        if self.finished or not pending:
+        pending_peers = self._pending_peers()
+        if self.finished or not pending_peers:
             return None
-        times = (self._patience.overdue_at(asked_peer) for asked_peer in pending)
+        times = (self._patience.overdue_at(asked_peer) for asked_peer in pending_peers)
         return min((time for time in times if time > now), default=now + NOBODY_YET_MS)
 
     def top(self) -> list[Cid]:
         """Return the ids of the best `limit` documents so far."""
-        ordered = sorted(self.scores.items(), key=lambda entry: (-entry[1], entry[0]))
-        return [cid for cid, score in ordered[: self.limit] if score > 0]
+        hits_best_first = sorted(self.scores.items(), key=lambda entry: (-entry[1], entry[0]))
+        return [cid for cid, score in hits_best_first[: self.limit] if score > 0]
 
     @property
     def asked(self) -> int:
@@ -196,9 +196,9 @@ class FanOut:
         """Ask the colleagues who may add or confirm something. They have a budget of their own."""
         colleagues = [peer for peer in candidates if peer.colleague and (peer.unknown or peer.confirms)]
         del colleagues[MAX_COLLEAGUE_NODES:]
-        share = replace(self.budget, nodes=MAX_COLLEAGUE_NODES).divided(len(colleagues))
+        budget_per_colleague = replace(self.budget, nodes=MAX_COLLEAGUE_NODES).divided(len(colleagues))
         self._asked.update({peer.device: AskedPeer(peer, now) for peer in colleagues})
-        return [AskPeer(peer.device, share) for peer in colleagues]
+        return [AskPeer(peer.device, budget_per_colleague) for peer in colleagues]
 
     def _merge_scores(self, device: DeviceId, scores: Mapping[Cid, float]) -> bool:
         """Keep each document's best score, and tell whether the top changed."""
@@ -228,7 +228,7 @@ class FanOut:
     def _ask_more_peers(self, now: float) -> list[Effect]:
         effects: list[Effect] = []
         used_slots = self._count_used_slots(now)
-        if self._unchanged >= _SETTLED_ANSWERS:
+        if self._unchanged >= _UNCHANGED_ANSWERS_TO_SETTLE:
             self._waiting = [
                 candidate for candidate in self._waiting if self._is_worth_asking(candidate, now)
             ]
@@ -253,12 +253,12 @@ class FanOut:
         later peer may then ask one node from the unspent budget. The first peers with other authors
         always may, so that the query goes on beyond any number of peers.
         """
-        even_share = self.budget.divided(self._parts)
+        even_budget_share = self.budget.divided(self._parts)
         has_enough_hits = self._parts > AT_ONCE and len(self.scores) >= self.limit and not self._changes
         if has_enough_hits and not candidate.knows_others:
-            return Budget(0, even_share.bytes, 0)
-        nodes = max(even_share.nodes, self._extra_nodes_for(candidate))
-        return replace(even_share, nodes=min(nodes, self._nodes - 1))
+            return Budget(0, even_budget_share.bytes, 0)
+        nodes = max(even_budget_share.nodes, self._extra_nodes_for(candidate))
+        return replace(even_budget_share, nodes=min(nodes, self._nodes - 1))
 
     def _extra_nodes_for(self, candidate: PeerCandidate) -> int:
         """Return how many nodes a peer may ask even if its even share of the budget is less."""
@@ -266,9 +266,9 @@ class FanOut:
             asked = (asked_peer.candidate for asked_peer in self._asked.values())
             friends_with_others = [peer for peer in asked if peer.knows_others and not peer.colleague]
             if len(friends_with_others) <= AT_ONCE:
-                return _MAX_EXTRA_NODES
+                return _PEER_EXTRA_NODE_LIMIT
         peers_left = max(1, min(len(self._waiting) + 1, self._nodes))
-        return min(_MAX_EXTRA_NODES, self._nodes // peers_left - 1)
+        return min(_PEER_EXTRA_NODE_LIMIT, self._nodes // peers_left - 1)
 
     def _is_worth_asking(self, candidate: PeerCandidate, now: float) -> bool:
         """Tell whether a peer may still change or confirm the top results after they have settled."""
@@ -279,7 +279,9 @@ class FanOut:
             return candidate.unknown
         # Near peers hold much the same records. Each answer that changed the top suggests that more is
         # missing. While the top is not full, any missing match would enter it.
-        is_settled = self._unchanged >= min(_SETTLED_ANSWERS + self._changes, _MAX_SETTLED_ANSWERS)
+        is_settled = self._unchanged >= min(
+            _UNCHANGED_ANSWERS_TO_SETTLE + self._changes, _MAX_ANSWERS_TO_SETTLE
+        )
         return candidate.unknown and not (is_settled and len(self.scores) >= self.limit)
 
 

@@ -7,8 +7,8 @@ import re
 from pkn_protocol.search.query import BadQuery, straighten_quotes
 from pkn_protocol.values import value_class
 
-_FILTER = re.compile(r'(?<!\S)(tag|author|kind|since):(?:"([^"]*)"|(\S+))(?!\S)')
-_QUOTED = re.compile(r'"[^"]*"')
+_FILTER_PATTERN = re.compile(r'(?<!\S)(tag|author|kind|since):(?:"([^"]*)"|(\S+))(?!\S)')
+_QUOTED_TEXT_PATTERN = re.compile(r'"[^"]*"')
 
 
 class BadFilter(BadQuery):
@@ -33,11 +33,11 @@ def split_filters(text: str) -> tuple[str, TypedFilters]:
     Raises BadFilter if the query names two different authors, kinds or times.
     """
     text = straighten_quotes(text)
-    quoted_spans = [match.span() for match in _QUOTED.finditer(text)]
+    quoted_spans = [match.span() for match in _QUOTED_TEXT_PATTERN.finditer(text)]
     values_by_filter: dict[str, list[str]] = {"tag": [], "author": [], "kind": [], "since": []}
     text_pieces: list[str] = []
     end = 0
-    for match in _FILTER.finditer(text):
+    for match in _FILTER_PATTERN.finditer(text):
         if any(start < match.start() < stop for start, stop in quoted_spans):
             continue
         text_pieces.append(text[end : match.start()])

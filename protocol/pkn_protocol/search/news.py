@@ -95,7 +95,7 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
     return Reason.PUBLISHED if arrival.trusted else None
 
 
-_GET_SEQ = attrgetter("seq")
+_GET_SEQUENCE_NUMBER = attrgetter("seq")
 BundleKey: TypeAlias = tuple[Reason, str, str, object]
 """The key that pieces of news must have in common to share a line.
 
@@ -168,11 +168,11 @@ def lines_of(
         lines = _bundle_pieces(pieces, 1)
     lines.sort(key=lambda line: line.first)
     shown_lines = lines[:limit]
-    waiting_lines = lines[limit:]
-    last_seq = max(map(_GET_SEQ, pieces))
-    upto = waiting_lines[0].first - 1 if waiting_lines else last_seq
+    lines_beyond_limit = lines[limit:]
+    last_seq = max(map(_GET_SEQUENCE_NUMBER, pieces))
+    shown_up_to_seq = lines_beyond_limit[0].first - 1 if lines_beyond_limit else last_seq
     shown_lines.sort(key=_line_sort_key)
-    return NewsDigest(tuple(shown_lines), len(waiting_lines), upto)
+    return NewsDigest(tuple(shown_lines), len(lines_beyond_limit), shown_up_to_seq)
 
 
 def _line_sort_key(line: Line) -> tuple[int, bool, int, int]:
@@ -218,7 +218,11 @@ def _bundle_pieces(pieces: Iterable[NewsPiece], bundle_above: int | None) -> lis
     for key, group in group_pieces(pieces).items():
         if bundle_above is not None and len(group) > _max_separate_lines(key, bundle_above):
             lines.append(
-                Line(max(group, key=attrgetter("time", "seq")), len(group), min(map(_GET_SEQ, group)))
+                Line(
+                    max(group, key=attrgetter("time", "seq")),
+                    len(group),
+                    min(map(_GET_SEQUENCE_NUMBER, group)),
+                )
             )
         else:
             lines += [Line(piece, 1, piece.seq) for piece in group]

@@ -18,7 +18,7 @@ from pkn_protocol.values import value_class
 PASSAGE_CHARS = 240
 READ_CHARS = 200_000
 """Only this much of a text is searched for passages."""
-_MAX_LEAD_IN_CHARS = 60
+_MAX_CHARS_BEFORE_HIGHLIGHT = 60
 """Limit on the characters shown before the first highlighted word.
 
 Fewer are shown if a sentence begins within this distance.
@@ -86,7 +86,7 @@ def best_passage(
     begin = _passage_start(text, _best_window_start(hits, weights))
     end = _passage_end(text, begin, min(len(text), begin + PASSAGE_CHARS))
     marks = [(start - begin, stop - begin) for start, stop, _ in hits if begin <= start and stop <= end]
-    return Passage(_to_one_line(text[begin:end]), begin, tuple(_merge_marks(marks)))
+    return Passage(_to_one_line(text[begin:end]), begin, tuple(_merge_highlight_spans(marks)))
 
 
 def _find_hits(text: str, lang: str, query: Query, matching_tokens: Collection[str]) -> list[_Hit]:
@@ -95,7 +95,7 @@ def _find_hits(text: str, lang: str, query: Query, matching_tokens: Collection[s
     hits_by_token = {
         token: [
             (word.start, word.end, term_numbers[0])
-            for word in (_cached_words if len(token) <= _MAX_CACHED_TOKEN_CHARS else whole_words)(
+            for word in (_cached_token_words if len(token) <= _MAX_CACHED_TOKEN_CHARS else whole_words)(
                 token, lang, query.stems
             )
             if (term_numbers := [term_by_stem[stem] for stem in word.stems if stem in term_by_stem])
@@ -104,17 +104,17 @@ def _find_hits(text: str, lang: str, query: Query, matching_tokens: Collection[s
     }
     return [
         (offset + start, offset + end, term_number)
-        for offset, token in sorted(_occurrences(text, hits_by_token))
+        for offset, token in sorted(_find_token_offsets(text, hits_by_token))
         for start, end, term_number in hits_by_token[token]
     ]
 
 
 @word_cache(maxsize=64)
-def _cached_words(token: str, lang: str, stems: frozenset[int]) -> tuple[Word, ...]:
+def _cached_token_words(token: str, lang: str, stems: frozenset[int]) -> tuple[Word, ...]:
     return tuple(whole_words(token, lang, stems))
 
 
-def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
+def _find_token_offsets(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
     """Yield (offset, token) wherever one of `tokens` stands between white space in a text, in any order."""
     if len(tokens) > _MAX_TOKENS_SEARCHED_SINGLY:
         yield from ((match.start(), match[0]) for match in _TOKEN.finditer(text) if match[0] in tokens)
@@ -130,13 +130,13 @@ def _occurrences(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]
 
 def _best_window_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
     """Return the position of the best window's first word, using a sliding window."""
-    window_chars = PASSAGE_CHARS - _MAX_LEAD_IN_CHARS
+    window_chars = PASSAGE_CHARS - _MAX_CHARS_BEFORE_HIGHLIGHT
     # Count adjacent pairs of different terms up to each word. Bigrams of one run overlap.
-    pairs = (
+    adjacent_term_flags = (
         left_term != right_term and start - end <= _MAX_PHRASE_GAP_CHARS
         for (_, end, left_term), (start, _, right_term) in pairwise(hits)
     )
-    adjacent_counts = list(accumulate(pairs, initial=0))
+    adjacent_counts = list(accumulate(adjacent_term_flags, initial=0))
     best_start = 0
     best_score = (-1.0, -1)
     last_hit_by_term: dict[int, int] = {}
@@ -162,16 +162,16 @@ def _passage_start(text: str, first_mark: int) -> int:
     """Return a sentence or word boundary before `first_mark`, as the start of the passage."""
     if len(text) <= PASSAGE_CHARS:
         return 0
-    earliest = max(0, first_mark - _MAX_LEAD_IN_CHARS)
-    if earliest == 0:
+    earliest_start = max(0, first_mark - _MAX_CHARS_BEFORE_HIGHLIGHT)
+    if earliest_start == 0:
         return 0
-    sentence_ends = [match.end() for match in _SENTENCE_END.finditer(text, earliest, first_mark)]
+    sentence_ends = [match.end() for match in _SENTENCE_END.finditer(text, earliest_start, first_mark)]
     if sentence_ends:
         return sentence_ends[-1]
     # Near the end of the text there is room for a longer lead.
-    earliest = min(earliest, len(text) - PASSAGE_CHARS)
-    space = _SPACE.search(text, earliest, min(first_mark, earliest + 20))
-    return space.end() if space else earliest
+    earliest_start = min(earliest_start, len(text) - PASSAGE_CHARS)
+    space = _SPACE.search(text, earliest_start, min(first_mark, earliest_start + 20))
+    return space.end() if space else earliest_start
 
 
 def _passage_end(text: str, begin: int, max_end: int) -> int:
@@ -184,7 +184,7 @@ def _passage_end(text: str, begin: int, max_end: int) -> int:
     return max_end
 
 
-def _merge_marks(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
+def _merge_highlight_spans(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
     """Merge highlighted spans that overlap, as the spans of adjacent bigrams do."""
     begin = -1
     end = -1

@@ -26,16 +26,16 @@ A peer confirms a phrase by reading the texts that it stores.
 """
 SLOW_TO_CONFIRM_MS = 500.0
 """If a peer takes longer than this to confirm phrases, the next query does not wait for its confirmations."""
-_RTT_FACTOR = 4.0
+_TIMEOUT_RTT_MULTIPLIER = 4.0
 """The timeout as a multiple of the round-trip time.
 
 It applies until a first answer shows how long peers take to search.
 """
-_NEW_RECORD_MARGIN_FACTOR = 1.15
+_NEW_RECORD_TIMEOUT_FACTOR = 1.15
 """Factor by which the timeout exceeds the expected answer time, for a peer that may have new records."""
 _NEW_RECORD_ROUND_TRIPS = 2.0
 """A new record takes two round trips, one for the answer and one to fetch it."""
-_GIVE_UP_FACTOR = 2.0
+_GIVE_UP_TIMEOUT_MULTIPLIER = 2.0
 """Factor by which an overdue peer's timeout is extended while answers still change the top results."""
 
 
@@ -152,11 +152,11 @@ class Patience:
             # A recently silent peer gets only as long as others took.
             timeout = self._slowest if self.answers else MIN_TIMEOUT_MS
         elif not self.answers:
-            timeout = max(MIN_TIMEOUT_MS, _RTT_FACTOR * self._estimate_rtt(peer))
+            timeout = max(MIN_TIMEOUT_MS, _TIMEOUT_RTT_MULTIPLIER * self._estimate_rtt(peer))
         elif peer.unknown:
             timeout = max(
                 MIN_TIMEOUT_MS,
-                _NEW_RECORD_MARGIN_FACTOR * self._estimate_answer_time(peer, _NEW_RECORD_ROUND_TRIPS),
+                _NEW_RECORD_TIMEOUT_FACTOR * self._estimate_answer_time(peer, _NEW_RECORD_ROUND_TRIPS),
             )
         else:
             timeout = max(MIN_TIMEOUT_MS, self._estimate_answer_time(peer, 1.0))
@@ -188,7 +188,7 @@ class Patience:
             return max(asked.since for asked in waited_for) + NOBODY_YET_MS
         return max(
             max(
-                asked.since + _GIVE_UP_FACTOR * (self.overdue_at(asked) - asked.since),
+                asked.since + _GIVE_UP_TIMEOUT_MULTIPLIER * (self.overdue_at(asked) - asked.since),
                 self._confirmation_deadline(asked),
             )
             for asked in waited_for

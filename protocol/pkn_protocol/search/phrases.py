@@ -41,17 +41,19 @@ def _contains_phrases(text: str, phrases: Phrases, *, require_all: bool) -> bool
         # Most passages that are checked have the phrase between plain spaces.
         if len(phrases) == 1 and f" {' '.join(phrases[0])} " in text.lower():
             return True
-        return _match_tokenised(text, phrases, all if require_all else any)
+        return _match_phrases_by_words(text, phrases, all if require_all else any)
     # Most texts with a phrase's words lack the phrase. Their letters show that without tokenising.
-    letters = _to_ascii(text)
+    ascii_text = _to_ascii(text)
     combine = all if require_all else any
-    if not combine(_may_contain(letters, phrase) for phrase in phrases):
+    if not combine(_may_contain_phrase(ascii_text, phrase) for phrase in phrases):
         return False
     # Most other texts have the phrase letter for letter, so it is enough to tokenise that line.
     lines = (_find_line_with(text, phrase) for phrase in phrases)
-    if combine(_match_tokenised(line, [phrase], all) for line, phrase in zip(lines, phrases, strict=True)):
+    if combine(
+        _match_phrases_by_words(line, [phrase], all) for line, phrase in zip(lines, phrases, strict=True)
+    ):
         return True
-    return _match_tokenised(text, phrases, combine)
+    return _match_phrases_by_words(text, phrases, combine)
 
 
 def _find_line_with(text: str, phrase: Sequence[str]) -> str:
@@ -60,16 +62,16 @@ def _find_line_with(text: str, phrase: Sequence[str]) -> str:
     return "" if offset < 0 else text[text.rfind("\n", 0, offset) + 1 :].partition("\n")[0]
 
 
-def _match_tokenised(text: str, phrases: Phrases, combine: Callable[[Iterable[bool]], bool]) -> bool:
+def _match_phrases_by_words(text: str, phrases: Phrases, combine: Callable[[Iterable[bool]], bool]) -> bool:
     """Tokenise a text and look for each phrase. `combine` is `all` or `any`."""
-    joined_words = _fold_and_pad(plain_words(text))
+    joined_words = _fold_and_pad_words(plain_words(text))
     # Peers who do not tell C# from C ask for the phrase with a C.
-    loosely_joined = joined_words
+    words_without_symbols = joined_words
     if any(not AMBIGUOUS_WORDS.isdisjoint(phrase) for phrase in phrases):
-        loosely_joined = _fold_and_pad(normal_words(text))
+        words_without_symbols = _fold_and_pad_words(normal_words(text))
     folded_phrases = [fold_words(phrase) for phrase in phrases]
     matches = (
-        _contains_whole_words(joined_words, phrase) or _contains_whole_words(loosely_joined, phrase)
+        _contains_whole_words(joined_words, phrase) or _contains_whole_words(words_without_symbols, phrase)
         for phrase in folded_phrases
     )
     return combine(matches)
@@ -91,7 +93,7 @@ def _to_ascii(text: str) -> bytes:
     return text.encode("ascii", "ignore").lower()
 
 
-def _may_contain(letters: bytes, phrase: Sequence[str]) -> bool:
+def _may_contain_phrase(letters: bytes, phrase: Sequence[str]) -> bool:
     """Tell quickly whether a text, reduced by `_to_ascii`, could contain a phrase.
 
     A phrase with a truncated word always passes.
@@ -109,7 +111,7 @@ def fold_words(words: Sequence[str]) -> str:
     return without_accents(without_points(" ".join(words)))
 
 
-def _fold_and_pad(words: Sequence[str]) -> str:
+def _fold_and_pad_words(words: Sequence[str]) -> str:
     return f" {fold_words(words)} "
 
 
@@ -127,10 +129,10 @@ def _contains_whole_words(joined: str, phrase: str) -> bool:
 
 def _is_word_boundary(before: str, after: str) -> bool:
     """Tell whether a word may end between two characters. Scripts without spaces allow that anywhere."""
-    return " " in (before, after) or _is_unspaced(before) or _is_unspaced(after)
+    return " " in (before, after) or _is_unspaced_script_char(before) or _is_unspaced_script_char(after)
 
 
 @lru_cache(maxsize=4096)
-def _is_unspaced(char: str) -> bool:
+def _is_unspaced_script_char(char: str) -> bool:
     # Only such scripts are analysed as bigrams, and three characters give two bigrams.
     return len(analyse(char * 3, "")) == 2

@@ -29,7 +29,7 @@ Each term costs every asked peer an index lookup.
 """
 _MAX_SENT_WORD_BYTES = 256
 
-_MIN_STOP_WORDS = 2
+_STOP_WORD_DROP_THRESHOLD = 2
 """Stop words are dropped only from a query that has at least this many stop words.
 
 A single stop word may be intended, or belong to another language.
@@ -198,34 +198,34 @@ def parse_query(
         raise QueryTooLong(
             f"the query has {len(text)} characters; the maximum is {MAX_QUERY_CHARS}: use fewer words"
         )
-    included: list[AskedWord] = []
+    included_words: list[AskedWord] = []
     excluded: list[AskedWord] = []
     phrases: list[tuple[str, ...]] = []
     excluded_phrases: list[tuple[str, ...]] = []
     included_parts: list[str] = []
-    for part, quoted, is_excluded in _split_query(text):
+    for part, is_quoted, is_excluded in _split_query(text):
         words = asked_words(part)
         if not words:
             continue
         # Phrases consist of whole words, not prefixes.
-        quoted = quoted and not any(word.is_beginning for word in words)
-        phrase = tuple(plain_words(part)) if quoted else ()
+        is_quoted = is_quoted and not any(word.is_beginning for word in words)
+        phrase = tuple(plain_words(part)) if is_quoted else ()
         if is_excluded and len(phrase) > 1:
             excluded_phrases.append(phrase)
         elif is_excluded:
             excluded += words
         else:
-            included += words
+            included_words += words
             included_parts.append(part)
-            if quoted:
+            if is_quoted:
                 phrases.append(phrase)
     stop_words = STOP_WORDS.get(guess_language(" ".join(included_parts), ""), frozenset())
-    included = _disambiguate_names(included, text)
+    included_words = _disambiguate_stop_word_names(included_words, text)
     content_words = [
-        word for word in included if word.word not in stop_words or word.word.upper() in word.names
-    ] or included
-    if len(included) - len(content_words) < _MIN_STOP_WORDS:
-        content_words = included
+        word for word in included_words if word.word not in stop_words or word.word.upper() in word.names
+    ] or included_words
+    if len(included_words) - len(content_words) < _STOP_WORD_DROP_THRESHOLD:
+        content_words = included_words
     primary_langs = {primary(lang) for lang in langs}
     excluded_terms = _build_terms(list(dict.fromkeys(excluded)), primary_langs, beginning_with, excluded=True)
     if len(excluded_terms) + sum(map(len, excluded_phrases)) > MAX_QUERY_TERMS:
@@ -243,7 +243,7 @@ def parse_query(
     )
 
 
-def _disambiguate_names(words: list[AskedWord], text: str) -> list[AskedWord]:
+def _disambiguate_stop_word_names(words: list[AskedWord], text: str) -> list[AskedWord]:
     """Decide which stop words of a query are meant as names.
 
     `will` is taken as a name if it is the whole query. The verb in "Will I …" is not a name. Words do not
@@ -279,10 +279,10 @@ def excluded_parts(text: str) -> tuple[str, ...]:
 def without_phrases(text: str) -> str:
     """Remove the quotes around a query's phrases, except around excluded phrases."""
     return " ".join(
-        (f'-"{part}"' if quoted else f"-{part}")
+        (f'-"{part}"' if is_quoted else f"-{part}")
         if is_excluded
         else " ".join(word.lstrip("-") for word in part.split())
-        for part, quoted, is_excluded in _split_query(text)
+        for part, is_quoted, is_excluded in _split_query(text)
     )
 
 
@@ -309,18 +309,18 @@ def sent_part(query: Query, statistics: Statistics) -> tuple[Query, Statistics] 
             sent_exclusions.append(phrase)
             free_term_slots -= len(phrase)
     weights = statistics.weights()
-    sendable = {
+    sendable_terms = {
         index: sent_term
         for index, term in enumerate(query.terms)
         if (sent_term := _term_for_peers(term)) is not None
     }
     phrase_words = {word for phrase in query.phrases for word in phrase}
     chosen_indexes = sorted(
-        sendable, key=lambda index: (query.terms[index].word not in phrase_words, -weights[index])
+        sendable_terms, key=lambda index: (query.terms[index].word not in phrase_words, -weights[index])
     )[: max(free_term_slots, 1)]
-    terms = {index: sendable[index] for index in sorted(chosen_indexes)}
+    terms = {index: sendable_terms[index] for index in sorted(chosen_indexes)}
     words = dict.fromkeys(term.word for term in terms.values())
-    unsent = {term.word for term in sendable.values()} - words.keys()
+    unsent = {term.word for term in sendable_terms.values()} - words.keys()
     sent_query = Query(
         query.text if len(query.text) <= MAX_SENT_CHARS else " ".join(words)[:MAX_SENT_CHARS],
         tuple(terms.values()),
@@ -342,14 +342,14 @@ def rebuild_query_text(query: Query) -> str:
     appended from the query's other fields.
     """
     text = (query.text or " ".join(dict.fromkeys(term.word for term in query.terms)))[:MAX_SENT_CHARS]
-    if any(quoted or is_excluded for _, quoted, is_excluded in _split_query(text)):
+    if any(is_quoted or is_excluded for _, is_quoted, is_excluded in _split_query(text)):
         return text
-    signed_phrases = [
+    sign_and_phrase_pairs = [
         *(("", phrase) for phrase in query.phrases),
         *(("-", (term.word,)) for term in query.excluded),
         *(("-", phrase) for phrase in query.excluded_phrases),
     ]
-    for sign, words in dict.fromkeys(signed_phrases):
+    for sign, words in dict.fromkeys(sign_and_phrase_pairs):
         if len(text) + len(part := " ".join(words).replace('"', " ")) < 2 * MAX_SENT_CHARS:
             text += f' {sign}"{part}"'
     return text
@@ -363,7 +363,7 @@ def _term_for_peers(term: Term) -> Term | None:
 
 
 def _phrase_for_peers(phrase: Sequence[str]) -> tuple[str, ...]:
-    return tuple(normal for word in phrase for normal in normal_words(_clip_word(word)))
+    return tuple(normalised_word for word in phrase for normalised_word in normal_words(_clip_word(word)))
 
 
 def _clip_word(word: str) -> str:
@@ -437,8 +437,8 @@ def _build_terms(
                 stems = frozenset()
             terms.append(Term(word.word, stems | extra_stems, frozenset(extra_stems - stems)))
         if word.exact and not (excluded and positions):
-            exact = frozenset(map(stem_hash, word.exact))
-            terms.append(Term(word.word, exact, exact))
+            exact_stems = frozenset(map(stem_hash, word.exact))
+            terms.append(Term(word.word, exact_stems, exact_stems))
     return tuple(terms)
 
 

@@ -64,7 +64,7 @@ The factor is large enough to rank the question above a newer duplicate.
 """
 _NEUTRAL_RATING, _BEST_RATING = 3, 5
 """The neutral and the best rating."""
-_AGELESS_KINDS = frozenset({"page", "file"})
+_KINDS_WITHOUT_AGE_PENALTY = frozenset({"page", "file"})
 
 
 @value_class
@@ -130,16 +130,16 @@ def rank(
     - `ratings`: (rater's weight, value from 1 to 5) for each rating that counts.
     """
     distance_factor = weights.distance.get(distance, weights.distance[None])
-    crowd = _crowd_factor(distance_factor, distance, weight, weights)
-    claim = weights.in_vain if asked_in_vain else 1.0
+    dilution_factor = _vouch_dilution_factor(distance_factor, distance, weight, weights)
+    claim_penalty_factor = weights.in_vain if asked_in_vain else 1.0
     if claimed_long and distance is None:
-        claim = weights.claim
+        claim_penalty_factor = weights.claim
     rating_factor = _rating_factor(ratings, weights)
-    if kind in _AGELESS_KINDS:
-        return Rank(text, distance_factor, crowd, 1.0, claim, rating_factor)
-    days = max(0, now - min(claimed, received)) / DAY_MS
-    freshness = 1.0 - weights.age_share * (1.0 - 0.5 ** (days / weights.half_life_days))
-    return Rank(text, distance_factor, crowd, freshness, claim, rating_factor)
+    if kind in _KINDS_WITHOUT_AGE_PENALTY:
+        return Rank(text, distance_factor, dilution_factor, 1.0, claim_penalty_factor, rating_factor)
+    age_days = max(0, now - min(claimed, received)) / DAY_MS
+    freshness = 1.0 - weights.age_share * (1.0 - 0.5 ** (age_days / weights.half_life_days))
+    return Rank(text, distance_factor, dilution_factor, freshness, claim_penalty_factor, rating_factor)
 
 
 def rank_as_passer_by(stranger_rank: Rank, weights: Weights) -> Rank:
@@ -162,13 +162,13 @@ def rank_by_supplier(stranger_rank: Rank, distance: int, weight: float, weights:
     stranger_factor = weights.distance[None]
     author_distance = max(distance, 1) + 1
     is_lowered = stranger_factor < DEFAULT_WEIGHTS.distance[None]
-    factor = (
+    distance_factor = (
         stranger_factor
         if is_lowered
         else max(stranger_factor, weights.distance.get(author_distance, stranger_factor))
     )
-    crowd = _crowd_factor(factor, author_distance, weight * HANDED_ON, weights)
-    return replace(stranger_rank, distance=factor, crowd=crowd, claim=1.0)
+    dilution_factor = _vouch_dilution_factor(distance_factor, author_distance, weight * HANDED_ON, weights)
+    return replace(stranger_rank, distance=distance_factor, crowd=dilution_factor, claim=1.0)
 
 
 def claims_much(record: Record) -> bool:
@@ -202,26 +202,28 @@ def comment_share(distance: int | None, weight: float | None, weights: Weights =
     """
     if distance is None:
         return 0.0
-    return COMMENT_SHARE * weights.distance.get(distance, 0.0) * _advantage_share(distance, weight, weights)
+    return (
+        COMMENT_SHARE * weights.distance.get(distance, 0.0) * _trust_bonus_fraction(distance, weight, weights)
+    )
 
 
-def _crowd_factor(
+def _vouch_dilution_factor(
     distance_factor: float, distance: int | None, weight: float | None, weights: Weights
 ) -> float:
     """Return the factor that lowers an author's rank if the person who vouches for them vouches for many.
 
     The more people that person vouches for, the closer the author ranks to a stranger.
     """
-    advantage = 1.0 if distance is None else _advantage_share(distance, weight, weights)
+    bonus_fraction = 1.0 if distance is None else _trust_bonus_fraction(distance, weight, weights)
     stranger_factor = weights.distance[None]
     return (
         1.0
-        if advantage == 1.0
-        else (stranger_factor + (distance_factor - stranger_factor) * advantage) / distance_factor
+        if bonus_fraction == 1.0
+        else (stranger_factor + (distance_factor - stranger_factor) * bonus_fraction) / distance_factor
     )
 
 
-def _advantage_share(distance: int, weight: float | None, weights: Weights) -> float:
+def _trust_bonus_fraction(distance: int, weight: float | None, weights: Weights) -> float:
     """Return how much of the usual advantage over strangers a person gets, from 0 to 1.
 
     The usual advantage is the one for the person's trust distance. A low trust `weight` reduces it.

@@ -13,7 +13,7 @@ K1 = 1.2
 """BM25's parameter k1, which limits how much the repetition of a term adds to the score."""
 B = 0.75
 """BM25's parameter b, which sets how strongly a document's length affects its score."""
-_RELEVANCE_UNIT = 1_000_000
+_RELEVANCE_FIXED_POINT_SCALE = 1_000_000
 _FULL_RELEVANCE, _MAX_RELEVANCE = 11.0, 11.5
 """The limits on the relevance that a peer claims for a hit.
 
@@ -21,10 +21,10 @@ A claim counts in full up to `_FULL_RELEVANCE`. Higher claims are compressed to 
 Any author could reach more than this maximum anyway, by signing a note whose title is the query.
 """
 _SIGNIFICANT_BITS = 4
-_TYPICAL_LENGTH, _ENOUGH_DOCUMENTS = 300, 10
+_TYPICAL_PAGE_STEM_COUNT, _MEAN_LENGTH_MIN_DOCUMENTS = 300, 10
 """The length of a typical page in stems, and the index size from which that length is not needed.
 
-An index with `_ENOUGH_DOCUMENTS` or more uses the real mean length of its documents.
+An index with `_MEAN_LENGTH_MIN_DOCUMENTS` or more uses the real mean length of its documents.
 """
 
 
@@ -41,10 +41,10 @@ class Statistics:
 
         The weights are positive, whatever figures a peer has sent.
         """
-        return self._weights
+        return self._idf_weights
 
     @cached_property
-    def _weights(self) -> tuple[float, ...]:
+    def _idf_weights(self) -> tuple[float, ...]:
         return tuple(log1p((max(self.documents, df) - df + 0.5) / (df + 0.5)) for df in self.frequencies)
 
     def as_told(self) -> Statistics:
@@ -59,12 +59,12 @@ def score_to_relevance(score: float, statistics: Statistics) -> int:
 
     The result is rounded up, so that the smallest score stays positive.
     """
-    return ceil(_RELEVANCE_UNIT * score / sum(statistics.weights()))
+    return ceil(_RELEVANCE_FIXED_POINT_SCALE * score / sum(statistics.weights()))
 
 
 def relevance_to_score(relevance: int, total_weight: float) -> float:
     """Convert the relevance that a peer claims to a text score, given the sum of local term weights."""
-    claim = relevance / _RELEVANCE_UNIT
+    claim = relevance / _RELEVANCE_FIXED_POINT_SCALE
     if claim > _FULL_RELEVANCE:
         # A plain cap would lose the order of the best hits.
         claim = _MAX_RELEVANCE - (_MAX_RELEVANCE - _FULL_RELEVANCE) * _FULL_RELEVANCE / claim
@@ -76,7 +76,7 @@ def corrected_mean_length(documents: int, mean_length: float) -> float:
 
     With the mean of an almost empty index, every long text of a peer would score badly.
     """
-    return max(mean_length, _TYPICAL_LENGTH * (1 - documents / _ENOUGH_DOCUMENTS))
+    return max(mean_length, _TYPICAL_PAGE_STEM_COUNT * (1 - documents / _MEAN_LENGTH_MIN_DOCUMENTS))
 
 
 def rounded(number: int) -> int:
@@ -98,9 +98,9 @@ def bm25(classes: Sequence[int | None], length: int, statistics: Statistics) -> 
 
 def bm25_of(frequencies: Sequence[float], length: int, statistics: Statistics) -> float:
     """Score a document from each term's frequency and its length in stems."""
-    norm = norm_of(length, statistics.mean_length)
+    length_normaliser = norm_of(length, statistics.mean_length)
     return sum(
-        weight * frequency * (K1 + 1) / (frequency + norm)
+        weight * frequency * (K1 + 1) / (frequency + length_normaliser)
         for frequency, weight in zip(frequencies, statistics.weights(), strict=True)
         if frequency
     )

@@ -22,7 +22,7 @@ _ALPHABETS = (
 
 Few accented letters need to be tried, because stemming removes accents.
 """
-_MIN_SHARED_PREFIX = 3
+_MIN_SHARED_PREFIX_CHARS = 3
 """Minimum length of the common prefix of two words that are taken to have the same stem.
 
 It is also the maximum length of their differing endings.
@@ -34,11 +34,11 @@ def typo_variants(word: str) -> Iterator[str]:
 
     Numbers, very long words and scripts without an alphabet yield nothing.
     """
-    letters = _alphabet(word)
+    letters = _find_word_alphabet(word)
     if not letters:
         return
     seen = {word}
-    for variant in _single_edits(word, letters):
+    for variant in _single_edit_variants(word, letters):
         if variant not in seen:
             seen.add(variant)
             yield variant
@@ -53,8 +53,8 @@ def stems_of_typo_variants(word: str, langs: Collection[str]) -> dict[int, list[
     # Use new analysers, since a thousand non-words would flush the shared token cache.
     analysers = [Analyser(language) for language in {*map(analysed_as, langs), UNSTEMMED}]
     for variant in typo_variants(word):
-        normal = normal_form(variant)
-        for stem in {analyser.stem_of(normal) for analyser in analysers}:
+        normalised_variant = normal_form(variant)
+        for stem in {analyser.stem_of(normalised_variant) for analyser in analysers}:
             if stem is not None:
                 variants_by_stem.setdefault(stem, []).append(variant)
     return variants_by_stem
@@ -75,16 +75,16 @@ def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[s
         for word in words(token, lang):
             if stem not in word.stems:
                 continue
-            written = token[word.start : word.end]
-            normal = "".join(normal_words(written))
+            word_as_written = token[word.start : word.end]
+            normal = "".join(normal_words(word_as_written))
             if normal in meant:
-                return written
+                return word_as_written
             if fallback is None and any(_differ_only_in_ending(normal, candidate) for candidate in meant):
-                fallback = written
+                fallback = word_as_written
     return fallback
 
 
-def _alphabet(word: str) -> str:
+def _find_word_alphabet(word: str) -> str:
     if not MIN_WORD_CHARS <= len(word) <= MAX_WORD_CHARS:
         return ""
     for first, last, letters in _ALPHABETS:
@@ -93,7 +93,7 @@ def _alphabet(word: str) -> str:
     return ""
 
 
-def _single_edits(word: str, letters: str) -> Iterator[str]:
+def _single_edit_variants(word: str, letters: str) -> Iterator[str]:
     for position in range(len(word)):
         before = word[:position]
         char = word[position]
@@ -117,8 +117,8 @@ def _differ_only_in_ending(first: str, second: str) -> bool:
             break
         prefix_length += 1
     return (
-        prefix_length >= _MIN_SHARED_PREFIX
-        and max(len(first), len(second)) - prefix_length <= _MIN_SHARED_PREFIX
+        prefix_length >= _MIN_SHARED_PREFIX_CHARS
+        and max(len(first), len(second)) - prefix_length <= _MIN_SHARED_PREFIX_CHARS
     )
 
 

@@ -24,12 +24,12 @@ class StandingQueries(Generic[K]):
 
     def __init__(self, queries: Mapping[K, Query | None]) -> None:
         self._queries = dict(queries)
-        self._filter_only = {key for key, query in queries.items() if query is None}
-        self._by_stem: dict[int, set[K]] = defaultdict(set)
+        self._filter_only_query_keys = {key for key, query in queries.items() if query is None}
+        self._query_keys_by_stem: dict[int, set[K]] = defaultdict(set)
         for key, query in queries.items():
             for term in () if query is None else query.terms:
                 for stem in term.stems:
-                    self._by_stem[stem].add(key)
+                    self._query_keys_by_stem[stem].add(key)
 
     def matching(self, terms: Terms, lang: str) -> list[K]:
         """Return the names of the queries whose words match an item, in the queries' original order.
@@ -37,9 +37,9 @@ class StandingQueries(Generic[K]):
         Words match by the same rule as in `documents.text_score`. The caller must check filters and the word
         order of phrases.
         """
-        candidates = set(self._filter_only)
-        for stem in self._by_stem.keys() & terms.classes.keys():
-            candidates |= self._by_stem[stem]
+        candidates = set(self._filter_only_query_keys)
+        for stem in self._query_keys_by_stem.keys() & terms.classes.keys():
+            candidates |= self._query_keys_by_stem[stem]
         return [
             key
             for key, query in self._queries.items()

@@ -33,12 +33,12 @@ A less similar cutting counts as a separate text.
 MIN_COMPARED_STEMS = 8
 """Texts need this many stems to be compared by similarity, since shorter ones are alike by chance."""
 _ROUNDING_MARGIN = 1e-6
-_TABLE_SLOTS = 1024
+_STEM_HASH_SLOT_COUNT = 1024
 """The number of hash slots in which `_SketchTable` counts stems.
 
 A collision of stems can only make two texts look more alike, never less.
 """
-_INTEGER_FREQUENCIES = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
+_CLASS_FREQUENCY_IN_FIFTHS = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
 """`CLASS_FREQUENCY` in fifths, as integers. The values of one sketch add up to less than 2^16."""
 
 
@@ -111,16 +111,16 @@ class Variants:
         self, match: Ranked, groups: Sequence[VariantGroup], candidate_groups: Sequence[int]
     ) -> tuple[int, Likeness] | None:
         for index in candidate_groups:
-            shown = groups[index].shown
-            if shown.standing >= match.standing:
-                if _are_separate_questions(shown.record, match.record):
+            shown_match = groups[index].shown
+            if shown_match.standing >= match.standing:
+                if _are_separate_questions(shown_match.record, match.record):
                     continue
-                compare = (
+                compare_records = (
                     _compare_team_pages
-                    if shown.is_team_page and match.is_team_page
+                    if shown_match.is_team_page and match.is_team_page
                     else self._compare_records
                 )
-                likeness = compare(shown.record, match.record)
+                likeness = compare_records(shown_match.record, match.record)
                 if likeness is not None:
                     return index, likeness
         return None
@@ -186,7 +186,7 @@ def _are_separate_questions(shown: Record, other: Record) -> bool:
     return (
         other.kind == "question"
         and other.item_id != shown.item_id
-        and _origin(other) not in _source_ids(shown)
+        and _derived_from_id(other) not in _source_ids(shown)
     )
 
 
@@ -229,16 +229,16 @@ def similarity(one: Mapping[int, int], other: Mapping[int, int]) -> float:
     """Return the weighted Jaccard similarity of two texts' stem frequencies, from 0 to 1."""
     if len(one) > len(other):
         one, other = other, one
-    common = sum(
+    shared_frequency_sum = sum(
         CLASS_FREQUENCY[min(frequency_class, other[stem])]
         for stem, frequency_class in one.items()
         if stem in other
     )
     union = (
         sum(CLASS_FREQUENCY[frequency_class] for text in (one, other) for frequency_class in text.values())
-        - common
+        - shared_frequency_sum
     )
-    return common / union if union else 0.0
+    return shared_frequency_sum / union if union else 0.0
 
 
 def outdated(records: Collection[Record], near: Collection[AuthorId], held: Collection[Cid]) -> set[Cid]:
@@ -256,28 +256,28 @@ def outdated(records: Collection[Record], near: Collection[AuthorId], held: Coll
         return set()
     records_by_id = {record.id: record for record in records}
     outdated_ids = set()
-    for later in records:
-        for replaced_id in later.replaces:
-            earlier = records_by_id.get(replaced_id)
+    for later_version in records:
+        for replaced_id in later_version.replaces:
+            earlier_version = records_by_id.get(replaced_id)
             if (
-                earlier is not None
-                and earlier.item_id == later.item_id
-                and _may_supersede(earlier, later, near)
+                earlier_version is not None
+                and earlier_version.item_id == later_version.item_id
+                and _may_supersede(earlier_version, later_version, near)
             ):
                 outdated_ids.add(replaced_id)
-        if later.id not in held and len(later.replaces) >= REPLACES:
+        if later_version.id not in held and len(later_version.replaces) >= REPLACES:
             outdated_ids.update(
                 record.id
                 for record in records
-                if record.item_id == later.item_id
-                and record.author == later.author
-                and (record.time, record.id) < (later.time, later.id)
+                if record.item_id == later_version.item_id
+                and record.author == later_version.author
+                and (record.time, record.id) < (later_version.time, later_version.id)
             )
     newest: dict[tuple[Cid, AuthorId], tuple[int, Cid]] = {}
     for record in records:
         key = (record.item_id, record.author)
-        order = (record.time, record.id)
-        newest[key] = max(order, newest.get(key, order))
+        sort_key = (record.time, record.id)
+        newest[key] = max(sort_key, newest.get(key, sort_key))
     outdated_ids |= {
         record.id
         for record in records
@@ -294,15 +294,15 @@ def _may_supersede(earlier: Record, later: Record, near_authors: Collection[Auth
 
 def _are_related_by_cutting(first: Record, second: Record) -> bool:
     """Tell whether one of two records is derived from the other, or both are derived from the same source."""
-    origins = {_origin(first), _origin(second)} - {None}
+    origins = {_derived_from_id(first), _derived_from_id(second)} - {None}
     return (
-        _origin(second) in _source_ids(first)
-        or _origin(first) in _source_ids(second)
-        or (len(origins) == 1 and _origin(first) == _origin(second))
+        _derived_from_id(second) in _source_ids(first)
+        or _derived_from_id(first) in _source_ids(second)
+        or (len(origins) == 1 and _derived_from_id(first) == _derived_from_id(second))
     )
 
 
-def _origin(record: Record) -> Cid | None:
+def _derived_from_id(record: Record) -> Cid | None:
     return record.body.derived_from if isinstance(record.body, Item) else None
 
 
@@ -320,27 +320,29 @@ class _SketchTable:
 
     def __init__(self, sketches: Sequence[bytes]) -> None:
         entries = decode_sketches(sketches).entries
-        cells = np.zeros(len(sketches) * _TABLE_SLOTS, np.uint16)
+        cells = np.zeros(len(sketches) * _STEM_HASH_SLOT_COUNT, np.uint16)
         np.add.at(
             cells,
-            entries.owners * _TABLE_SLOTS + (entries.stems & _TABLE_SLOTS - 1),
-            _INTEGER_FREQUENCIES.take(entries.classes),
+            entries.owners * _STEM_HASH_SLOT_COUNT + (entries.stems & _STEM_HASH_SLOT_COUNT - 1),
+            _CLASS_FREQUENCY_IN_FIFTHS.take(entries.classes),
         )
-        self._rows = cells.reshape(len(sketches), _TABLE_SLOTS)
-        self._weights = self._rows.sum(1, np.uint16).astype(np.float64)
+        self._rows = cells.reshape(len(sketches), _STEM_HASH_SLOT_COUNT)
+        self._frequency_totals = self._rows.sum(1, np.uint16).astype(np.float64)
 
     def find_similar(self, index: int) -> list[int]:
         """Return the indexes of the matches after `index` whose similarity to it is at least `NEAR`.
 
         The result may include a few false positives.
         """
-        weight = float(self._weights[index])
+        weight = float(self._frequency_totals[index])
         start = index + 1
         if not weight:
             return []
         common = np.minimum(self._rows[start:], self._rows[index]).sum(1, np.uint16)
         # That is common / (both weights - common) >= NEAR.
-        is_similar = common >= (self._weights[start:] + weight) * (NEAR / (1 + NEAR) - _ROUNDING_MARGIN)
+        is_similar = common >= (self._frequency_totals[start:] + weight) * (
+            NEAR / (1 + NEAR) - _ROUNDING_MARGIN
+        )
         return [start + offset for offset in is_similar.nonzero()[0].tolist()]
 
 
@@ -349,7 +351,7 @@ def _grouping_keys(record: Record) -> list[Cid | str]:
     payload = record.body.payload if isinstance(record.body, Item) else None
     keys = (
         *_source_ids(record),
-        _origin(record),
+        _derived_from_id(record),
         None if payload is None else payload.cid,
         address_of(record),
     )

@@ -10,19 +10,19 @@ from numpy.typing import NDArray
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.passage_index import PassageStarts
 
-_WINDOW_STEMS = 18
+_STEMS_PER_WINDOW = 18
 """Length of a window in stems: about as many as a result shows after its first highlighted word."""
 _MAX_TERMS = 32
 """Limit on the query terms that are considered, which matters if a whole text is pasted as the query.
 
 The rarest terms are kept. Each term needs an array row with one entry for each matching word.
 """
-_HEADING_GAIN = 2.0
+_HEADING_WORD_BONUS = 2.0
 """The extra weight of a word that makes up a whole heading.
 
 In a longer heading, the extra weight is divided among the words.
 """
-_TIE_BREAK = 1e-6
+_ADJACENT_TERMS_TIE_BONUS = 1e-6
 
 
 def best_window(
@@ -48,18 +48,20 @@ def best_window(
     next_passages = passage_starts.stems.searchsorted(positions, "right")
     passages = next_passages - 1
     hit_weights = term_weights[terms]
-    sizes = passage_starts.stems[next_passages] - passage_starts.stems[passages]
-    scores = hit_weights * (passage_starts.headings[passages] > 0) * _HEADING_GAIN / sizes
+    passage_stem_counts = passage_starts.stems[next_passages] - passage_starts.stems[passages]
+    scores = hit_weights * (passage_starts.headings[passages] > 0) * _HEADING_WORD_BONUS / passage_stem_counts
     if len(present_terms) == 1:
         best = passages.item(scores.argmax())
         return best, best
     # Each heading adds a gap, so that no window spans two sections.
-    spaced_positions = positions + passage_starts.headings.cumsum()[passages] * _WINDOW_STEMS
-    window_ends = spaced_positions.searchsorted(spaced_positions + _WINDOW_STEMS)
+    spaced_positions = positions + passage_starts.headings.cumsum()[passages] * _STEMS_PER_WINDOW
+    window_ends = spaced_positions.searchsorted(spaced_positions + _STEMS_PER_WINDOW)
     is_term = terms == np.array(present_terms)[:, None]
     counts = is_term.cumsum(1)
     scores += (term_weights[present_terms, None] * (counts[:, window_ends - 1] + is_term > counts)).sum(0)
-    scores[:-1] += (terms[1:] != terms[:-1]) * _TIE_BREAK / (spaced_positions[1:] - spaced_positions[:-1])
+    scores[:-1] += (
+        (terms[1:] != terms[:-1]) * _ADJACENT_TERMS_TIE_BONUS / (spaced_positions[1:] - spaced_positions[:-1])
+    )
     first = int(scores.argmax())
     window = term_numbers[first : window_ends.item(first)]
     return passages.item(first), passages.item(first + max(map(window.index, window)))

@@ -117,7 +117,7 @@ def parse_sign_off(record: Record) -> SignOff | None:
     if not (request if body.mark == REQUEST_ENDED else body.base):
         return None
     asker = fields.added("asker", Fields.bytes, KEY_BYTES) if request else None
-    reminds = fields.added("reminds", Fields.authors, limits.MENTIONS)
+    reminded_people = fields.added("reminds", Fields.authors, limits.MENTIONS)
     return SignOff(
         record,
         body.mark,
@@ -127,7 +127,7 @@ def parse_sign_off(record: Record) -> SignOff | None:
         body.mentions,
         valid_date_or_none(fields.added("due", Fields.text, _DATE_BYTES) or ""),
         body.text.partition("\n\n")[2].strip(),
-        None if request is None else () if record.extra.get("reminds") is True else reminds,
+        None if request is None else () if record.extra.get("reminds") is True else reminded_people,
         fields.added("answers", Fields.records, MAX_ANSWERED_REQUESTS) or (),
         fields.added("signer", Fields.text, MAX_SIGNER_NAME_BYTES) or "",
     )
@@ -150,7 +150,7 @@ def find_requests(
     sign_offs: Iterable[SignOff], has_admin_right: Callable[[Record], bool]
 ) -> list[SignOffRequest]:
     """Group the sign-offs of one item into requests to read, newest first."""
-    by_request: dict[tuple[Cid, AuthorId], list[SignOff]] = {}
+    sign_offs_by_request: dict[tuple[Cid, AuthorId], list[SignOff]] = {}
     askers: dict[Cid, AuthorId] = {}
     for sign_off in sorted(
         sign_offs, key=lambda sign_off: (not sign_off.starts_request, sign_off_sort_key(sign_off))
@@ -161,18 +161,18 @@ def find_requests(
             if sign_off.starts_request:
                 askers[sign_off.request] = sign_off.asker
             # Without the first record, a member who claims to be the asker must not take the request over.
-            by_request.setdefault(
+            sign_offs_by_request.setdefault(
                 (sign_off.request, askers.get(sign_off.request, sign_off.asker)), []
             ).append(sign_off)
     requests = []
-    for group in by_request.values():
-        first = next((sign_off for sign_off in group if sign_off.mark == PLEASE_READ), None)
-        if first is None:
+    for group in sign_offs_by_request.values():
+        first_request = next((sign_off for sign_off in group if sign_off.mark == PLEASE_READ), None)
+        if first_request is None:
             continue
         authorised = [
             sign_off
             for sign_off in group
-            if sign_off.record.author == first.asker or has_admin_right(sign_off.record)
+            if sign_off.record.author == first_request.asker or has_admin_right(sign_off.record)
         ]
         ended = next((sign_off for sign_off in authorised if sign_off.mark == REQUEST_ENDED), None)
         requests.append(

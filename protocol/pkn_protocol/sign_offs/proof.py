@@ -42,7 +42,13 @@ _LINE_DESCRIPTIONS = {
     "version": "the text or its version",
     "device": "the key of a machine",
 }
-_ALLOWED_KEY_SETS = ({"version"}, {"version", "text"}, {"version", "content"}, {"mark", "name"}, {"device"})
+_ALLOWED_LINE_FIELD_SETS = (
+    {"version"},
+    {"version", "text"},
+    {"version", "content"},
+    {"mark", "name"},
+    {"device"},
+)
 _MAX_SHOWN_NAME_CHARS = 60
 
 
@@ -121,7 +127,7 @@ def check_proof(data: bytes) -> CheckedProof:
     versions = {number: record for number, record in records.items() if "version" in body[number - 1]}
     if not 1 <= len(versions) <= limits.REPLACES:
         raise BadProof(2, "a version is expected here")
-    first = next(iter(versions.values()))
+    first_version = next(iter(versions.values()))
     version_ids = {version.id for version in versions.values()}
     texts = list[tuple[CheckedVersion, bytes]]()
     marks = list[CheckedMark]()
@@ -129,7 +135,7 @@ def check_proof(data: bytes) -> CheckedProof:
         fields = body[number - 1]
         if "device" in fields:
             continue
-        if (record.item_id, record.audience) != (first.item_id, first.audience):
+        if (record.item_id, record.audience) != (first_version.item_id, first_version.audience):
             raise BadProof(number, "the record is of another page or team")
         with _errors_at_line(number):
             if number in versions:
@@ -143,7 +149,7 @@ def check_proof(data: bytes) -> CheckedProof:
             key = did_key(record.author)
             name = _require_text(fields["name"])
             marks.append(CheckedMark(sign_off.mark, key, sign_off.signer, name, record.time, sign_off.due))
-    circle = name_in(first.audience or "") or ""
+    circle = name_in(first_version.audience or "") or ""
     checked_versions = tuple(version for version, _ in texts)
     return CheckedProof(
         CheckedFile(circle, checked_versions, tuple(marks), did_key(seal.exporter), seal.name, seal.time),
@@ -228,7 +234,7 @@ def _verify_records(body: Sequence[Mapping[str, Any]]) -> dict[int, Record]:
             [key] = fields.keys() & {"version", "mark", "device"}
             records[number] = record = decode_record(_from_base64(fields[key]))
             verify_record(record)
-            is_well_formed = set(fields) in _ALLOWED_KEY_SETS and (key == "device") == isinstance(
+            is_well_formed = set(fields) in _ALLOWED_LINE_FIELD_SETS and (key == "device") == isinstance(
                 record.body, Device
             )
             if not (is_well_formed and record.understood):

@@ -57,10 +57,10 @@ def wanted_from(horizon: Horizon, author: AuthorId, circles: Circles | None = No
         circle for circle in (circles or {}).values() if circle.open and circle.may_include(author)
     )
     # All epochs of a circle have the same people.
-    for owner, members, former in {
+    for owner, members, former_members in {
         (circle.owner, circle.members, circle.former) for circle in shared_circles
     }:
-        authors.update((owner,), members or (), former)
+        authors.update((owner,), members or (), former_members)
     return {
         wanted_author: horizon.floors.get(wanted_author)
         for wanted_author in authors - horizon.blocked - horizon.paused
@@ -97,9 +97,9 @@ class Agreement:
         self._open_scopes: frozenset[bytes] = frozenset()
         self._refused: dict[RowName, set[Cid]] = {}
         self._refused_count = 0
-        self._refused_locally: set[Cid] = set()
+        self._locally_refused_ids: set[Cid] = set()
         self._authors_by_hash: dict[bytes, AuthorId] = {}
-        self._queries: dict[int, RowsQuery] = {}
+        self._query_cache_by_instant: dict[int, RowsQuery] = {}
 
     @property
     def ready(self) -> bool:
@@ -123,21 +123,21 @@ class Agreement:
         self.wanted = wanted
         self._knows_others = knows_others
         self._authors_by_hash = {self._pair_key.hash(author): author for author in wanted}
-        self._queries.clear()
+        self._query_cache_by_instant.clear()
         self.want_number += 1
         if self.want_number > 1:
             change = want_changes(self.want_number - 1, previous, wanted, self._pair_key)
             if change is not None:
-                return self._with_knows_others([change])
-        return self._with_knows_others(whole_want(self.want_number, wanted, self._pair_key))
+                return self._add_knows_others_flag([change])
+        return self._add_knows_others_flag(whole_want(self.want_number, wanted, self._pair_key))
 
     def tell_again(self) -> list[Want]:
         """Return messages that list all wanted authors again, for a peer that seems to have missed them."""
         self.want_number += 1
-        self._queries.clear()
-        return self._with_knows_others(whole_want(self.want_number, self.wanted, self._pair_key))
+        self._query_cache_by_instant.clear()
+        return self._add_knows_others_flag(whole_want(self.want_number, self.wanted, self._pair_key))
 
-    def _with_knows_others(self, messages: Iterable[Want]) -> list[Want]:
+    def _add_knows_others_flag(self, messages: Iterable[Want]) -> list[Want]:
         return [replace(message, knows_others=self._knows_others) for message in messages]
 
     def hear(self, message: Want) -> bool:
@@ -147,7 +147,7 @@ class Agreement:
         """
         self.peer_want = changed_by(self.peer_want, message)
         self._peer_knows_others = message.knows_others
-        self._queries.clear()
+        self._query_cache_by_instant.clear()
         return not self.peer_want.partial
 
     def proofs(self, circles: Circles) -> CirclesShown | None:
@@ -223,7 +223,7 @@ class Agreement:
             tag: circles[tag].owner for tag in self.proven_scopes - self._open_scopes if tag in circles
         }
         if newly_proven or self._open_scopes != open_before:
-            self._queries.clear()
+            self._query_cache_by_instant.clear()
         return bool(newly_proven) or self._open_scopes != open_before or self.bare_scopes != bare_before
 
     def lacks_key(self, circles: Circles) -> bool:
@@ -243,19 +243,19 @@ class Agreement:
         `MAX_REFUSED_RECORDS` are refused in all.
         """
         for cid, row in places.items():
-            refused = self._refused.setdefault(row, set())
-            count_before = len(refused)
-            refused.add(cid)
-            self._refused_count += len(refused) - count_before
+            refused_ids = self._refused.setdefault(row, set())
+            count_before = len(refused_ids)
+            refused_ids.add(cid)
+            self._refused_count += len(refused_ids) - count_before
         if self._refused_count > MAX_REFUSED_RECORDS:
             raise ChannelError(CloseCode.OVER_BUDGET, f"more than {MAX_REFUSED_RECORDS} records are refused")
         if places:
-            self._queries.clear()
+            self._query_cache_by_instant.clear()
 
     def refuse_here(self, ids: Sequence[Cid]) -> None:
         """Note records that this side refused."""
-        free_slots = max(0, MAX_REFUSED_RECORDS - len(self._refused_locally))
-        self._refused_locally.update(ids[:free_slots])
+        free_slots = max(0, MAX_REFUSED_RECORDS - len(self._locally_refused_ids))
+        self._locally_refused_ids.update(ids[:free_slots])
 
     def now_held(self, records: Iterable[RecordFacts]) -> bool:
         """Note newly stored records, and tell whether this side had refused any of them earlier.
@@ -265,12 +265,12 @@ class Agreement:
 
         Raises ChannelError if more than `MAX_REFUSED_RECORDS` are refused in all.
         """
-        if not self._refused_locally:
+        if not self._locally_refused_ids:
             return False
         rows = {
             record.id: RowName(record.scope, record.author, period_of(record.standing, record.time))
             for record in records
-            if record.id in self._refused_locally
+            if record.id in self._locally_refused_ids
         }
         self.refuse(rows)
         return bool(rows)
@@ -280,17 +280,19 @@ class Agreement:
 
         The query is cached until the wanted authors, proven circles or refused records change.
         """
-        if at not in self._queries:
+        if at not in self._query_cache_by_instant:
             scopes: dict[AuthorId, tuple[bytes, ...]] = {}
             for tag, owner in self._owners_by_scope.items():
                 scopes[owner] = (*scopes.get(owner, ()), tag)
             common_authors = common(self.wanted, self.peer_want, self._pair_key)
-            if len(self._queries) >= MAX_CACHED_INSTANTS:
-                self._queries.clear()
+            if len(self._query_cache_by_instant) >= MAX_CACHED_INSTANTS:
+                self._query_cache_by_instant.clear()
             refused = {name: frozenset(ids) for name, ids in self._refused.items()}
             open_scopes = tuple(sorted(self._open_scopes))
-            self._queries[at] = RowsQuery(at, common_authors, scopes, refused, self._pair_key, open_scopes)
-        return self._queries[at]
+            self._query_cache_by_instant[at] = RowsQuery(
+                at, common_authors, scopes, refused, self._pair_key, open_scopes
+            )
+        return self._query_cache_by_instant[at]
 
     def author_of(self, hashed: bytes) -> AuthorId | None:
         """Return the wanted author with this hash."""
@@ -305,9 +307,9 @@ class Agreement:
 
     def may_have(self, record: RecordFacts) -> bool:
         """Tell whether the peer wants a record and may read it."""
-        hashed = self._pair_key.hash(record.author)
+        author_hash = self._pair_key.hash(record.author)
         return self.may_see(record.scope) and self.peer_want.covers(
-            hashed, record.time, record.id, standing=record.standing
+            author_hash, record.time, record.id, standing=record.standing
         )
 
     def wanted_there(self, records: Iterable[RecordFacts]) -> dict[bytes, list[RecordFacts]]:

@@ -49,15 +49,15 @@ class Arrivals:
     """
 
     def __init__(self) -> None:
-        self._ordered: deque[_BlockGroup] = deque()
-        self._unordered: deque[_BlockGroup] = deque()
-        self._storing: dict[int, _BlockGroup] = {}
+        self._ordered_block_groups: deque[_BlockGroup] = deque()
+        self._unordered_block_groups: deque[_BlockGroup] = deque()
+        self._batches_being_stored: dict[int, _BlockGroup] = {}
         self.unstored_count = 0
         """The number of received records that are not on disk yet."""
 
     def put(self, blocks: Sequence[bytes], how: ArrivalMode, *, ordered: bool) -> None:
         if blocks:
-            queue = self._ordered if ordered else self._unordered
+            queue = self._ordered_block_groups if ordered else self._unordered_block_groups
             queue.append(_BlockGroup(tuple(blocks), how, ordered, sum(map(len, blocks))))
             self.unstored_count += len(blocks)
 
@@ -68,37 +68,44 @@ class Arrivals:
         only records that were queued as `ordered` are taken. The caller sets it while records that the others
         depend on are being fetched.
         """
-        if self._ordered:
-            queue = self._ordered
-            if self._storing:
+        if self._ordered_block_groups:
+            queue = self._ordered_block_groups
+            if self._batches_being_stored:
                 return None
         else:
-            queue = self._unordered
-            ordered_in_progress = any(group.ordered for group in self._storing.values())
-            if not queue or only_ordered or ordered_in_progress or len(self._storing) >= MAX_BATCHES:
+            queue = self._unordered_block_groups
+            ordered_in_progress = any(group.ordered for group in self._batches_being_stored.values())
+            if (
+                not queue
+                or only_ordered
+                or ordered_in_progress
+                or len(self._batches_being_stored) >= MAX_BATCHES
+            ):
                 return None
         first = queue[0]
         blocks: list[bytes] = []
         size = 0
         while queue and queue[0].arrival_mode is first.arrival_mode:
-            too_many = len(blocks) + len(queue[0].blocks) > STORED_AT_ONCE
-            if blocks and (too_many or size + queue[0].size > STORED_BYTES_AT_ONCE):
+            has_too_many_blocks = len(blocks) + len(queue[0].blocks) > STORED_AT_ONCE
+            if blocks and (has_too_many_blocks or size + queue[0].size > STORED_BYTES_AT_ONCE):
                 break
             group = queue.popleft()
             blocks += group.blocks
             size += group.size
-        self._storing[number] = _BlockGroup(tuple(blocks), first.arrival_mode, first.ordered, size)
+        self._batches_being_stored[number] = _BlockGroup(
+            tuple(blocks), first.arrival_mode, first.ordered, size
+        )
         return tuple(blocks)
 
     def stored(self, number: int) -> None:
         """Remove a batch whose write has ended, whether it succeeded or failed."""
-        group = self._storing.pop(number, None)
+        group = self._batches_being_stored.pop(number, None)
         if group is not None:
             self.unstored_count -= len(group.blocks)
 
     def how(self, number: int) -> ArrivalMode:
         """Return how the records of a batch in progress arrived."""
-        group = self._storing.get(number)
+        group = self._batches_being_stored.get(number)
         return ArrivalMode.FETCHED if group is None else group.arrival_mode
 
 
@@ -152,8 +159,8 @@ class Orphans:
         The records themselves are kept, in case a `device` record still arrives.
         """
         ids = (*map(dag_cbor_cid, self._waiting), *self._overflow_ids)
-        room = MAX_ORPHANS - len(self._refused)
-        self._refused.update(dict.fromkeys(tuple(self._waiting)[:room]))
+        free_slot_count = MAX_ORPHANS - len(self._refused)
+        self._refused.update(dict.fromkeys(tuple(self._waiting)[:free_slot_count]))
         self._waiting.clear()
         self._overflow_ids.clear()
         return ids

@@ -116,18 +116,18 @@ class Comparisons:
         self._outgoing: _ActiveComparison | None = None
         self._incoming: _ActiveComparison | None = None
         self._jobs: dict[int, _RootJob | _ComparisonJob] = {}
-        self._reading_root = False
-        self._start_awaits_root = False
+        self._is_reading_root = False
+        self._comparison_start_awaits_root = False
         self._compare_awaiting_root: m.Compare | None = None
         self._throttled_compare: m.Compare | None = None
         self._throttled_until = 0
         self._start_limiter = Allowance(BURST, ONE_IN_MS)
         self._answer_limiter = Allowance(BURST, ONE_IN_MS)
-        self._is_due = False
-        self._not_before = 0
-        self._next_check: int | None = None
-        self._stale_count = 0
-        self._peer_behind_count = 0
+        self._is_comparison_due = False
+        self._earliest_start_time = 0
+        self._next_check_time: int | None = None
+        self._stale_result_count = 0
+        self._outdated_want_streak = 0
         self.is_pending = True
         """Whether a comparison requested by `set_due` has yet to end. Periodic checks do not count."""
         self.want_was_lost = False
@@ -147,15 +147,15 @@ class Comparisons:
 
     def set_due(self, *, not_before: int = 0) -> None:
         """Compare as soon as possible after `not_before`."""
-        self._is_due = self.is_pending = True
-        self._not_before = max(self._not_before, not_before)
+        self._is_comparison_due = self.is_pending = True
+        self._earliest_start_time = max(self._earliest_start_time, not_before)
 
     def check_within(self, wait: int, now: int) -> None:
         """Set the next routine comparison to `wait` ms from now, or to `COMPARE_EVERY_MS` if that is sooner.
 
         Unlike `set_due`, this does not delay any other comparison.
         """
-        self._next_check = now + min(wait, COMPARE_EVERY_MS)
+        self._next_check_time = now + min(wait, COMPARE_EVERY_MS)
 
     def wants_changed(self) -> None:
         """Discard the cached root hash, because the set of rows to compare has changed."""
@@ -168,44 +168,44 @@ class Comparisons:
         times = []
         if self._outgoing is not None:
             times.append(self._outgoing.last_activity + PATIENCE_MS)
-        elif self._is_due and self._agreement.ready and not self._start_awaits_root:
-            times.append(self._not_before)
+        elif self._is_comparison_due and self._agreement.ready and not self._comparison_start_awaits_root:
+            times.append(self._earliest_start_time)
         if self._throttled_compare is not None:
             times.append(self._throttled_until)
-        if self._next_check is not None and not self._is_due:
-            times.append(self._next_check)
+        if self._next_check_time is not None and not self._is_comparison_due:
+            times.append(self._next_check_time)
         return min(times, default=None)
 
     def work(self, now: int) -> None:
         """Abandon a stalled comparison, and start any comparison that is due."""
         if self._outgoing is not None and now >= self._outgoing.last_activity + PATIENCE_MS:
             self._outgoing = None
-            self._next_check = now + COMPARE_EVERY_MS
+            self._next_check_time = now + COMPARE_EVERY_MS
         # A time this far ahead means that the clock was set back.
-        if self._next_check is not None and not now < self._next_check <= now + COMPARE_EVERY_MS:
-            self._is_due = True
+        if self._next_check_time is not None and not now < self._next_check_time <= now + COMPARE_EVERY_MS:
+            self._is_comparison_due = True
         if self._throttled_compare is not None and now >= self._answer_limiter.earliest(now):
             self._try_answer_compare(self._throttled_compare, now)
         if (
             self._outgoing is not None
-            or self._start_awaits_root
-            or not self._is_due
-            or now < self._not_before
+            or self._comparison_start_awaits_root
+            or not self._is_comparison_due
+            or now < self._earliest_start_time
         ):
             return
-        earliest = self._start_limiter.earliest(now)
-        if now < earliest:
-            self._not_before = earliest
+        earliest_start = self._start_limiter.earliest(now)
+        if now < earliest_start:
+            self._earliest_start_time = earliest_start
             return
         if not self._agreement.ready:
             # Wait for the peer's want, whose arrival calls this again.
             return
-        self._is_due = False
+        self._is_comparison_due = False
         self._start_limiter.take(now)
-        self._next_check = now + COMPARE_EVERY_MS if self._connection.outbound else None
+        self._next_check_time = now + COMPARE_EVERY_MS if self._connection.outbound else None
         root = self._root_cache.at(comparison_instant(now))
         if root is None:
-            self._start_awaits_root = True
+            self._comparison_start_awaits_root = True
             self._read_root(now)
         else:
             self._start_comparison(root, now)
@@ -237,13 +237,13 @@ class Comparisons:
             return
         match job, answer:
             case _RootJob(query), RowsRead():
-                self._compute(job, partial(roots_read, query, answer, whole=job.reads_all_rows))
+                self._request_computation(job, partial(roots_read, query, answer, whole=job.reads_all_rows))
             case _RootJob(), Computed(RootsRead() as roots):
                 self._on_roots_computed(job, roots, now)
             case _ComparisonJob(comparison), RowsRead(table):
-                self._compute(job, partial(comparison.machine.own_rows, table))
+                self._request_computation(job, partial(comparison.machine.own_rows, table))
             case _ComparisonJob(comparison), IdsRead(ids):
-                self._compute(job, partial(comparison.machine.own_ids, ids))
+                self._request_computation(job, partial(comparison.machine.own_ids, ids))
             case _ComparisonJob(comparison), Computed(tuple() as effects):
                 comparison.busy = False
                 comparison.last_activity = now
@@ -255,7 +255,7 @@ class Comparisons:
 
     def _start_comparison(self, root: ConnectionRoot, now: int) -> None:
         agreement = self._agreement
-        machine = Initiator(
+        initiator = Initiator(
             self._next_number,
             session=self._connection.transcript,
             at=root.at,
@@ -264,9 +264,9 @@ class Comparisons:
             root=root,
         )
         self._next_number += 2
-        self._not_before = now + MIN_INTERVAL_MS
-        self._outgoing = _ActiveComparison(machine, agreement.query(root.at), now)
-        self._outbox.send(machine.start())
+        self._earliest_start_time = now + MIN_INTERVAL_MS
+        self._outgoing = _ActiveComparison(initiator, agreement.query(root.at), now)
+        self._outbox.send(initiator.start())
 
     def _on_compare(self, compare: m.Compare, now: int) -> None:
         if compare.at != comparison_instant(now) and not self._connection.outbound:
@@ -282,7 +282,7 @@ class Comparisons:
             self._throttled_compare = compare
             return
         self._answer_limiter.take(now)
-        if self._is_stale(compare):
+        if self._uses_outdated_wants(compare):
             self._outbox.send(m.Stale(compare.number))
             return
         instant = comparison_instant(now)
@@ -296,42 +296,42 @@ class Comparisons:
             # The clocks disagree on the hour, so read a root for this comparison alone.
             self._read_rows(_RootJob(self._agreement.query(compare.at), compare))
 
-    def _is_stale(self, compare: m.Compare) -> bool:
+    def _uses_outdated_wants(self, compare: m.Compare) -> bool:
         """Tell whether a `compare` message is based on outdated lists of wanted authors.
 
         If the peer repeatedly does not know this side's current list, set `want_was_lost`.
         """
-        self._peer_behind_count = (
-            0 if compare.yours == self._agreement.want_number else self._peer_behind_count + 1
+        self._outdated_want_streak = (
+            0 if compare.yours == self._agreement.want_number else self._outdated_want_streak + 1
         )
-        self.want_was_lost |= self._peer_behind_count >= STALE_OFTEN
+        self.want_was_lost |= self._outdated_want_streak >= STALE_OFTEN
         return (
             compare.mine != self._agreement.peer_want.number or compare.yours != self._agreement.want_number
         )
 
     def _answer_compare(self, compare: m.Compare, query: RowsQuery, root: ConnectionRoot, now: int) -> None:
-        if self._is_stale(compare):
+        if self._uses_outdated_wants(compare):
             self._outbox.send(m.Stale(compare.number))
             return
-        machine = Responder(compare, session=self._connection.transcript, root=root)
-        self._incoming = comparison = _ActiveComparison(machine, query, now)
-        self._apply_effects(comparison, machine.start(), now)
+        responder = Responder(compare, session=self._connection.transcript, root=root)
+        self._incoming = comparison = _ActiveComparison(responder, query, now)
+        self._apply_effects(comparison, responder.start(), now)
 
     def _read_root(self, now: int) -> None:
-        if not self._reading_root:
-            self._reading_root = True
+        if not self._is_reading_root:
+            self._is_reading_root = True
             full_query = self._agreement.query(comparison_instant(now))
             query = self._root_cache.ask(full_query)
             self._read_rows(_RootJob(query, reads_all_rows=query is full_query))
 
     def _on_roots_computed(self, job: _RootJob, roots: RootsRead, now: int) -> None:
         if job.compare is not None:
-            combined = roots.even
+            combined_root = roots.even
             for part in roots.odd.values():
-                combined.add(part)
-            self._answer_compare(job.compare, job.query, combined, now)
+                combined_root.add(part)
+            self._answer_compare(job.compare, job.query, combined_root, now)
             return
-        self._reading_root = False
+        self._is_reading_root = False
         root = self._root_cache.read(job.query, roots)
         if root is None:
             # The compared rows changed meanwhile, or only some were read.
@@ -342,8 +342,8 @@ class Comparisons:
             self._on_root_ready(root, now)
 
     def _on_root_ready(self, root: ConnectionRoot, now: int) -> None:
-        if self._start_awaits_root:
-            self._start_awaits_root = False
+        if self._comparison_start_awaits_root:
+            self._comparison_start_awaits_root = False
             self._start_comparison(root, now)
         compare = self._compare_awaiting_root
         self._compare_awaiting_root = None
@@ -378,19 +378,23 @@ class Comparisons:
         elif comparison is self._incoming:
             self._incoming = None
         if result is Ended.STALE:
-            wait = min(MIN_INTERVAL_MS << min(self._stale_count, 16), COMPARE_EVERY_MS)
-            self._stale_count += 1
-            self.want_was_lost |= self._stale_count >= STALE_OFTEN
-            self.set_due(not_before=now + wait)
+            backoff_ms = min(MIN_INTERVAL_MS << min(self._stale_result_count, 16), COMPARE_EVERY_MS)
+            self._stale_result_count += 1
+            self.want_was_lost |= self._stale_result_count >= STALE_OFTEN
+            self.set_due(not_before=now + backoff_ms)
             return
         if comparison.query.at > now + REFUSED_AHEAD_MS:
             # It lists records that this side would refuse. Its own comparison finds the others.
             return
-        self._stale_count = 0
-        self.is_pending &= self._is_due or self._start_awaits_root or self._outgoing is not None
+        self._stale_result_count = 0
+        self.is_pending &= (
+            self._is_comparison_due or self._comparison_start_awaits_root or self._outgoing is not None
+        )
         self.results.append(result)
 
-    def _compute(self, job: _RootJob | _ComparisonJob, work: Callable[[], Effects | RootsRead]) -> None:
+    def _request_computation(
+        self, job: _RootJob | _ComparisonJob, work: Callable[[], Effects | RootsRead]
+    ) -> None:
         self._outbox.put(Compute(self._outbox.conn, self._register_job(job), work))
 
     def _register_job(self, job: _RootJob | _ComparisonJob) -> int:

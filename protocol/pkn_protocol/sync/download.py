@@ -68,13 +68,13 @@ class Download:
         self._queue = FetchQueue(shared.claims)
         self._arrivals = Arrivals()
         self._orphans = Orphans()
-        self._device_is_stored = False
-        self._store_device_at: int | None = None
+        self._is_peer_device_stored = False
+        self._device_store_retry_at: int | None = None
         self._store_retry_ms = NOT_STORED_MS
-        self._in_round = False
+        self._is_in_fetch_round = False
         self._finished_rounds = 0
         self._refuse_orphans_after_round = 0
-        self._compare_again = False
+        self._needs_another_comparison = False
         self._fruitless_rounds = 0
 
     @property
@@ -111,10 +111,10 @@ class Download:
 
     def replied(self, number: int, records: m.Records, now: int) -> None:
         """Take the peer's reply to a fetch, and queue its records for storing."""
-        standing = self._queue.replied(number, len(records.blocks), now, more=records.more)
-        if standing is not None:
+        is_standing_fetch = self._queue.replied(number, len(records.blocks), now, more=records.more)
+        if is_standing_fetch is not None:
             self.received_count += len(records.blocks)
-            self._arrivals.put(records.blocks, ArrivalMode.FETCHED, ordered=standing)
+            self._arrivals.put(records.blocks, ArrivalMode.FETCHED, ordered=is_standing_fetch)
 
     def request_failed(self, number: int) -> None:
         self._queue.failed(number)
@@ -130,20 +130,20 @@ class Download:
         """
         self._arrivals.stored(number)
         self._store_retry_ms = NOT_STORED_MS
-        is_first = not self._device_is_stored
-        self._device_is_stored = True
+        is_first_stored_batch = not self._is_peer_device_stored
+        self._is_peer_device_stored = True
         for reason, ids in outcome.refused.items():
             # Floor and instant keep these out of comparisons. A refusal would outlast a lowered floor or a
             # corrected clock, and thousands end the connection.
             if reason not in (BELOW_FLOOR, TOO_FAR_AHEAD):
-                self._refuse(ids, reason)
+                self._refuse_records(ids, reason)
         peer_hash = self._connection.pair.hash(self._connection.author)
         for part in in_parts(outcome.retractions):
             self._outbox.send(m.Push(peer_hash, part))
         self._wait_for_devices(outcome.unknown)
         if outcome.fault is not None:
             self._outbox.close(outcome.fault.code, outcome.fault.reason)
-        return is_first
+        return is_first_stored_batch
 
     def not_stored(self, number: int, now: int) -> None:
         """Handle a batch that could not be written.
@@ -151,14 +151,14 @@ class Download:
         All claims on records are dropped, so that any connection may fetch them. A new comparison follows
         after a backoff.
         """
-        wait = self._store_retry_ms
-        self._store_retry_ms = min(2 * wait, MAX_STORE_RETRY_MS)
+        retry_delay_ms = self._store_retry_ms
+        self._store_retry_ms = min(2 * retry_delay_ms, MAX_STORE_RETRY_MS)
         self._arrivals.stored(number)
-        if not self._device_is_stored:
-            self._store_device_at = now + wait
+        if not self._is_peer_device_stored:
+            self._device_store_retry_at = now + retry_delay_ms
         # The records were lost, and may be fetched from any peer.
         self._shared.claims.clear()
-        self._comparisons.set_due(not_before=now + wait)
+        self._comparisons.set_due(not_before=now + retry_delay_ms)
 
     def now_held(self, records: Sequence[RecordFacts]) -> None:
         """Update the orphans (records from unknown devices) after any connection has stored records.
@@ -182,30 +182,30 @@ class Download:
     def timer(self, now: int) -> None:
         for number in self._queue.overdue(now):
             self._queue.failed(number)
-        if self._store_device_at is not None and now >= self._store_device_at:
-            self._store_device_at = None
+        if self._device_store_retry_at is not None and now >= self._device_store_retry_at:
+            self._device_store_retry_at = None
             self.start()
 
     def deadline(self) -> int | None:
-        times = (self._queue.deadline(), self._store_device_at)
+        times = (self._queue.deadline(), self._device_store_retry_at)
         return min((time for time in times if time is not None), default=None)
 
     def work(self, now: int) -> None:
         """Advance the round: collect the results of comparisons, store batches and send fetches."""
-        self._take_results()
+        self._take_comparison_results()
         self._store_next_batches()
         self._send_next_fetches(now)
-        if self._in_round and not self.is_busy:
+        if self._is_in_fetch_round and not self.is_busy:
             self._end_round(now)
 
-    def _take_results(self) -> None:
+    def _take_comparison_results(self) -> None:
         results, self._comparisons.results = self._comparisons.results, []
         for result in results:
-            self._in_round = True
+            self._is_in_fetch_round = True
             if not isinstance(result, Ended):
                 distances = self._shared.horizon.distances
                 self._queue.lacking(result.rows, self._agreement.author_of, distances)
-                self._compare_again |= result.partial
+                self._needs_another_comparison |= result.partial
 
     def _store_next_batches(self) -> None:
         is_fetching_standing = self._queue.standing_under_way
@@ -218,23 +218,23 @@ class Download:
 
     def _send_next_fetches(self, now: int) -> None:
         while True:
-            room = MAX_UNSTORED_RECORDS - self._arrivals.unstored_count - self._queue.requested
+            free_record_slots = MAX_UNSTORED_RECORDS - self._arrivals.unstored_count - self._queue.requested
             number = self._outbox.number()
-            fetch = self._queue.next_fetch(number, now, room)
+            fetch = self._queue.next_fetch(number, now, free_record_slots)
             if fetch is None:
                 return
             self._outbox.put(Request(self._outbox.conn, number, fetch))
 
     def _end_round(self, now: int) -> None:
         queue = self._queue
-        self._in_round = False
+        self._is_in_fetch_round = False
         self._finished_rounds += 1
         is_complete = not (queue.left_to_other_peer or queue.left_to_graft)
         if self._orphans.waits and self._finished_rounds >= self._refuse_orphans_after_round and is_complete:
             # All the peer's records were fetched, and none names the owners of these devices.
-            self._refuse(self._orphans.give_up(), UNKNOWN_DEVICE)
-        if self._compare_again:
-            self._compare_again = False
+            self._refuse_records(self._orphans.give_up(), UNKNOWN_DEVICE)
+        if self._needs_another_comparison:
+            self._needs_another_comparison = False
             self._comparisons.set_due()
         elif queue.left_to_other_peer:
             self._comparisons.check_within(PASSED_OVER_MS << self._fruitless_rounds, now)
@@ -253,11 +253,11 @@ class Download:
             return
         if not was_waiting:
             # The current round may have started before the peer knew the device.
-            self._refuse_orphans_after_round = self._finished_rounds + (2 if self._in_round else 1)
+            self._refuse_orphans_after_round = self._finished_rounds + (2 if self._is_in_fetch_round else 1)
         # Their devices are standing records, which a comparison finds.
         self._comparisons.set_due()
 
-    def _refuse(self, ids: Sequence[Cid], reason: str) -> None:
+    def _refuse_records(self, ids: Sequence[Cid], reason: str) -> None:
         self._agreement.refuse_here(ids)
         for offset in range(0, len(ids), m.MAX_FETCHED_RECORDS):
             self._outbox.send(

@@ -58,8 +58,8 @@ class Claims:
     def __init__(self) -> None:
         # In order of expiry.
         self._claim_expiry: OrderedDict[Name, int] = OrderedDict()
-        self._recently_received: OrderedDict[Name, int] = OrderedDict()
-        self._grafted_at: OrderedDict[Name, int] = OrderedDict()
+        self._received_record_expiries: OrderedDict[Name, int] = OrderedDict()
+        self._graft_request_times: OrderedDict[Name, int] = OrderedDict()
 
     def is_claimed(self, name: Name, now: int) -> bool:
         """Tell whether a record is being fetched."""
@@ -68,31 +68,31 @@ class Claims:
     def came(self, records: Iterable[tuple[AuthorId, Cid]], now: int) -> None:
         """Remember records that were just stored from any connection, so that they are not fetched."""
         for author, cid in records:
-            self._recently_received[(author, short_id(cid))] = now + COME_MS
-        while self._recently_received:
-            name, expiry = next(iter(self._recently_received.items()))
-            if expiry > now and len(self._recently_received) <= MAX_RECENT_RECORDS:
+            self._received_record_expiries[(author, short_id(cid))] = now + COME_MS
+        while self._received_record_expiries:
+            name, expiry = next(iter(self._received_record_expiries.items()))
+            if expiry > now and len(self._received_record_expiries) <= MAX_RECENT_RECORDS:
                 break
-            del self._recently_received[name]
+            del self._received_record_expiries[name]
 
     def has_come(self, name: Name, now: int) -> bool:
         """Tell whether a record arrived recently, perhaps after a comparison."""
-        return self._recently_received.get(_to_short_name(name), 0) > now
+        return self._received_record_expiries.get(_shorten_record_name(name), 0) > now
 
     def asked(self, author: AuthorId, shorts: Iterable[ShortId], now: int) -> None:
         """Note records requested from a neighbour that announced them."""
-        while self._grafted_at and next(iter(self._grafted_at.values())) + CLAIM_MS <= now:
-            self._grafted_at.popitem(last=False)
+        while self._graft_request_times and next(iter(self._graft_request_times.values())) + CLAIM_MS <= now:
+            self._graft_request_times.popitem(last=False)
         for short in shorts:
             # An overflow causes extra fetches, never missed ones.
-            if len(self._grafted_at) < MAX_GRAFTED_RECORDS:
-                self._grafted_at.setdefault((author, short), now)
+            if len(self._graft_request_times) < MAX_GRAFTED_RECORDS:
+                self._graft_request_times.setdefault((author, short), now)
 
     def is_asked(self, name: Name, now: int) -> bool:
         """Tell whether a record was just requested from a neighbour that announced it."""
         return (
-            bool(self._grafted_at)
-            and self._grafted_at.get(_to_short_name(name), now - ASKED_MS) + ASKED_MS > now
+            bool(self._graft_request_times)
+            and self._graft_request_times.get(_shorten_record_name(name), now - ASKED_MS) + ASKED_MS > now
         )
 
     def claim(self, name: Name, now: int) -> bool:
@@ -110,7 +110,7 @@ class Claims:
     def forget(self, authors: Collection[AuthorId]) -> None:
         """Allow these authors' records to be fetched again, because some of them may have been deleted."""
         if authors:
-            self._recently_received.clear()
+            self._received_record_expiries.clear()
             self._claim_expiry = OrderedDict(
                 claim for claim in self._claim_expiry.items() if claim[0][0] not in authors
             )
@@ -118,14 +118,14 @@ class Claims:
     def clear(self) -> None:
         """Drop all claims."""
         self._claim_expiry.clear()
-        self._grafted_at.clear()
+        self._graft_request_times.clear()
 
     def release(self, names: Iterable[Name]) -> None:
         for name in names:
             self._claim_expiry.pop(name, None)
 
 
-def _to_short_name(name: Name) -> Name:
+def _shorten_record_name(name: Name) -> Name:
     author, ref = name
     return (author, short_id(Cid(ref))) if len(ref) == CID_BYTES else name
 
@@ -159,12 +159,12 @@ class FetchQueue:
         self._queue: deque[_MissingRow] = deque()
         self._queued_count = 0
         self._open_requests: dict[int, _OpenRequest] = {}
-        self._answered_claims: deque[Name] = deque(maxlen=MAX_RECENT_RECORDS)
+        self._claims_of_answered_requests: deque[Name] = deque(maxlen=MAX_RECENT_RECORDS)
         """The newest claims on records whose requests have been answered.
 
         The claims are kept because storing these records may still fail.
         """
-        self._received_in_round = 0
+        self._round_received_count = 0
         self.received_since_comparison = 0
         """Records received since the last comparison."""
         self.left_to_other_peer = False
@@ -198,7 +198,7 @@ class FetchQueue:
     def progress(self) -> Progress:
         """Progress since the last `end_round`."""
         return Progress(
-            self._received_in_round, self._received_in_round + self._queued_count + self.requested
+            self._round_received_count, self._round_received_count + self._queued_count + self.requested
         )
 
     def deadline(self) -> int | None:
@@ -216,16 +216,16 @@ class FetchQueue:
         distance, and then newest first.
         """
         self.received_since_comparison = 0
-        prioritised: list[tuple[tuple[bool, int, int], _MissingRow]] = []
+        prioritised_rows: list[tuple[tuple[bool, int, int], _MissingRow]] = []
         for row in rows:
             author = author_of(row.author)
             if author is not None:
-                standing = row.period == STANDING_PERIOD
+                is_standing_row = row.period == STANDING_PERIOD
                 distance = distances.get(author, max(distances.values(), default=0) + 1)
-                missing_row = _MissingRow(author, row.author, standing, row.ids)
-                prioritised.append(((not standing, distance, -row.period), missing_row))
-        prioritised.sort(key=lambda pair: pair[0])
-        self._queue = deque(missing_row for _, missing_row in prioritised)
+                missing_row = _MissingRow(author, row.author, is_standing_row, row.ids)
+                prioritised_rows.append(((not is_standing_row, distance, -row.period), missing_row))
+        prioritised_rows.sort(key=lambda pair: pair[0])
+        self._queue = deque(missing_row for _, missing_row in prioritised_rows)
         self._queued_count = sum(len(missing_row.ids) for missing_row in self._queue)
 
     def drop_unwanted(self, wanted_authors: Collection[AuthorId]) -> None:
@@ -249,7 +249,7 @@ class FetchQueue:
         shorts: dict[bytes, list[ShortId]] = {}
         names: list[Name] = []
         standing = bool(self._queue) and self._queue[0].standing
-        for missing_row, record_id in self._claim_next(min(most, MAX_FETCHED_RECORDS), standing, now):
+        for missing_row, record_id in self._claim_next_records(min(most, MAX_FETCHED_RECORDS), standing, now):
             names.append((missing_row.author, record_id))
             if len(record_id) == CID_BYTES:
                 ids.append(Cid(record_id))
@@ -275,12 +275,12 @@ class FetchQueue:
         if request is None:
             return None
         request.received_count += blocks
-        self._received_in_round += blocks
+        self._round_received_count += blocks
         self.received_since_comparison += blocks
         request.deadline = now + PATIENCE_MS
         if not more:
             del self._open_requests[number]
-            self._answered_claims += request.names
+            self._claims_of_answered_requests += request.names
         return request.standing
 
     def failed(self, number: int) -> bool:
@@ -300,9 +300,9 @@ class FetchQueue:
 
         The round's claims are released, so that other peers may be asked for records that did not arrive.
         """
-        self._claims.release(self._answered_claims)
-        self._answered_claims.clear()
-        self._received_in_round = 0
+        self._claims.release(self._claims_of_answered_requests)
+        self._claims_of_answered_requests.clear()
+        self._round_received_count = 0
         self.left_to_other_peer = self.left_to_graft = False
 
     def end(self) -> None:
@@ -313,7 +313,7 @@ class FetchQueue:
         self._queued_count = 0
         self.end_round()
 
-    def _claim_next(
+    def _claim_next_records(
         self, limit: int, standing: bool, now: int
     ) -> Iterator[tuple[_MissingRow, ShortId | Cid]]:
         # Request standing records separately, since storing the others needs their devices.

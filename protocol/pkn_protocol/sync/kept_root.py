@@ -31,7 +31,7 @@ class KeptRoot:
 
     def __init__(self) -> None:
         self._total_root: ConnectionRoot | None = None
-        self._odd_roots: dict[AuthorId, ConnectionRoot] = {}
+        self._separate_roots_by_author: dict[AuthorId, ConnectionRoot] = {}
         self._stale_authors: set[AuthorId] = set()
         self._version = 0
         self._full_query: RowsQuery | None = None
@@ -51,7 +51,7 @@ class KeptRoot:
     def forget(self) -> None:
         """Discard the root and any read in progress."""
         self._total_root = None
-        self._odd_roots = {}
+        self._separate_roots_by_author = {}
         self._stale_authors = set()
         self._pending_query = None
         self._buffered_changes = []
@@ -87,7 +87,7 @@ class KeptRoot:
         """
         if query is not self._pending_query:
             return None
-        buffered = self._buffered_changes
+        buffered_changes = self._buffered_changes
         can_cache = roots.version is not None and self._buffered_count <= MAX_BUFFERED_CHANGES
         self._pending_query = None
         self._buffered_changes = []
@@ -99,8 +99,12 @@ class KeptRoot:
             if can_cache:
                 root = ConnectionRoot(total_root.at)
                 root.add(total_root)
-                self._total_root, self._version, self._odd_roots = root, roots.version or 0, dict(roots.odd)
-                for changes, version in buffered:
+                self._total_root, self._version, self._separate_roots_by_author = (
+                    root,
+                    roots.version or 0,
+                    dict(roots.odd),
+                )
+                for changes, version in buffered_changes:
                     self.change(changes, version)
             else:
                 self.forget()
@@ -109,13 +113,17 @@ class KeptRoot:
             self.forget()
             return None
         for author, root in roots.odd.items():
-            self._odd_roots[author] = root
+            self._separate_roots_by_author[author] = root
             self._total_root.add(root)
         self._stale_authors -= query.authors.keys()
-        for changes, version in buffered:
+        for changes, version in buffered_changes:
             if version > (roots.version or 0):
                 self._invalidate_authors(
-                    [change.name.author for change in changes if change.name.author in self._odd_roots]
+                    [
+                        change.name.author
+                        for change in changes
+                        if change.name.author in self._separate_roots_by_author
+                    ]
                 )
         return self.at(query.at)
 
@@ -134,7 +142,7 @@ class KeptRoot:
                 continue
             if not full_query.covers(scope, author):
                 continue
-            if author in self._odd_roots:
+            if author in self._separate_roots_by_author:
                 self._invalidate_authors([author])
             elif change.even:
                 self._total_root.replace_row(
@@ -147,7 +155,7 @@ class KeptRoot:
 
     def _invalidate_authors(self, authors: Collection[AuthorId]) -> None:
         for author in authors:
-            root = self._odd_roots.pop(author, None)
+            root = self._separate_roots_by_author.pop(author, None)
             if root is not None and self._total_root is not None:
                 self._total_root.take(root)
                 self._stale_authors.add(author)
@@ -175,14 +183,14 @@ def roots_read(query: RowsQuery, answer: RowsRead, *, whole: bool) -> RootsRead:
         odd_authors &= query.authors.keys()
     else:
         odd_authors = set(query.authors)
-    even_rows: dict[Key, RowSum] = {}
-    odd_rows: dict[AuthorId, dict[Key, RowSum]] = {author: {} for author in odd_authors}
-    odd_by_hash = {query.pair.hash(author): author for author in odd_authors}
+    pooled_rows: dict[Key, RowSum] = {}
+    separate_rows_by_author: dict[AuthorId, dict[Key, RowSum]] = {author: {} for author in odd_authors}
+    separate_author_by_hash = {query.pair.hash(author): author for author in odd_authors}
     for key, row in answer.table.items():
-        author = odd_by_hash.get(key[1])
-        (even_rows if author is None else odd_rows[author])[key] = row
-    roots = {author: root_of(rows, query.at) for author, rows in odd_rows.items()}
-    return RootsRead(root_of(even_rows, query.at), roots, answer.version)
+        author = separate_author_by_hash.get(key[1])
+        (pooled_rows if author is None else separate_rows_by_author[author])[key] = row
+    roots = {author: root_of(rows, query.at) for author, rows in separate_rows_by_author.items()}
+    return RootsRead(root_of(pooled_rows, query.at), roots, answer.version)
 
 
 add_aliases(globals())

@@ -172,9 +172,9 @@ class Negotiation:
         if leads != self._sent_leads:
             self._sent_leads = leads
             self._outbox.send(Leads(leads))
-        wanted = self._shared.wanted_from(self._peer_author)
+        wanted_authors = self._shared.wanted_from(self._peer_author)
         messages = self._agreement.tell(
-            wanted, knows_others=self._shared.knows_other_people(self._peer_author, wanted)
+            wanted_authors, knows_others=self._shared.knows_other_people(self._peer_author, wanted_authors)
         )
         if messages:
             self._comparisons.wants_changed()

@@ -46,8 +46,8 @@ class SyncNode:
     def __init__(self, horizon: Horizon, circles: Circles, *, spreading: Spreading) -> None:
         self._shared = Shared(horizon, circles)
         self._sessions: dict[ConnectionId, Session] = {}
-        self._spreading = spreading
-        self._spreading.attach(_Neighbours(self._sessions, self._shared))
+        self._broadcast_strategy = spreading
+        self._broadcast_strategy.attach(_Neighbours(self._sessions, self._shared))
         self._wake_at: int | None = None
         # Most inputs concern one connection, so only touched ones are polled.
         self._connections_to_poll: dict[ConnectionId, None] = {}
@@ -67,7 +67,7 @@ class SyncNode:
         was_downloading = session.is_bringing
         session.end()
         if session.has_joined:
-            self._apply_spreads(self._spreading.left(conn, now), now)
+            self._apply_broadcast_actions(self._broadcast_strategy.left(conn, now), now)
         if was_downloading:
             # Other connections left these records to this one, or wait for their announcement.
             return self._run_on_all_sessions(now, lambda other: other.compare(now))
@@ -77,8 +77,8 @@ class SyncNode:
         """Handle a peer's message that is neither a request nor a reply."""
 
         def act(session: Session) -> None:
-            if isinstance(message, self._spreading.messages):
-                self._apply_spreads(self._spreading.received(conn, message, now), now)
+            if isinstance(message, self._broadcast_strategy.messages):
+                self._apply_broadcast_actions(self._broadcast_strategy.received(conn, message, now), now)
             else:
                 session.receive(message, now)
                 self._join_broadcast_if_ready(session, now)
@@ -95,18 +95,20 @@ class SyncNode:
         match answer:
             case Stored():
                 # New records count even if the connection that brought them is gone.
-                self._spread_stored(conn, number, answer, now)
+                self._announce_stored_batch(conn, number, answer, now)
             case LookedUp(author, requested_ids, stored_ids):
                 if self._mark_for_polling(conn) is not None:
-                    spreads = self._spreading.looked_up(conn, author, requested_ids, stored_ids, now)
-                    self._apply_spreads(spreads, now)
+                    spreads = self._broadcast_strategy.looked_up(conn, author, requested_ids, stored_ids, now)
+                    self._apply_broadcast_actions(spreads, now)
                 return self._collect_effects(now)
         return self._run_on_connection(conn, now, lambda session: session.answered(number, answer, now))
 
     def published(self, records: Sequence[RecordFacts], now: int) -> list[Effect]:
         """Offer the user's newly stored records. Grants are sent separately."""
         if records:
-            self._apply_spreads(self._spreading.fresh(records, None, ArrivalMode.PUBLISHED, now), now)
+            self._apply_broadcast_actions(
+                self._broadcast_strategy.fresh(records, None, ArrivalMode.PUBLISHED, now), now
+            )
         return self._collect_effects(now)
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
@@ -153,9 +155,9 @@ class SyncNode:
             session = self._mark_for_polling(conn)
             if session is not None:
                 session.timer(now)
-        broadcast_deadline = self._spreading.deadline()
+        broadcast_deadline = self._broadcast_strategy.deadline()
         if broadcast_deadline is not None and broadcast_deadline <= now:
-            self._apply_spreads(self._spreading.timer(now), now)
+            self._apply_broadcast_actions(self._broadcast_strategy.timer(now), now)
         return self._collect_effects(now)
 
     def is_full(self, conn: ConnectionId) -> bool:
@@ -203,10 +205,10 @@ class SyncNode:
         """Act on a connection's session if it is open, and return the effects."""
         session = self._mark_for_polling(conn)
         if session is not None:
-            self._run_guarded(session, act)
+            self._run_or_fail_session(session, act)
         return self._collect_effects(now)
 
-    def _run_guarded(self, session: Session, act: Callable[[Session], None]) -> None:
+    def _run_or_fail_session(self, session: Session, act: Callable[[Session], None]) -> None:
         """Act on a session, and close it on a fault of the peer."""
         self._connections_to_poll[session.conn] = None
         try:
@@ -218,36 +220,40 @@ class SyncNode:
         """Act on each open session, and return the effects."""
         for session in self._sessions.values():
             if not session.closed:
-                self._run_guarded(session, act)
+                self._run_or_fail_session(session, act)
         return self._collect_effects(now)
 
     def _join_broadcast_if_ready(self, session: Session, now: int) -> None:
         """Add a connection to the broadcast, once both sides have sent their wants."""
         if session.ready and not session.has_joined and not session.closed:
             session.has_joined = True
-            self._apply_spreads(self._spreading.joined(session.conn, session.meeting, now), now)
+            self._apply_broadcast_actions(
+                self._broadcast_strategy.joined(session.conn, session.meeting, now), now
+            )
 
     def _report_pushes(self, session: Session, now: int) -> None:
         """Tell the broadcast of the pushes that a session has received."""
         pushes = session.new_pushes
         session.new_pushes = []
         for author, push in pushes:
-            spreads = self._spreading.pushed(session.conn, author, push.blocks, push.hops, now)
-            self._apply_spreads(spreads, now)
+            spreads = self._broadcast_strategy.pushed(session.conn, author, push.blocks, push.hops, now)
+            self._apply_broadcast_actions(spreads, now)
 
-    def _spread_stored(self, conn: ConnectionId, number: int, outcome: Stored, now: int) -> None:
+    def _announce_stored_batch(self, conn: ConnectionId, number: int, outcome: Stored, now: int) -> None:
         """Report a stored batch to the broadcast and to all sessions."""
         session = self._sessions.get(conn)
         arrival_mode = ArrivalMode.FETCHED if session is None else session.how(number)
         self._shared.claims.came(((record.author, record.id) for record in outcome.added), now)
         relayed = [record for record in outcome.added if self._is_relayed(record)]
         if relayed:
-            self._apply_spreads(self._spreading.fresh(relayed, conn, arrival_mode, now), now)
+            self._apply_broadcast_actions(
+                self._broadcast_strategy.fresh(relayed, conn, arrival_mode, now), now
+            )
         if arrival_mode is ArrivalMode.PUSHED:
-            settled = _list_unrelayed_ids(outcome, relayed)
-            self._apply_spreads(self._spreading.settled(settled, conn, now), now)
+            unrelayed_ids = _list_unrelayed_ids(outcome, relayed)
+            self._apply_broadcast_actions(self._broadcast_strategy.settled(unrelayed_ids, conn, now), now)
         for other_session in self._sessions.values():
-            self._run_guarded(other_session, lambda session: session.now_held(outcome.added))
+            self._run_or_fail_session(other_session, lambda session: session.now_held(outcome.added))
 
     def _is_relayed(self, record: RecordFacts) -> bool:
         """Tell whether a received record is passed on. Those of strangers are not."""
@@ -260,7 +266,7 @@ class SyncNode:
         # A lead's records go to the other partners who named that lead.
         return horizon.is_lead_record(record)
 
-    def _apply_spreads(self, spreads: Sequence[Spread], now: int) -> None:
+    def _apply_broadcast_actions(self, spreads: Sequence[Spread], now: int) -> None:
         """Pass the broadcast's decisions to the sessions that carry them out."""
         for spread in spreads:
             session = self._mark_for_polling(spread.conn)
@@ -299,7 +305,7 @@ class SyncNode:
 
     def _next_deadline(self, now: int) -> int | None:
         """Return the earliest deadline of the sessions and the broadcast, or `now` if it has passed."""
-        deadlines = (self._deadlines.soonest(), self._spreading.deadline())
+        deadlines = (self._deadlines.soonest(), self._broadcast_strategy.deadline())
         return min((max(deadline, now) for deadline in deadlines if deadline is not None), default=None)
 
 

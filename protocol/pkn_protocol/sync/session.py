@@ -176,8 +176,8 @@ class Session:
             case e.RequestFailed():
                 self._download.request_failed(number)
             case Stored():
-                made_device_known = self._download.stored(number, answer)
-                if made_device_known:
+                is_device_newly_stored = self._download.stored(number, answer)
+                if is_device_newly_stored:
                     # Grants need the peer's device to be known.
                     self.grants_due()
             case e.NotStored():

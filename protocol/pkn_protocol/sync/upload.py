@@ -52,10 +52,10 @@ class Upload:
             )
             if ended_scopes:
                 # Only the store knows which of these must not overtake a removal (SPEC, Recognised words).
-                shorts = tuple(
+                ended_scope_short_ids = tuple(
                     short_id(record.id) for record in author_records if record.scope in ended_scopes
                 )
-                self.push_stored(author_records[0].author, shorts, hops)
+                self.push_stored(author_records[0].author, ended_scope_short_ids, hops)
 
     def records_read(self, number: int, read: RecordsRead) -> None:
         """Send the records that were read from the store, as a push or as replies to a request."""

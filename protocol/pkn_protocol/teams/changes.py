@@ -282,7 +282,7 @@ def verified_changes(blocks: Iterable[bytes], held: Container[Cid] = ()) -> dict
         BadEncoding: a block is invalid, or is neither a change nor a `device` record.
     """
     device_records: dict[tuple[AuthorId, DeviceId], bytes] = {}
-    verified = {}
+    device_record_by_change = {}
     for block in dict.fromkeys(blocks):
         if dag_cbor_cid(block) in held:
             continue
@@ -296,15 +296,15 @@ def verified_changes(blocks: Iterable[bytes], held: Container[Cid] = ()) -> dict
             raise BadField("by: the record of this device is missing")
         if isinstance(change.act, Lost):
             verify_record(change.act.retraction)
-        verified[change] = device_records[change.author, change.by]
-    return verified
+        device_record_by_change[change] = device_records[change.author, change.by]
+    return device_record_by_change
 
 
 def _read_act(fields: Fields) -> Act:
     act: Act = Merge()
     match name := fields.text("act", KIND_BYTES):
         case "add":
-            first = fields.optional_integer("first", 0, MAX_EPOCHS)
+            first_readable_epoch = fields.optional_integer("first", 0, MAX_EPOCHS)
             continues = fields.take("continues") is True
             stated_role = fields.take("role")
             role = next((known_role for known_role in (READER, WRITER) if known_role == stated_role), None)
@@ -313,7 +313,7 @@ def _read_act(fields: Fields) -> Act:
                 _read_name(fields),
                 fields.flag("admin"),
                 fields.flag("past"),
-                first,
+                first_readable_epoch,
                 continues,
                 role,
             )

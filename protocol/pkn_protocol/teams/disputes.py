@@ -48,7 +48,7 @@ def judge_changes(
     if not stored_log.changes:
         # A newcomer has no changes to judge by, and would carry a demoted admin's removals to the members.
         log = stored_log.received(changes, sender, device)
-        if not (unsupported_ids := {removal.id for removal, _ in _unsupported_removals(log, sender)}):
+        if not (unsupported_ids := {removal.id for removal, _ in _find_unendorsed_removals(log, sender)}):
             return Judgement(log)
         stored_log = without_changes(log, unsupported_ids)
     merged_log = stored_log.extended(changes)
@@ -59,13 +59,13 @@ def judge_changes(
     stale_removals = tuple(removal for removal in removals if removal.seat in stale_seats)
     refused = (
         stale_removals
-        if _extend_if_admin_is_lost(stored_log, merged_log, stale_removals) is not stored_log
+        if _apply_admin_ousting_removals(stored_log, merged_log, stale_removals) is not stored_log
         else ()
     )
     if not refused and (accepted_log := stored_log.received(changes, sender, device)) is not stored_log:
         return Judgement(accepted_log)
     witnessed_removals = [removal for removal in removals if is_witness and removal.seat not in stale_seats]
-    log = _extend_if_admin_is_lost(stored_log, merged_log, witnessed_removals)
+    log = _apply_admin_ousting_removals(stored_log, merged_log, witnessed_removals)
     return Judgement(log, tuple(removal for removal in refused if removal.id not in log))
 
 
@@ -136,21 +136,21 @@ def is_disputed(log: ChangeLog, removal: Change) -> bool:
 
 def disputed_removals_of(log: ChangeLog, person: AuthorId) -> list[Change]:
     """List the disputed removals (see `is_disputed`) that alone keep a person out of the circle."""
-    disputed: list[Change] = []
+    disputed_removals: list[Change] = []
     for seat, _ in () if log.seats(person) else log.all_seats(person):
         causes = _removals_ending_seat(log, seat)
         if log.is_void(seat.id) and (first_cause_id := log.first_end_cause(seat.id)) is not None:
             causes.append(log[first_cause_id])
         if all(is_disputed(log, cause) for cause in causes):
-            disputed += causes
-    return list(dict.fromkeys(disputed))
+            disputed_removals += causes
+    return list(dict.fromkeys(disputed_removals))
 
 
 def disputed_people(log: ChangeLog) -> dict[AuthorId, frozenset[AuthorId]]:
     """Map each person whom only disputed removals keep out of the circle to the authors of those removals."""
     if not any(is_disputed(log, removal) for removal, _ in log.acts(Remove)):
         return {}
-    people = dict.fromkeys(add.person for _, add in log.acts(Add))
+    people = dict.fromkeys(add_act.person for _, add_act in log.acts(Add))
     removers_by_person = {
         person: frozenset(cause.author for cause in disputed_removals_of(log, person)) for person in people
     }
@@ -162,19 +162,19 @@ def find_unsettled_removals(log: ChangeLog) -> list[tuple[Change, Remove]]:
 
     A removal is settled once a current admin who has seen it adds or removes somebody.
     """
-    disputed = [
+    disputed_admin_removals = [
         (removal, act)
         for removal, act in log.acts(Remove)
-        if is_disputed(log, removal) and any(add.admin for _, add in log.all_seats(act.person))
+        if is_disputed(log, removal) and any(add_act.admin for _, add_act in log.all_seats(act.person))
     ]
     admin_change_ids = [
         change.id
-        for change, _ in ((*log.admin_acts(Add), *log.admin_acts(Remove)) if disputed else ())
+        for change, _ in ((*log.admin_acts(Add), *log.admin_acts(Remove)) if disputed_admin_removals else ())
         if change.seat is not None and log.cause(change.seat) is None
     ]
     return [
         (removal, act)
-        for removal, act in disputed
+        for removal, act in disputed_admin_removals
         if not any(log.knows(admin_change_id, removal.id) for admin_change_id in admin_change_ids)
     ]
 
@@ -184,7 +184,7 @@ def find_forgettable_removals(log: ChangeLog, me: AuthorId) -> list[tuple[Change
 
     The user may delete such removals from the log once members have refused them.
     """
-    return [(removal, act) for removal, act in _unsupported_removals(log, me) if removal.author == me]
+    return [(removal, act) for removal, act in _find_unendorsed_removals(log, me) if removal.author == me]
 
 
 def without_changes(log: ChangeLog, change_ids: Collection[Cid]) -> ChangeLog:
@@ -194,7 +194,7 @@ def without_changes(log: ChangeLog, change_ids: Collection[Cid]) -> ChangeLog:
     )
 
 
-def _unsupported_removals(log: ChangeLog, person: AuthorId) -> list[tuple[Change, Remove]]:
+def _find_unendorsed_removals(log: ChangeLog, person: AuthorId) -> list[tuple[Change, Remove]]:
     """List the suspect disputed removals that no other member's change has as an ancestor.
 
     A change is suspect if `person` wrote it, or if its author's admission (seat) is void.
@@ -209,8 +209,8 @@ def _unsupported_removals(log: ChangeLog, person: AuthorId) -> list[tuple[Change
         if is_suspect(removal) and is_disputed(log, removal)
     ]
     other_ids = [change.id for change in (log.changes if disputed else ()) if not is_suspect(change)]
-    supported_ids = {change.id for change in log.between((), other_ids)}
-    return [(removal, act) for removal, act in disputed if removal.id not in supported_ids]
+    endorsed_change_ids = {change.id for change in log.between((), other_ids)}
+    return [(removal, act) for removal, act in disputed if removal.id not in endorsed_change_ids]
 
 
 def _removals_ending_seat(log: ChangeLog, seat: Change) -> list[Change]:
@@ -225,25 +225,25 @@ def _stale_seats(stored_log: ChangeLog, merged_log: ChangeLog, sender: AuthorId)
     the changes in `stored_log` count as ending or voiding a seat.
     """
     finally_lost_devices = {loss.device for _, loss in stored_log.acts(Lost) if loss.final}
-    dead_seats: set[Cid | None] = set()
+    inactive_seat_ids: set[Cid | None] = set()
     stale_seats: set[Cid] = set()
     for seat, add in merged_log.acts(Add):
         if seat.id in stored_log:
             is_void = stored_log.is_void(seat.id)
             has_ended = stored_log.has_ended(seat.id)
         else:
-            is_void = seat.seat in dead_seats or (seat.author, seat.by) in finally_lost_devices
+            is_void = seat.seat in inactive_seat_ids or (seat.author, seat.by) in finally_lost_devices
             has_ended = any(
                 not merged_log.knows(seat.id, removal.id) for removal, _ in stored_log.removals(add.person)
             )
         if is_void or has_ended:
-            dead_seats.add(seat.id)
+            inactive_seat_ids.add(seat.id)
             if add.person == sender or (is_void and seat.seat in stale_seats):
                 stale_seats.add(seat.id)
     return stale_seats
 
 
-def _extend_if_admin_is_lost(
+def _apply_admin_ousting_removals(
     stored_log: ChangeLog, merged_log: ChangeLog, removals: Iterable[Change]
 ) -> ChangeLog:
     """Add removals and their ancestors to the stored log, but only if somebody then stops being an admin.
@@ -252,8 +252,8 @@ def _extend_if_admin_is_lost(
     cost somebody the admin role.
     """
     log = stored_log.extended(merged_log.between(stored_log.heads, [removal.id for removal in removals]))
-    return log if log is not stored_log and _admins(stored_log) - _admins(log) else stored_log
+    return log if log is not stored_log and _current_admins(stored_log) - _current_admins(log) else stored_log
 
 
-def _admins(log: ChangeLog) -> set[AuthorId]:
-    return {add.person for seat, add in log.acts(Add) if add.admin and log.cause(seat.id) is None}
+def _current_admins(log: ChangeLog) -> set[AuthorId]:
+    return {add_act.person for seat, add_act in log.acts(Add) if add_act.admin and log.cause(seat.id) is None}

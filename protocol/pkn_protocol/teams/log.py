@@ -102,7 +102,7 @@ class ChangeLog:
         """
         self._ended: dict[int, int] = {}
         """A map from the position of each ended seat to the position of the first removal that ended it."""
-        self._void: dict[int, int] = {}
+        self._cause_by_void_change: dict[int, int] = {}
         """A map from the position of each void change to the position of its cause.
 
         The cause is the first removal or device loss that made the change void.
@@ -110,7 +110,7 @@ class ChangeLog:
         self._admin_seats = 0
         self._plain = 0
         """Bit mask of the changes that were made under a seat without admin rights."""
-        self._final_losses = 0
+        self._final_device_loss_mask = 0
         self._ending_keys = 0
         """Bit mask of the changes that retire keys.
 
@@ -135,14 +135,14 @@ class ChangeLog:
         """
         log = ChangeLog(self.circle)
         vars(log).update({name: copy(value) for name, value in vars(self).items()})
-        ready = deque(changes)
+        changes_to_try = deque(changes)
         waiting: dict[Cid, list[Change]] = {}
-        while ready:
-            change = ready.popleft()
-            if missing := next((parent for parent in change.parents if parent not in log), None):
-                waiting.setdefault(missing, []).append(change)
+        while changes_to_try:
+            change = changes_to_try.popleft()
+            if missing_parent := next((parent for parent in change.parents if parent not in log), None):
+                waiting.setdefault(missing_parent, []).append(change)
             elif log._append(change):
-                ready.extend(waiting.pop(change.id, ()))
+                changes_to_try.extend(waiting.pop(change.id, ()))
         return log if len(log.changes) > len(self.changes) else self
 
     def received(self, changes: Sequence[Change], sender: AuthorId, device: DeviceId) -> ChangeLog:
@@ -180,12 +180,12 @@ class ChangeLog:
         log = self
         seat = seats[0][0].id if seats else None
         while True:
-            is_last = len(log.heads) <= REPLACES
+            can_merge_all_heads = len(log.heads) <= REPLACES
             parents = sorted(log.heads)
-            if seat is not None and not is_last:
+            if seat is not None and not can_merge_all_heads:
                 parents = list(dict.fromkeys([seat, *parents]))[:REPLACES]
             change = sign_change(
-                act if is_last else Merge(),
+                act if can_merge_all_heads else Merge(),
                 circle=self.circle,
                 author=author,
                 key=key,
@@ -198,7 +198,7 @@ class ChangeLog:
                 raise NotEntitled("the change is not valid")
             if log._exceeds_plain_limits(self, author):
                 raise NotEntitled("only an admin can make more changes")
-            if is_last:
+            if can_merge_all_heads:
                 return log
 
     def acts(self, kind: type[A]) -> list[tuple[Change, A]]:
@@ -231,7 +231,9 @@ class ChangeLog:
 
         Return None if the seat still counts.
         """
-        place = self._ended.get(self._position_by_id[seat], self._void.get(self._position_by_id[seat]))
+        place = self._ended.get(
+            self._position_by_id[seat], self._cause_by_void_change.get(self._position_by_id[seat])
+        )
         return None if place is None else self.changes[place].id
 
     def first_end_cause(self, seat: Cid) -> Cid | None:
@@ -241,7 +243,9 @@ class ChangeLog:
         """
         place = self._position_by_id[seat]
         causes = [
-            cause_by_place[place] for cause_by_place in (self._ended, self._void) if place in cause_by_place
+            cause_by_place[place]
+            for cause_by_place in (self._ended, self._cause_by_void_change)
+            if place in cause_by_place
         ]
         return self.changes[min(causes)].id if causes else None
 
@@ -261,7 +265,7 @@ class ChangeLog:
 
     def is_void(self, change: Cid) -> bool:
         """Tell whether a change has no effect, because its author or device was removed (rule 2)."""
-        return self._position_by_id[change] in self._void
+        return self._position_by_id[change] in self._cause_by_void_change
 
     def has_ended(self, seat: Cid) -> bool:
         return self._position_by_id[seat] in self._ended
@@ -295,19 +299,19 @@ class ChangeLog:
 
         Whether the seat has ended or is void is not checked.
         """
-        add = self[seat].act
+        add_act = self[seat].act
         act = self[key].act
-        if not isinstance(add, Add):
+        if not isinstance(add_act, Add):
             return False
         if isinstance(act, OldEpoch):
-            return add.past or (add.first is not None and add.first <= act.number)
-        return add.past or self.knows(key, seat)
+            return add_act.past or (add_act.first is not None and add_act.first <= act.number)
+        return add_act.past or self.knows(key, seat)
 
     def is_suspended(self, link: Cid) -> bool:
         """Tell whether an invitation link is suspended, because an unwelcome person may know the link."""
         non_ancestors = ~self._ancestor_masks[self._position_by_id[link]]
-        is_used_up = (self._acts[Add] & non_ancestors).bit_count() >= MAX_LINK_GUESTS
-        return self.is_void(link) or is_used_up or bool(self._ending_links & non_ancestors)
+        has_reached_guest_limit = (self._acts[Add] & non_ancestors).bit_count() >= MAX_LINK_GUESTS
+        return self.is_void(link) or has_reached_guest_limit or bool(self._ending_links & non_ancestors)
 
     def summary(self) -> tuple[Cid, ...]:
         """Return some change ids from which a peer can tell what this log has.
@@ -315,8 +319,8 @@ class ChangeLog:
         The ids are those of the heads, and of older changes at growing intervals. The older ids help a peer
         that does not have the heads.
         """
-        older = [self.changes[-(1 << step)].id for step in range(len(self.changes).bit_length())]
-        return tuple(dict.fromkeys([*older, *sorted(self.heads)]))[:MAX_SUMMARY_IDS]
+        older_change_ids = [self.changes[-(1 << step)].id for step in range(len(self.changes).bit_length())]
+        return tuple(dict.fromkeys([*older_change_ids, *sorted(self.heads)]))[:MAX_SUMMARY_IDS]
 
     def heads_for(self, person: AuthorId) -> frozenset[Cid]:
         """Return the ids of the newest changes that may be sent to a person.
@@ -330,8 +334,8 @@ class ChangeLog:
     def between(self, held: Iterable[Cid], heads: Iterable[Cid]) -> list[Change]:
         """List `heads` and their ancestors, except for `held` and their ancestors. Parents come first."""
         return [
-            self.changes[place]
-            for place in _bit_positions(self._ancestor_mask(heads) & ~self._ancestor_mask(held))
+            self.changes[position]
+            for position in _bit_positions(self._ancestor_mask(heads) & ~self._ancestor_mask(held))
         ]
 
     def _exceeds_plain_limits(self, earlier_log: ChangeLog, sender: AuthorId) -> bool:
@@ -339,47 +343,47 @@ class ChangeLog:
         if self._plain == earlier_log._plain:
             return False
         sender_places = [
-            place for place in _bit_positions(self._plain) if self.changes[place].author == sender
+            position for position in _bit_positions(self._plain) if self.changes[position].author == sender
         ]
-        brings_too_many = len(sender_places) > MAX_PLAIN_PER_SENDER and sender_places[-1] >= len(
+        exceeds_sender_limit = len(sender_places) > MAX_PLAIN_PER_SENDER and sender_places[-1] >= len(
             earlier_log.changes
         )
-        return brings_too_many or self._plain.bit_count() > MAX_PLAIN_CHANGES
+        return exceeds_sender_limit or self._plain.bit_count() > MAX_PLAIN_CHANGES
 
     def _changes_in_mask(self, mask: int, kind: type[A]) -> list[tuple[Change, A]]:
-        changes = (self.changes[place] for place in _bit_positions(mask))
+        changes = (self.changes[position] for position in _bit_positions(mask))
         return [(change, change.act) for change in changes if isinstance(change.act, kind)]
 
     def _ancestor_mask(self, changes: Iterable[Cid]) -> int:
         """Return the bit mask of the given changes and all their ancestors. Unknown ids are skipped."""
         mask = 0
         for change in changes:
-            if (place := self._position_by_id.get(change)) is not None:
-                mask |= self._ancestor_masks[place] | 1 << place
+            if (position := self._position_by_id.get(change)) is not None:
+                mask |= self._ancestor_masks[position] | 1 << position
         return mask
 
     def _append(self, change: Change) -> bool:
-        place = len(self.changes)
+        position = len(self.changes)
         ancestors = self._ancestor_mask(change.parents)
-        if change.id in self or place >= MAX_CHANGES or not self._is_valid(change, ancestors):
+        if change.id in self or position >= MAX_CHANGES or not self._is_valid(change, ancestors):
             return False
         self.changes.append(change)
-        self._position_by_id[change.id] = place
+        self._position_by_id[change.id] = position
         self._ancestor_masks.append(ancestors)
         self.heads.difference_update(change.parents)
         self.heads.add(change.id)
         act = change.act
-        _set_bit(self._acts, type(act), place)
+        _set_bit(self._acts, type(act), position)
         if change.seat is not None and not self._admin_seats >> self._position_by_id[change.seat] & 1:
-            self._plain |= 1 << place
+            self._plain |= 1 << position
         if isinstance(act, Add | Link | ReaderLink | Follows | SetMailbox | OldEpoch | Former):
-            self._index_voidable(change, place)
+            self._index_voidable(change, position)
         if isinstance(act, Add):
-            self._apply_seat(act, place)
+            self._apply_seat(act, position)
         elif isinstance(act, Remove):
-            self._apply_removal(act, place)
+            self._apply_removal(act, position)
         elif isinstance(act, Lost):
-            self._apply_loss(act, place)
+            self._apply_loss(act, position)
         return True
 
     def _is_valid(self, change: Change, ancestors: int) -> bool:
@@ -404,12 +408,14 @@ class ChangeLog:
         is needed: a removal or loss that is already stored cannot have the new change as an ancestor.
         """
         _set_bit(self._voidable, (change.author, change.by), place)
-        for loss in _bit_positions(self._losses.get((change.author, change.by), 0) & self._final_losses):
-            self._void.setdefault(place, loss)
+        for loss in _bit_positions(
+            self._losses.get((change.author, change.by), 0) & self._final_device_loss_mask
+        ):
+            self._cause_by_void_change.setdefault(place, loss)
         if change.seat is not None:
             _set_bit(self._voidable, self._position_by_id[change.seat], place)
             if (cause := self.cause(change.seat)) is not None:
-                self._void.setdefault(place, self._position_by_id[cause])
+                self._cause_by_void_change.setdefault(place, self._position_by_id[cause])
 
     def _apply_seat(self, add: Add, place: int) -> None:
         _set_bit(self._seats, add.person, place)
@@ -433,7 +439,7 @@ class ChangeLog:
         if self._seats.get(loss.retraction.author, 0) & self._admin_seats & self._ancestor_masks[place]:
             self._ending_links |= 1 << place
         if loss.final:
-            self._final_losses |= 1 << place
+            self._final_device_loss_mask |= 1 << place
             self._mark_void(self._voidable.get(loss.device, 0), place)
 
     def _mark_void(self, mask: int, cause: int) -> None:
@@ -441,11 +447,11 @@ class ChangeLog:
 
         If a voided change is an admission, the changes made under that admission become void too.
         """
-        pending = list(_bit_positions(mask & ~self._ancestor_masks[cause]))
-        while pending:
-            if (place := pending.pop()) not in self._void:
-                self._void[place] = cause
-                pending += _bit_positions(self._voidable.get(place, 0))
+        pending_positions = list(_bit_positions(mask & ~self._ancestor_masks[cause]))
+        while pending_positions:
+            if (position := pending_positions.pop()) not in self._cause_by_void_change:
+                self._cause_by_void_change[position] = cause
+                pending_positions += _bit_positions(self._voidable.get(position, 0))
 
 
 def root_begun_by(first: Change) -> bytes:

@@ -8,7 +8,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Add, Change, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
 
-_SAME_COMMAND_MS = 60_000
+_SAME_COMMAND_WINDOW_MS = 60_000
 """Two changes that are at most this far apart in time may have been written by the same command."""
 
 
@@ -64,5 +64,5 @@ def find_repeated_removals(section: Team, team_removals: Iterable[tuple[Change, 
         change.id
         for team_removal, act in team_removals
         for change, _ in section.log.removals(act.person)
-        if change.by == team_removal.by and 0 <= change.time - team_removal.time <= _SAME_COMMAND_MS
+        if change.by == team_removal.by and 0 <= change.time - team_removal.time <= _SAME_COMMAND_WINDOW_MS
     ]

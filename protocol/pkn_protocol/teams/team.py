@@ -76,7 +76,7 @@ class Team:
     @cached_property
     def admins(self) -> frozenset[AuthorId]:
         return frozenset(
-            person for person in self.removers if any(add.admin for _, add in self.log.seats(person))
+            person for person in self.removers if any(add_act.admin for _, add_act in self.log.seats(person))
         )
 
     @cached_property
@@ -143,7 +143,7 @@ class Team:
     @cached_property
     def former(self) -> frozenset[AuthorId]:
         """The people whom the log names, but who are not members now."""
-        return frozenset(act.person for _, act in self._person_acts) - self.people
+        return frozenset(act.person for _, act in self._add_and_former_acts) - self.people
 
     @cached_property
     def voided(self) -> frozenset[AuthorId]:
@@ -159,12 +159,14 @@ class Team:
     @cached_property
     def never_seated(self) -> frozenset[AuthorId]:
         """The people who never validly joined, because all their admissions are void."""
-        return self.former - {act.person for change, act in self._person_acts if not self.log.is_void(change)}
+        return self.former - {
+            act.person for change, act in self._add_and_former_acts if not self.log.is_void(change)
+        }
 
     @cached_property
     def names(self) -> Mapping[AuthorId, str]:
         """The name that each present or former member has in the circle."""
-        return {act.person: act.name for _, act in self._person_acts if act.name}
+        return {act.person: act.name for _, act in self._add_and_former_acts if act.name}
 
     @cached_property
     def leavers(self) -> Mapping[AuthorId, bool]:
@@ -176,7 +178,7 @@ class Team:
         former_non_admins = self.former - self.removers
         return {
             act.person: act.past
-            for change, act in self._person_acts
+            for change, act in self._add_and_former_acts
             if act.person in former_non_admins
             and len(log.removals(act.person)) <= MAX_RETURNS
             and not log.is_void(change)
@@ -192,8 +194,8 @@ class Team:
         """A map from each invitation link's public key to (expiry time, whether the link is suspended)."""
         links: dict[bytes, tuple[int, bool]] = {}
         for change, link in self._link_acts:
-            until, suspended = links.get(link.key, (link.until, False))
-            links[link.key] = min(until, link.until), suspended or self.log.is_suspended(change.id)
+            expires_at, is_suspended = links.get(link.key, (link.until, False))
+            links[link.key] = min(expires_at, link.until), is_suspended or self.log.is_suspended(change.id)
         return links
 
     @cached_property
@@ -231,7 +233,7 @@ class Team:
         An admission is left out if it has ended or is void. It is also left out if a later admission that
         still counts sets a role.
         """
-        seats = [(seat.id, add.role) for seat, add in self.log.seats(person) if add.role]
+        seats = [(seat.id, add_act.role) for seat, add_act in self.log.seats(person) if add_act.role]
         return [
             seat
             for seat, role in seats
@@ -257,10 +259,10 @@ class Team:
 
     def link_state(self, key: bytes, now: int) -> JoinState:
         """Return whether a link admits guests at `now` (ms since 1970), or why it does not."""
-        until, suspended = self.links.get(key, (0, False))
-        if until <= now:
-            return JoinState.EXPIRED if until else JoinState.UNKNOWN
-        return JoinState.SUSPENDED if suspended else JoinState.ADMITTED
+        expires_at, is_suspended = self.links.get(key, (0, False))
+        if expires_at <= now:
+            return JoinState.EXPIRED if expires_at else JoinState.UNKNOWN
+        return JoinState.SUSPENDED if is_suspended else JoinState.ADMITTED
 
     def open_links(self, now: int) -> list[bytes]:
         return [key for key in self.links if self.link_state(key, now) is JoinState.ADMITTED]
@@ -275,7 +277,7 @@ class Team:
 
     def has_past(self, person: AuthorId) -> bool:
         """Tell whether a member may read the team's history from before they joined."""
-        return any(add.past for _, add in self.log.seats(person))
+        return any(add_act.past for _, add_act in self.log.seats(person))
 
     def readable_by(self, person: AuthorId) -> list[bytes]:
         """List the tags of the stored epochs whose keys a person may have."""
@@ -300,14 +302,14 @@ class Team:
 
     def brought_in_by(self, changes: Collection[Cid]) -> set[AuthorId]:
         """Find the members who owe their membership, or their admin role, to the given changes alone."""
-        derived_ids = self.log.made_under(changes)
+        dependent_change_ids = self.log.made_under(changes)
         return {
             person
             for person in self.people
             if all(
-                seat.id in derived_ids
-                for seat, add in self.log.seats(person)
-                if add.admin or person not in self.admins
+                seat.id in dependent_change_ids
+                for seat, add_act in self.log.seats(person)
+                if add_act.admin or person not in self.admins
             )
         }
 
@@ -316,7 +318,7 @@ class Team:
         return [*self.log.acts(Link), *self.log.admin_acts(ReaderLink)]
 
     @cached_property
-    def _person_acts(self) -> list[tuple[Cid, Add | Former]]:
+    def _add_and_former_acts(self) -> list[tuple[Cid, Add | Former]]:
         """The ids and acts of the `Add` and `Former` changes.
 
         If a person has several entries, the later entry takes precedence.

@@ -25,7 +25,7 @@ _ACCENTED_LETTERS = {
 
 Trying one such letter at a time is enough to reach the stems of all dictionary words.
 """
-_ENDING_CHARS = 11
+_MAX_WORD_ENDING_CHARS = 11
 
 
 class Respelling(NamedTuple):
@@ -68,8 +68,8 @@ def _spellings_in_language(plain_word: str, lang: str) -> tuple[Respelling, ...]
 
 
 def _single_accent_variants(plain_word: str, lang: str) -> Iterator[str]:
-    for accented in _ACCENTED_LETTERS[lang]:
-        letters = without_accents(accented)
-        for position in range(max(0, len(plain_word) - _ENDING_CHARS), len(plain_word)):
+    for accented_letter in _ACCENTED_LETTERS[lang]:
+        letters = without_accents(accented_letter)
+        for position in range(max(0, len(plain_word) - _MAX_WORD_ENDING_CHARS), len(plain_word)):
             if plain_word.startswith(letters, position):
-                yield plain_word[:position] + accented + plain_word[position + len(letters) :]
+                yield plain_word[:position] + accented_letter + plain_word[position + len(letters) :]

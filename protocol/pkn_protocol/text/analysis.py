@@ -96,9 +96,9 @@ def normal_words(text: str) -> list[str]:
     A run of a script without spaces is one word, of any length.
     """
     return [
-        normal[start : end if unspaced else min(end, start + WORD_CHARS)]
-        for normal in map(normal_form, text.split())
-        for start, end, unspaced in pieces(normal)
+        normalised_token[start : end if is_unspaced_script else min(end, start + WORD_CHARS)]
+        for normalised_token in map(normal_form, text.split())
+        for start, end, is_unspaced_script in pieces(normalised_token)
     ]
 
 
@@ -158,12 +158,12 @@ class Analyser:
         return stem_hash(stem) if stem else None
 
     def _non_ascii_stems(self, token: str) -> Iterator[int]:
-        normal = normal_form(token)
-        for first, last, unspaced in pieces(normal):
-            if unspaced:
+        normalised_token = normal_form(token)
+        for first, last, is_unspaced_script in pieces(normalised_token):
+            if is_unspaced_script:
                 for start, end in _bigrams(first, last):
-                    yield stem_hash(normal[start:end])
-            elif (stem := self.stem_of(normal[first:last])) is not None:
+                    yield stem_hash(normalised_token[start:end])
+            elif (stem := self.stem_of(normalised_token[first:last])) is not None:
                 yield stem
 
     def _apply_stemmer(self, word: str) -> str:
@@ -203,13 +203,13 @@ def _split_by_script(normal: str, start: int, end: int) -> Iterator[tuple[int, i
     """Split a run of letters, marks and numbers where a script without spaces begins or ends."""
     position = start
     for match in UNSPACED.finditer(normal, start, end):
-        yield from _without_leading_marks(normal, position, match.start(), unspaced=False)
-        yield from _without_leading_marks(normal, *match.span(), unspaced=True)
+        yield from _skip_leading_combining_marks(normal, position, match.start(), unspaced=False)
+        yield from _skip_leading_combining_marks(normal, *match.span(), unspaced=True)
         position = match.end()
-    yield from _without_leading_marks(normal, position, end, unspaced=False)
+    yield from _skip_leading_combining_marks(normal, position, end, unspaced=False)
 
 
-def _without_leading_marks(
+def _skip_leading_combining_marks(
     normal: str, start: int, end: int, *, unspaced: bool
 ) -> Iterator[tuple[int, int, bool]]:
     while start < end and category(normal[start])[0] == "M":

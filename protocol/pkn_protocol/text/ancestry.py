@@ -29,12 +29,12 @@ class Ancestry(Generic[V]):
     def upto(self, versions: Iterable[V]) -> set[V]:
         """Return the given versions and all their ancestors."""
         ancestors = set[V]()
-        waiting = list(versions)
-        while waiting:
-            version = waiting.pop()
+        versions_to_visit = list(versions)
+        while versions_to_visit:
+            version = versions_to_visit.pop()
             if version not in ancestors:
                 ancestors.add(version)
-                waiting += self._parents.get(version, ())
+                versions_to_visit += self._parents.get(version, ())
         return ancestors
 
     def newest(self, versions: Iterable[V]) -> list[V]:
@@ -45,9 +45,9 @@ class Ancestry(Generic[V]):
 
     def in_order(self, versions: Collection[V], age: Callable[[V], tuple[int, bytes]]) -> list[V]:
         """Sort versions oldest first, with each version after its parents."""
-        included = set(versions)
+        included_versions = set(versions)
         pending_parents = {
-            version: included.intersection(self._parents.get(version, ())) for version in versions
+            version: included_versions.intersection(self._parents.get(version, ())) for version in versions
         }
         children: dict[V, list[V]] = {version: [] for version in versions}
         for version, parents in pending_parents.items():
@@ -109,9 +109,9 @@ def plan_merge(
 
     def plan_base(merged_versions: Collection[V], version: V) -> MergePlan[V]:
         nonlocal bases_left
-        nearest = ancestry.common(merged_versions, [version])
-        bases_left -= len(nearest)
-        return plan_versions(nearest) if bases_left >= 0 else ()
+        nearest_common_ancestors = ancestry.common(merged_versions, [version])
+        bases_left -= len(nearest_common_ancestors)
+        return plan_versions(nearest_common_ancestors) if bases_left >= 0 else ()
 
     return plan_versions(versions)
 
@@ -137,16 +137,16 @@ def run_merge(
     text = text_of(first) or ""
     merged_versions = [first]
     conflicts = 0
-    is_based = True
+    has_all_merge_bases = True
     for version, base_plan in others:
         base = _base_text(base_plan, text_of)
-        is_based = is_based and base is not None
+        has_all_merge_bases = has_all_merge_bases and base is not None
         names = (", ".join(filter(None, map(name, merged_versions))), name(version))
         merged = merge_texts(base, text, text_of(version) or "", names)
         text = merged.text
         conflicts = conflicts + merged.conflicts
         merged_versions.append(version)
-    return MergedVersions(MergedText(text, conflicts), is_based)
+    return MergedVersions(MergedText(text, conflicts), has_all_merge_bases)
 
 
 def merge_versions(

@@ -25,10 +25,10 @@ from pkn_protocol.text.forms import (
 from pkn_protocol.text.normal import normal_form
 
 _PUNCTUATION_TO_SPACES = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256))
-_SHARP_SUFFIX = re.compile("#(?<=[a-z]#)")
+_HASH_AFTER_LETTER_PATTERN = re.compile("#(?<=[a-z]#)")
 _MAX_CACHED_TOKEN_CHARS = 24
 """The words of tokens up to this length are cached. The full cache takes some 3 MiB."""
-_PREFIX_QUERY = re.compile(r"([^\W_]{2,})\*[,.;:!?)]*")
+_PREFIX_QUERY_PATTERN = re.compile(r"([^\W_]{2,})\*[,.;:!?)]*")
 
 
 class AskedWord(NamedTuple):
@@ -60,8 +60,8 @@ def plain_words(text: str) -> list[str]:
     words: list[str] = []
     # One phrase may be looked for in a thousand texts, so plain ASCII is read a paragraph at a time.
     for paragraph in text.split("\n\n"):
-        if paragraph.isascii() and not _may_have_symbol_name(lowered := paragraph.lower()):
-            ascii_words = lowered.encode().translate(_PUNCTUATION_TO_SPACES).decode().split()
+        if paragraph.isascii() and not _may_have_symbol_name(lowercase_paragraph := paragraph.lower()):
+            ascii_words = lowercase_paragraph.encode().translate(_PUNCTUATION_TO_SPACES).decode().split()
             words += (
                 ascii_words
                 if max(map(len, ascii_words), default=0) <= WORD_CHARS
@@ -79,27 +79,31 @@ def plain_words(text: str) -> list[str]:
 
 def _may_have_symbol_name(normal: str) -> bool:
     """Tell whether a text may have a name with symbols, such as C++, that `read_pieces` would find."""
-    return "++" in normal or ".net" in normal or ("#" in normal and _SHARP_SUFFIX.search(normal) is not None)
+    return (
+        "++" in normal
+        or ".net" in normal
+        or ("#" in normal and _HASH_AFTER_LETTER_PATTERN.search(normal) is not None)
+    )
 
 
 def _token_words(token: str) -> tuple[str, ...]:
-    normal = normal_form(token)
-    if normal.isalpha() and UNSPACED.search(normal) is None:
-        return (normal[:WORD_CHARS],)
-    return tuple(map(_truncated_word, read_pieces(normal)))
+    normalised_token = normal_form(token)
+    if normalised_token.isalpha() and UNSPACED.search(normalised_token) is None:
+        return (normalised_token[:WORD_CHARS],)
+    return tuple(map(_truncated_word, read_pieces(normalised_token)))
 
 
 _cached_token_words = word_cache(maxsize=8192)(_token_words)
 
 
 def _parse_query_token(token: str) -> Iterator[AskedWord]:
-    normal = normal_form(token)
-    if (prefix_match := _PREFIX_QUERY.fullmatch(normal)) is not None:
+    normalised_token = normal_form(token)
+    if (prefix_match := _PREFIX_QUERY_PATTERN.fullmatch(normalised_token)) is not None:
         word = prefix_match[1][:WORD_CHARS]
         yield AskedWord(word, word, is_beginning=True)
         return
-    pieces = list(read_pieces(normal))
-    compound_forms = tuple(compounds(normal)) if len(pieces) > 1 else ()
+    pieces = list(read_pieces(normalised_token))
+    compound_forms = tuple(compounds(normalised_token)) if len(pieces) > 1 else ()
     capitalised_names = tuple(cased_names(token))
     named_stop_words = stop_word_names(token)
     for piece in pieces:
@@ -121,7 +125,7 @@ def _parse_query_token(token: str) -> Iterator[AskedWord]:
             yield AskedWord(
                 word, word, forms, names, tuple(name for name in capitalised_names if name.lower() == word)
             )
-    yield from (AskedWord(number, "", exact=(number,)) for number in numbers(normal))
+    yield from (AskedWord(number, "", exact=(number,)) for number in numbers(normalised_token))
 
 
 def _truncated_word(piece: Piece) -> str:

@@ -53,14 +53,14 @@ def find_conflicts(lines: Sequence[str]) -> list[ConflictBlock]:
     # Each open block has its first line and its sides. A side is one wording, unless it has a nested
     # conflict.
     open_blocks: list[tuple[int, list[_Wordings]]] = []
-    bare_lines = [line.rstrip("\r\n") for line in lines]
-    separators = _find_separators(bare_lines)
-    for number, bare_line in enumerate(bare_lines):
-        if bare_line == BEGIN_MARKER and len(open_blocks) < MAX_WORDINGS:
+    lines_without_endings = [line.rstrip("\r\n") for line in lines]
+    separators = _find_separators(lines_without_endings)
+    for number, line_without_ending in enumerate(lines_without_endings):
+        if line_without_ending == BEGIN_MARKER and len(open_blocks) < MAX_WORDINGS:
             open_blocks.append((number, [[[]]]))
         elif open_blocks and number in separators:
             open_blocks[-1][1].append([[]])
-        elif open_blocks and bare_line == END_MARKER:
+        elif open_blocks and line_without_ending == END_MARKER:
             begin, sides = open_blocks.pop()
             wordings = [wording for side in sides for wording in side]
             # A text that only lists the markers has no words between them.
@@ -83,14 +83,14 @@ def find_two_way_conflicts(lines: Sequence[str]) -> list[tuple[ConflictBlock, li
 
     A conflict is skipped if a wording has a line that looks like a marker.
     """
-    bare_lines = [NAMED_MARKER.sub(r"\1", line).rstrip("\r\n") for line in lines]
+    normalised_lines = [NAMED_MARKER.sub(r"\1", line).rstrip("\r\n") for line in lines]
     return [
         (
             conflict,
             [lines[index][len(BEGIN_MARKER) :].strip() for index in (conflict.begin, conflict.end - 1)],
         )
-        for conflict in find_conflicts(bare_lines)
-        if bare_lines[conflict.begin : conflict.end].count(MIDDLE_MARKER) == 1
+        for conflict in find_conflicts(normalised_lines)
+        if normalised_lines[conflict.begin : conflict.end].count(MIDDLE_MARKER) == 1
     ]
 
 
@@ -100,23 +100,23 @@ def _find_separators(bare_lines: Sequence[str]) -> set[int]:
     Not every such line is a separator: it may also underline a heading, or belong to a quoted conflict.
     """
     separators = set[int]()
-    is_quoted = False
+    is_in_quoted_conflict = False
     open_blocks: list[dict[int, bool]] = []
-    for number, bare_line in enumerate(bare_lines):
-        if bare_line == BEGIN_MARKER:
+    for number, line_without_ending in enumerate(bare_lines):
+        if line_without_ending == BEGIN_MARKER:
             open_blocks.append({})
-        elif open_blocks and bare_line == MIDDLE_MARKER:
+        elif open_blocks and line_without_ending == MIDDLE_MARKER:
             previous_line = bare_lines[number - 1]
-            open_blocks[-1][number] = is_quoted or (
+            open_blocks[-1][number] = is_in_quoted_conflict or (
                 len(previous_line) == len(MIDDLE_MARKER) and previous_line[0].isalnum()
             )
-        elif open_blocks and bare_line == END_MARKER:
-            is_text_by_line = open_blocks.pop()
+        elif open_blocks and line_without_ending == END_MARKER:
+            is_literal_by_line = open_blocks.pop()
             separators.update(
-                [index for index in is_text_by_line if not is_text_by_line[index]] or is_text_by_line
+                [index for index in is_literal_by_line if not is_literal_by_line[index]] or is_literal_by_line
             )
-        is_quoted = bare_line.startswith(f"{BEGIN_MARKER} ") or (
-            is_quoted and bare_line not in (BEGIN_MARKER, MIDDLE_MARKER, END_MARKER)
+        is_in_quoted_conflict = line_without_ending.startswith(f"{BEGIN_MARKER} ") or (
+            is_in_quoted_conflict and line_without_ending not in (BEGIN_MARKER, MIDDLE_MARKER, END_MARKER)
         )
     return separators
 
@@ -132,13 +132,13 @@ def conflicts_by_name(lines: Sequence[str]) -> dict[str, ConflictBlock]:
 
     The name consists of a hash of the conflict's text, and the conflict's position among identical conflicts.
     """
-    by_digest = defaultdict(list)
+    conflicts_by_digest = defaultdict(list)
     for conflict in find_conflicts(lines):
         content = "".join(lines[conflict.begin : conflict.end]).rstrip().encode(errors="replace")
-        by_digest[blake2b(content, digest_size=6).hexdigest()].append(conflict)
+        conflicts_by_digest[blake2b(content, digest_size=6).hexdigest()].append(conflict)
     return {
         f"{digest}-{index}-{len(duplicates)}": conflict
-        for digest, duplicates in by_digest.items()
+        for digest, duplicates in conflicts_by_digest.items()
         for index, conflict in enumerate(duplicates)
     }
 
@@ -161,10 +161,10 @@ def resolve_conflicts(lines: Sequence[str], choices: Sequence[tuple[ConflictBloc
     `choices` must list the conflicts in the order of the text. Each conflict is paired with the index of the
     wording to keep, or with None to keep all wordings.
     """
-    resolved = list(lines)
+    resolved_lines = list(lines)
     for conflict, choice in reversed(choices):
-        resolved[conflict.begin : conflict.end] = _chosen_lines(lines, conflict, choice)
-    return "".join(resolved)
+        resolved_lines[conflict.begin : conflict.end] = _chosen_lines(lines, conflict, choice)
+    return "".join(resolved_lines)
 
 
 def _chosen_lines(lines: Sequence[str], conflict: ConflictBlock, choice: int | None) -> list[str]:
@@ -173,14 +173,14 @@ def _chosen_lines(lines: Sequence[str], conflict: ConflictBlock, choice: int | N
         if choice is None
         else conflict.wordings[choice]
     )
-    if choice is None and _is_paragraph(lines, conflict):
+    if choice is None and _is_conflict_whole_paragraph(lines, conflict):
         # Otherwise two paragraphs would become one.
         paragraph_starts = {wording[0] for wording in conflict.wordings if wording} - set(numbers[:1])
         return ["\n" * (index in paragraph_starts) + lines[index] for index in numbers]
     return [lines[index] for index in numbers]
 
 
-def _is_paragraph(lines: Sequence[str], conflict: ConflictBlock) -> bool:
+def _is_conflict_whole_paragraph(lines: Sequence[str], conflict: ConflictBlock) -> bool:
     adjacent_lines = (
         *lines[max(conflict.begin - 1, 0) : conflict.begin],
         *lines[conflict.end : conflict.end + 1],

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from pkn_protocol.text.matching import LineMatcher, lines_of
 
-_WORD = re.compile(r"\w+")
+_WORD_PATTERN = re.compile(r"\w+")
 _MIN_SIMILARITY = 0.5
 """Minimum share of common words for a line to count as a rewording of another line."""
 _MAX_LINE_PAIRS = 200_000
@@ -28,19 +28,19 @@ def with_left_out(whole: str, cutting: str) -> str:
     Raises:
         TooDifferent: comparing the texts would take too long.
     """
-    (before, trailing_blanks), (after, _) = _non_blank_lines(whole), _non_blank_lines(cutting)
-    merged: list[_Line] = []
-    matcher = LineMatcher(None, [line.text for line in before], [line.text for line in after])
+    (source_lines, trailing_blanks), (cutting_lines, _) = _non_blank_lines(whole), _non_blank_lines(cutting)
+    merged_lines: list[_Line] = []
+    matcher = LineMatcher(None, [line.text for line in source_lines], [line.text for line in cutting_lines])
     for tag, a_from, a_to, b_from, b_to in matcher.get_opcodes():
-        old = before[a_from:a_to]
-        new = after[b_from:b_to]
-        merged += old if tag == "equal" else _apply_rewordings(old, new)
+        old_lines = source_lines[a_from:a_to]
+        new_lines = cutting_lines[b_from:b_to]
+        merged_lines += old_lines if tag == "equal" else _apply_rewordings(old_lines, new_lines)
     lines: list[str] = []
-    gap = 0
-    for line in merged:
-        lines += [""] * max(gap, line.blanks_above)
+    blank_line_count = 0
+    for line in merged_lines:
+        lines += [""] * max(blank_line_count, line.blanks_above)
         lines.append(line.text)
-        gap = line.blanks_below
+        blank_line_count = line.blanks_below
     return "\n".join([*lines, *[""] * trailing_blanks])
 
 
@@ -69,7 +69,7 @@ def _apply_rewordings(old: Sequence[_Line], new: Sequence[_Line]) -> list[_Line]
     A new line that rewords an old line replaces it. Any other new line is inserted.
     """
     old_words = [] if len(old) * len(new) > _MAX_LINE_PAIRS else [_word_set(line) for line in old]
-    merged: list[_Line] = []
+    merged_lines: list[_Line] = []
     position = 0
     for number, line in enumerate(new):
         new_words = _word_set(line)
@@ -78,17 +78,17 @@ def _apply_rewordings(old: Sequence[_Line], new: Sequence[_Line]) -> list[_Line]
             None,
         )
         if match is None:
-            merged.append(
+            merged_lines.append(
                 line._replace(blanks_below=new[number + 1].blanks_above if number + 1 < len(new) else 1)
             )
         else:
-            merged += [*old[position:match], line._replace(blanks_above=old[match].blanks_above)]
+            merged_lines += [*old[position:match], line._replace(blanks_above=old[match].blanks_above)]
             position = match + 1
-    return [*merged, *old[position:]]
+    return [*merged_lines, *old[position:]]
 
 
 def _word_set(line: _Line) -> set[str]:
-    return set(_WORD.findall(line.text.casefold()))
+    return set(_WORD_PATTERN.findall(line.text.casefold()))
 
 
 def _are_alike(first_words: set[str], second_words: set[str]) -> bool:

@@ -14,12 +14,12 @@ _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 # Control characters stand in texts only as tab, line feed, form feed, carriage return and escape.
-_TEXT_CONTROLS = "\t\n\f\r\x1b\x85"
-_BINARY_CONTROLS = frozenset(range(32)) - frozenset(map(ord, _TEXT_CONTROLS))
+_TEXT_CONTROL_CHARS = "\t\n\f\r\x1b\x85"
+_BINARY_CONTROL_BYTES = frozenset(range(32)) - frozenset(map(ord, _TEXT_CONTROL_CHARS))
 _NON_TEXT_CATEGORIES = ("Cc", "Cn", "Co", "Cs")
-_PRINTABLE = re.compile(rb"[\0\t\n\r -~]*")
-_MIN_ZERO_SHARE = 0.9
-_INVALID_BYTE = re.compile("[\udc80-\udcff]")
+_PRINTABLE_OR_NUL_PATTERN = re.compile(rb"[\0\t\n\r -~]*")
+_MIN_ZERO_BYTE_SHARE = 0.9
+_INVALID_BYTE_PATTERN = re.compile("[\udc80-\udcff]")
 _DISPLAY_NAMES = {
     "cp1250": "Windows-1250",
     "cp1251": "Windows-1251",
@@ -62,14 +62,14 @@ _NON_TEXT_CODECS = frozenset(
 _DECLARATION_SCAN_BYTES = 4096
 _SAMPLE_BYTES = 64 * 1024
 # A file with this many valid multi-byte characters for each invalid byte still counts as UTF-8.
-_MIN_VALID_PER_INVALID = 2
+_MIN_VALID_UTF8_RATIO = 2
 # Most of the files that are not in UTF-8 are in the code page of Western Windows.
-_CODEC_WEIGHTS = {"cp1252": 1.5, "cp1257": 0.6, "cp850": 0.7, "iso8859-2": 0.8}
-_MIN_GUESS_WEIGHT = 0.001
+_GUESS_BIAS_BY_CODEC = {"cp1252": 1.5, "cp1257": 0.6, "cp850": 0.7, "iso8859-2": 0.8}
+_MIN_CODEC_GUESS_SCORE = 0.001
 _MAX_SAMPLED_CHARS = 2000
 _IN_WORD_PUNCTUATION = "’·‐\xad"
 # Where the alphabets end: Latin, Greek, Cyrillic, Armenian, Hebrew, Arabic.
-_ALPHABET_ENDS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
+_ALPHABET_END_CODE_POINTS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
 
 
 def decode_html(data: bytes, charset: str | None) -> str:
@@ -117,7 +117,7 @@ def decode_non_utf8(data: bytes) -> tuple[str, str] | None:
         return _decode_utf16_without_bom(data) or (
             _decode_after_zero_removal(without_zeros) if without_zeros and is_damaged_text else None
         )
-    if not _BINARY_CONTROLS.isdisjoint(data.rstrip(b"\x1a")):
+    if not _BINARY_CONTROL_BYTES.isdisjoint(data.rstrip(b"\x1a")):
         return None
     decoded = _decode_declared_charset(data) or _decode_damaged_utf8(data)
     if decoded is not None:
@@ -131,7 +131,7 @@ def decode_non_utf8(data: bytes) -> tuple[str, str] | None:
 
 
 def _decode_after_zero_removal(data: bytes) -> tuple[str, str] | None:
-    if not _BINARY_CONTROLS.isdisjoint(data):
+    if not _BINARY_CONTROL_BYTES.isdisjoint(data):
         return None
     try:
         return data.decode("utf-8-sig"), "zero bytes in its text are left out"
@@ -146,7 +146,8 @@ def _decode_utf16_without_bom(data: bytes) -> tuple[str, str] | None:
     even_zeros = head[::2].count(0)
     odd_zeros = head[1::2].count(0)
     if min(even_zeros, odd_zeros) or (
-        _PRINTABLE.fullmatch(head) and max(even_zeros, odd_zeros) < len(head) // 2 * _MIN_ZERO_SHARE
+        _PRINTABLE_OR_NUL_PATTERN.fullmatch(head)
+        and max(even_zeros, odd_zeros) < len(head) // 2 * _MIN_ZERO_BYTE_SHARE
     ):
         # An ASCII text with a few zeros looks like Chinese in UTF-16.
         return None
@@ -155,7 +156,7 @@ def _decode_utf16_without_bom(data: bytes) -> tuple[str, str] | None:
         text = data[: len(data) // 2 * 2].decode(codec)
     except UnicodeDecodeError:
         return None
-    if any(category(char) in _NON_TEXT_CATEGORIES and char not in _TEXT_CONTROLS for char in set(text)):
+    if any(category(char) in _NON_TEXT_CATEGORIES and char not in _TEXT_CONTROL_CHARS for char in set(text)):
         return None
     return text, "converted from UTF-16 to UTF-8"
 
@@ -182,14 +183,14 @@ def _decode_damaged_utf8(data: bytes) -> tuple[str, str] | None:
     Return None if too many bytes are invalid.
     """
     text = data.decode("utf-8", errors="surrogateescape")
-    invalid_bytes = _INVALID_BYTE.findall(text)
-    valid_chars = [char for char in set(text) if char > "\x7f" and not _INVALID_BYTE.match(char)]
-    if sum(map(text.count, valid_chars)) < _MIN_VALID_PER_INVALID * len(invalid_bytes):
+    invalid_bytes = _INVALID_BYTE_PATTERN.findall(text)
+    valid_chars = [char for char in set(text) if char > "\x7f" and not _INVALID_BYTE_PATTERN.match(char)]
+    if sum(map(text.count, valid_chars)) < _MIN_VALID_UTF8_RATIO * len(invalid_bytes):
         return None
     is_latin = all(char < "\u0250" or "\u2000" < char < "\u2200" for char in valid_chars)
-    repaired = _INVALID_BYTE.sub(lambda match: _repair_byte(match[0]) if is_latin else "\ufffd", text)
-    count_phrase = amounts.count(len(invalid_bytes), "byte is", "bytes are")
-    return repaired, f"{count_phrase} not UTF-8, and may show a wrong letter"
+    repaired = _INVALID_BYTE_PATTERN.sub(lambda match: _repair_byte(match[0]) if is_latin else "\ufffd", text)
+    invalid_byte_count_text = amounts.count(len(invalid_bytes), "byte is", "bytes are")
+    return repaired, f"{invalid_byte_count_text} not UTF-8, and may show a wrong letter"
 
 
 def _repair_byte(escaped_byte: str) -> str:
@@ -215,10 +216,10 @@ def _guess_encoding(data: bytes) -> str | None:
         # Short notes mislead chardet, so odd characters inside words lower the score.
         weight = candidate["confidence"] * (1 - _garbled_fraction(text)) ** 4
         # Only Icelandic has þ, where the Turkish code page has ş.
-        weight *= 1 if "þ" in text else _CODEC_WEIGHTS.get(codec, 1)
+        weight *= 1 if "þ" in text else _GUESS_BIAS_BY_CODEC.get(codec, 1)
         if best is None or weight > best[0]:
             best = weight, codec
-    return None if best is None or best[0] < _MIN_GUESS_WEIGHT else best[1]
+    return None if best is None or best[0] < _MIN_CODEC_GUESS_SCORE else best[1]
 
 
 def _garbled_fraction(text: str) -> float:
@@ -249,4 +250,4 @@ def _garbled_fraction(text: str) -> float:
 
 def _alphabet_of(char: str) -> int:
     """Return a number that identifies a letter's alphabet, such as Latin or Greek."""
-    return next((number for number, end in enumerate(_ALPHABET_ENDS) if char < end), -1)
+    return next((number for number, end in enumerate(_ALPHABET_END_CODE_POINTS) if char < end), -1)

@@ -22,9 +22,9 @@ ALIASES = {"cpp": "c++", "csharp": "c#", "dotnet": ".net", "fsharp": "f#", "gola
 """Spelt-out aliases, mapped to the names with symbols or capitals that they stand for."""
 CASED_NAMES = frozenset({"Go", "R"})
 """Names that are distinguished from ordinary words only by their capital letter."""
-_GIVEN_NAMES = ("Al", "Don", "Ella", "Will")
+_STOP_WORD_FIRST_NAMES = ("Al", "Don", "Ella", "Will")
 STOP_WORD_NAMES = frozenset(
-    {*_GIVEN_NAMES, *(word.upper() for words in STOP_WORDS.values() for word in words)}
+    {*_STOP_WORD_FIRST_NAMES, *(word.upper() for words in STOP_WORDS.values() for word in words)}
     - {"A", "AND", "I", "NOT", "OF", "OR", "THE"}
 )
 """Stop words in the capitalisation that makes them names, such as IT and Will.
@@ -38,14 +38,14 @@ _MAX_COMPOUND_PARTS = 4
 
 Longer compounds are addresses and paths, which people type with their separators.
 """
-_SEPARATORS = "-_.'’‐‑"
-_SEPARATOR = re.compile(f"[{_SEPARATORS}]")
+_COMPOUND_SEPARATOR_CHARS = "-_.'’‐‑"
+_COMPOUND_SEPARATOR_PATTERN = re.compile(f"[{_COMPOUND_SEPARATOR_CHARS}]")
 # These begin only where a word does. A try from each letter of a long word would take quadratic time.
-_COMPOUND = re.compile(rf"(?<![^\W_])[^\W_]++(?:[{_SEPARATORS}][^\W_]+)+")
-_GROUPED_DIGITS = re.compile(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
-_NUMBERS = re.compile(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
+_COMPOUND_WORD_PATTERN = re.compile(rf"(?<![^\W_])[^\W_]++(?:[{_COMPOUND_SEPARATOR_CHARS}][^\W_]+)+")
+_THOUSANDS_GROUPS_PATTERN = re.compile(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
+_PUNCTUATED_NUMBER_PATTERN = re.compile(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
 _LETTERS = re.compile(r"[^\W_]+")
-_NEGATION = re.compile("(?i)(?:don)?['’]t")
+_NEGATION_CONTRACTION_PATTERN = re.compile("(?i)(?:don)?['’]t")
 _CAMEL_CASE = re.compile(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
 _CAMEL_CASE_PART = re.compile("[A-Z]?[a-z]+")
 _IDEOGRAPH = lazy_pattern("[\u3400-\u4dbf\u4e00-\u9fff\uac00-\ud7a3\uf900-\ufaff\U00020000-\U0003ffff]")
@@ -70,9 +70,9 @@ _HEBREW_AND_LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
 
 No earlier script has vowel points or digits of its own.
 """
-_DIGIT = re.compile(r"\d")
+_DIGIT_PATTERN = re.compile(r"\d")
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
-_TYPED_UMLAUT = re.compile("(?<![aeiou])([aou])e(?![aeiou])")
+_UMLAUT_DIGRAPH_PATTERN = re.compile("(?<![aeiou])([aou])e(?![aeiou])")
 _MIN_UMLAUT_CHARS = 5
 """Minimum length of a word in which ae, oe or ue is read as an umlaut.
 
@@ -124,9 +124,9 @@ def _piece_at(normal: str, start: int, end: int) -> Piece:
         ):
             return Piece(start - 1, end, ".net", PieceKind.NAME)
         return Piece(start, end, word, PieceKind.WORD)
-    for sign, name in (("#", f"{word}#"), ("\u266f", f"{word}#"), ("++", f"{word}++")):
-        after = end + len(sign)
-        if normal.startswith(sign, end) and not normal[after : after + 1].isalpha():
+    for symbol_suffix, name in (("#", f"{word}#"), ("\u266f", f"{word}#"), ("++", f"{word}++")):
+        after = end + len(symbol_suffix)
+        if normal.startswith(symbol_suffix, end) and not normal[after : after + 1].isalpha():
             return Piece(start, after, name, PieceKind.NAME)
     return Piece(start, end, word, PieceKind.WORD)
 
@@ -165,8 +165,8 @@ def without_points(word: str) -> str:
 
 
 def _simplify_spelling(match: re.Match[str]) -> str:
-    plain = _VOWEL_POINTS.sub("", match[0]).translate(_LETTER_VARIANTS)
-    return _DIGIT.sub(lambda digit: str(decimal(digit[0])), plain)
+    text_without_points = _VOWEL_POINTS.sub("", match[0]).translate(_LETTER_VARIANTS)
+    return _DIGIT_PATTERN.sub(lambda digit: str(decimal(digit[0])), text_without_points)
 
 
 def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator[str]:
@@ -174,8 +174,8 @@ def compounds(normal: str, stop_words: frozenset[str] = frozenset()) -> Iterator
 
     Elisions such as l'eau are skipped.
     """
-    for match in _COMPOUND.finditer(normal):
-        parts = _SEPARATOR.split(match.group())
+    for match in _COMPOUND_WORD_PATTERN.finditer(normal):
+        parts = _COMPOUND_SEPARATOR_PATTERN.split(match.group())
         is_elided = ("'" in match.group() or "’" in match.group()) and not stop_words.isdisjoint(parts)
         if len(parts) <= _MAX_COMPOUND_PARTS and not is_elided and not all(map(str.isdecimal, parts)):
             yield "".join(parts)
@@ -186,9 +186,9 @@ def numbers(normal: str) -> Iterator[str]:
 
     Thousands separators are removed, so 1,000 gives `1000`. Other numbers stay as they are, such as `3.11`.
     """
-    for match in _NUMBERS.finditer(normal):
+    for match in _PUNCTUATED_NUMBER_PATTERN.finditer(normal):
         number = match.group()
-        yield re.sub(r"\D", "", number) if _GROUPED_DIGITS.fullmatch(number) else number
+        yield re.sub(r"\D", "", number) if _THOUSANDS_GROUPS_PATTERN.fullmatch(number) else number
 
 
 def in_camel_case(token: str) -> Iterator[str]:
@@ -204,7 +204,11 @@ def cased_names(token: str) -> Iterator[str]:
 
 def stop_word_names(token: str) -> list[str]:
     """List the `STOP_WORD_NAMES` in a token, in lower case."""
-    return [word.lower() for word in _LETTERS.findall(_NEGATION.sub("", token)) if word in STOP_WORD_NAMES]
+    return [
+        word.lower()
+        for word in _LETTERS.findall(_NEGATION_CONTRACTION_PATTERN.sub("", token))
+        if word in STOP_WORD_NAMES
+    ]
 
 
 def umlauts(word: str) -> Iterator[str]:
@@ -213,13 +217,13 @@ def umlauts(word: str) -> Iterator[str]:
     An ä is respelt as ae, and an ae as a plain a. The same goes for ö and ü.
     """
     if not word.isascii():
-        typed = word.translate(_UMLAUTS)
-        if typed != word:
-            yield typed
+        digraph_spelling = word.translate(_UMLAUTS)
+        if digraph_spelling != word:
+            yield digraph_spelling
     elif len(word) >= _MIN_UMLAUT_CHARS:
-        plain = _TYPED_UMLAUT.sub(r"\1", word)
-        if plain != word:
-            yield plain
+        plain_vowel_spelling = _UMLAUT_DIGRAPH_PATTERN.sub(r"\1", word)
+        if plain_vowel_spelling != word:
+            yield plain_vowel_spelling
 
 
 add_aliases(globals())

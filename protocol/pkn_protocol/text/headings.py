@@ -9,9 +9,9 @@ from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, MIDDLE_MARKER
 
 HEADING_WEIGHT = 0.3
 """The extra weight of a word that is in a heading, on top of the word's weight in the text."""
-_HEADING_KEY_MASK = 0x696969
+_HEADING_KEY_XOR_MASK = 0x696969
 """An arbitrary XOR mask that turns a stem into the index key for its occurrences in headings."""
-_FREQUENCY_BY_LENGTH = {1: 8, 2: 3, 3: 2}
+_FREQUENCY_BY_HEADING_LENGTH = {1: 8, 2: 3, 3: 2}
 """The term frequency that a heading's word gets, by the number of stems in the heading.
 
 A word says most about a section if it is the entire heading.
@@ -59,7 +59,7 @@ def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
         elif heading is not None:
             if len(heading) <= _MAX_HEADING_CHARS:
                 yield start, end, heading.strip()
-        elif start and not (line[0].strip() == MIDDLE_MARKER and _is_in_conflict(text, start)):
+        elif start and not (line[0].strip() == MIDDLE_MARKER and _is_inside_conflict_block(text, start)):
             previous_line_start = text.rfind("\n", 0, start - 1) + 1
             if (
                 start - previous_line_start <= _MAX_HEADING_CHARS
@@ -84,14 +84,14 @@ def _find_code_end(opening: re.Match[str], margin: int) -> int:
     return len(opening.string)
 
 
-def _is_in_conflict(text: str, position: int) -> bool:
+def _is_inside_conflict_block(text: str, position: int) -> bool:
     search_start = max(0, position - 10 * _MAX_HEADING_CHARS)
     return text.rfind(BEGIN_MARKER, search_start, position) > text.rfind(END_MARKER, search_start, position)
 
 
 def heading_keys(stems: Iterable[int]) -> frozenset[int]:
     """Return the index keys for occurrences of these stems in headings."""
-    return frozenset(stem ^ _HEADING_KEY_MASK for stem in stems)
+    return frozenset(stem ^ _HEADING_KEY_XOR_MASK for stem in stems)
 
 
 def heading_frequencies(headings: Iterable[Collection[int]], title: Collection[int]) -> dict[int, int]:
@@ -106,4 +106,7 @@ def heading_frequencies(headings: Iterable[Collection[int]], title: Collection[i
     """
     sizes = {stem: len(stems) for stems in sorted(headings, key=len, reverse=True) for stem in stems}
     sizes |= dict.fromkeys(title, 1) if len(title) <= 2 else dict.fromkeys(sizes.keys() & title, 0)
-    return {stem ^ _HEADING_KEY_MASK: _FREQUENCY_BY_LENGTH.get(size, 1) for stem, size in sizes.items()}
+    return {
+        stem ^ _HEADING_KEY_XOR_MASK: _FREQUENCY_BY_HEADING_LENGTH.get(size, 1)
+        for stem, size in sizes.items()
+    }

@@ -57,18 +57,18 @@ def index_text(
         text, stems, lang, title=title, excerpt=excerpt, strip_markup=strip_markup
     )
     title_stems = both_stems(title, lang)
-    indexed = stems_for_index(stems, listed_words(" ".join((text, *rendered_tokens))), title_stems)
+    indexed_text = stems_for_index(stems, listed_words(" ".join((text, *rendered_tokens))), title_stems)
     title_stem_set = set(title_stems[1])
     # A document has one posting under a key, also where hashes collide.
     heading_counts = [
         pair
         for pair in heading_frequencies(headings, title_stem_set).items()
-        if pair[0] not in indexed.classes
+        if pair[0] not in indexed_text.classes
     ]
     if not heading_counts:
-        return replace(indexed, passages=passages)
+        return replace(indexed_text, passages=passages)
     keys = packed_stems([key for key, count in heading_counts for _ in range(count)])
-    vector = indexed.vector._replace(stems=indexed.vector.stems + keys)
+    vector = indexed_text.vector._replace(stems=indexed_text.vector.stems + keys)
     return replace(
-        indexed, vector=vector, passages=passages, headings=sketch_of_counts(heading_counts, 0).classes
+        indexed_text, vector=vector, passages=passages, headings=sketch_of_counts(heading_counts, 0).classes
     )

@@ -77,14 +77,14 @@ _SAMPLE_CHARS = 300
 
 Together the samples have about a hundred words.
 """
-_SCRIPT_SHARE_DIVISOR = 3
+_MIN_SCRIPT_SHARE_DIVISOR = 3
 """A script decides the language if at least one in this many of the text's letters is in that script."""
-_OWN_LETTERS_DIVISOR = 50
+_SPECIAL_LETTER_SHARE_DIVISOR = 50
 """The threshold for telling apart languages that share a script, such as Ukrainian and Russian.
 
 A language is chosen if the text has at least one of its special letters for every this many shared letters.
 """
-_MIN_WORDS = 3
+_MIN_WORDS_FOR_GUESS = 3
 """Minimum number of distinct words from which a language is guessed.
 
 The first words of a new note are often names, or in another language than the finished note.
@@ -95,8 +95,8 @@ _DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
 _FENCED_CODE = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
 _INLINE_CODE_TAG_OR_URL = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
-_WORD = re.compile(r"[^\W\d_]+")
-_PACKED_SCORES = Struct(f"<{len(LATIN_LANGUAGES)}H")
+_WORD_PATTERN = re.compile(r"[^\W\d_]+")
+_LANGUAGE_SCORES_STRUCT = Struct(f"<{len(LATIN_LANGUAGES)}H")
 """The layout of the integer that holds the scores of all languages, with 16 bits for each."""
 _NON_LETTERS_TO_SPACES = {code: " " for code in range(128) if not chr(code).isalpha()}
 """Translation table that turns all ASCII characters except letters into spaces.
@@ -127,8 +127,8 @@ def guess_language(text: str, default: str) -> str:
     prose = _FENCED_CODE.sub(" ", text) if "```" in text else text
     sample = prose
     if len(prose) > 2 * _SAMPLE_CHARS:
-        middle = len(prose) // 2
-        sample = f"{prose[:_SAMPLE_CHARS]} {prose[middle : middle + _SAMPLE_CHARS]}"
+        middle_offset = len(prose) // 2
+        sample = f"{prose[:_SAMPLE_CHARS]} {prose[middle_offset : middle_offset + _SAMPLE_CHARS]}"
     if "`" in sample or "<" in sample or "http" in sample:
         sample = _INLINE_CODE_TAG_OR_URL.sub(" ", sample)
     return (
@@ -154,26 +154,31 @@ def _guess_by_script(text: str) -> str | None:
     # Japanese writes Han with Kana between, Chinese has none; Ukrainian and Serbian write letters that
     # Russian lacks among those that it has.
     for specific_lang, base_lang in (("ja", "zh"), ("uk", "ru"), ("sr", "ru")):
-        if counts[specific_lang] and counts[specific_lang] * _OWN_LETTERS_DIVISOR >= counts[base_lang]:
+        if (
+            counts[specific_lang]
+            and counts[specific_lang] * _SPECIAL_LETTER_SHARE_DIVISOR >= counts[base_lang]
+        ):
             counts[specific_lang] += counts.pop(base_lang, 0)
-    if sum(counts.values()) * _SCRIPT_SHARE_DIVISOR < max(letter_count, 1):
+    if sum(counts.values()) * _MIN_SCRIPT_SHARE_DIVISOR < max(letter_count, 1):
         return None
     return max(sorted(counts), key=lambda lang: counts[lang])
 
 
 def _guess_by_words(text: str, default: str) -> str | None:
     """Guess the language of a text in Latin script, by its frequent words and its letter trigrams."""
-    raw_words = set(text.translate(_NON_LETTERS_TO_SPACES).split() if text.isascii() else _WORD.findall(text))
+    raw_words = set(
+        text.translate(_NON_LETTERS_TO_SPACES).split() if text.isascii() else _WORD_PATTERN.findall(text)
+    )
     if not text.isupper():
         # Abbreviations are words of some other language: AI, TODO, US.
         raw_words -= {word for word in filter(str.isupper, raw_words) if len(word) > 1}
     words = set(map(str.lower, raw_words))
-    if len(words) < _MIN_WORDS:
+    if len(words) < _MIN_WORDS_FOR_GUESS:
         return None
     total = sum(map(_word_scores, words))
     if default in LATIN_LANGUAGES:
         total += lane(default, _DEFAULT_LANGUAGE_SCORE)
-    scores = _PACKED_SCORES.unpack(total.to_bytes(_PACKED_SCORES.size, "little"))
+    scores = _LANGUAGE_SCORES_STRUCT.unpack(total.to_bytes(_LANGUAGE_SCORES_STRUCT.size, "little"))
     second_best, best = sorted(scores)[-2:]
     return LATIN_LANGUAGES[scores.index(best)] if best - second_best >= _MIN_SCORE_MARGIN else None
 

@@ -438,8 +438,8 @@ def lane(lang: str, value: int) -> int:
 def table() -> dict[str, int]:
     """Map each trigram to the scores of all languages, packed into one integer."""
     # In UTF-16 each digit fills one lane, and its code minus the code of "0" is its value.
-    zeros = _pack_digits("0" * len(LATIN_LANGUAGES))
-    return {entry[:3]: _pack_digits(entry[3:]) - zeros for entry in _TRIGRAM_TABLE.split()}
+    packed_zero_digits = _pack_digits("0" * len(LATIN_LANGUAGES))
+    return {entry[:3]: _pack_digits(entry[3:]) - packed_zero_digits for entry in _TRIGRAM_TABLE.split()}
 
 
 def _pack_digits(digits: str) -> int:

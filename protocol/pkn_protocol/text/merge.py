@@ -43,10 +43,10 @@ def merge_texts(
         TooDifferent: comparing the texts would take too long.
     """
     parts = list(_merge_chunks(base, one, other))
-    if base is not None and (duplicated := _find_duplicated_lines(parts, base, one, other)):
-        retried_parts = list(_merge_chunks(base, _remove_lines(one, duplicated), other))
+    if base is not None and (duplicated_lines := _find_duplicated_lines(parts, base, one, other)):
+        retried_parts = list(_merge_chunks(base, _remove_lines(one, duplicated_lines), other))
         # A line must never vanish for this.
-        parts = retried_parts if duplicated <= set(_conflict_free_lines(retried_parts)) else parts
+        parts = retried_parts if duplicated_lines <= set(_conflict_free_lines(retried_parts)) else parts
     lines: list[str] = []
     begin = f"{BEGIN_MARKER} {names[0]}".rstrip()
     end = f"{END_MARKER} {names[1]}".rstrip()
@@ -83,8 +83,8 @@ def merge_bases(base: str | None, one: str, other: str) -> str:
 
 def marks_left(text: str, sources: Sequence[str]) -> int:
     """Count the conflict markers in a text, except for those that one of its `sources` already had."""
-    known = {mark for source in sources for mark in _CONFLICT_MARKER.findall(source)}
-    return sum(mark not in known for mark in _CONFLICT_MARKER.findall(text))
+    markers_in_sources = {mark for source in sources for mark in _CONFLICT_MARKER.findall(source)}
+    return sum(mark not in markers_in_sources for mark in _CONFLICT_MARKER.findall(text))
 
 
 def merge_values(base: _Value | None, values: Sequence[_Value]) -> tuple[_Value, bool]:
@@ -92,10 +92,10 @@ def merge_values(base: _Value | None, values: Sequence[_Value]) -> tuple[_Value,
 
     Return that value, and whether the changed values disagree.
     """
-    changed = [value for value in values if value != base]
-    if not changed:
+    changed_values = [value for value in values if value != base]
+    if not changed_values:
         return values[-1], False
-    return changed[-1], any(value != changed[-1] for value in changed)
+    return changed_values[-1], any(value != changed_values[-1] for value in changed_values)
 
 
 def merge_tags(base: Sequence[str], versions: Sequence[Sequence[str]]) -> tuple[str, ...]:
@@ -150,13 +150,13 @@ def _find_duplicated_lines(parts: Iterable[Sequence[str] | Conflict], *texts: st
 
 def _remove_lines(text: str, unwanted: set[str]) -> str:
     """Remove lines from a text. A removed paragraph takes its blank line with it."""
-    remaining: list[str] = []
-    follows_removed = False
+    kept_lines: list[str] = []
+    follows_removed_line = False
     for line in lines_of(text):
-        if line not in unwanted and not (follows_removed and not line and remaining[-1:] == [""]):
-            remaining.append(line)
-        follows_removed = line in unwanted
-    return "\n".join(remaining)
+        if line not in unwanted and not (follows_removed_line and not line and kept_lines[-1:] == [""]):
+            kept_lines.append(line)
+        follows_removed_line = line in unwanted
+    return "\n".join(kept_lines)
 
 
 def _merge_by_sentences(conflict: Conflict) -> list[str] | None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pkn_protocol.text.diff3 import Conflict
 from pkn_protocol.text.matching import LineMatcher
 
-_ENTRY_START = re.compile(r"[ \t>]*+(?:[-*+][ \t]|[0-9]{1,9}[.)][ \t]|\||[^|]++\|[ \t])")
+_ITEM_OR_ROW_PATTERN = re.compile(r"[ \t>]*+(?:[-*+][ \t]|[0-9]{1,9}[.)][ \t]|\||[^|]++\|[ \t])")
 """The beginning of a list's item or a table's row."""
 
 _Span = tuple[int, int]
@@ -27,17 +27,17 @@ def merge_neighbours(conflict: Conflict) -> list[str] | None:
             if begin != end:
                 return None
             changes[begin, end] = _join_insertions(existing_lines, lines)
-    merged: list[str] = []
+    merged_lines: list[str] = []
     position = 0
     previous_lines: list[str] = []
     for (begin, end), lines in sorted(changes.items()):
         # Both sides may have written one line, and one of them as a part of a larger change.
         if begin < position or (begin == position and any(map(str.strip, set(previous_lines) & set(lines)))):
             return None
-        merged += conflict.base[position:begin] + lines
+        merged_lines += conflict.base[position:begin] + lines
         position = end
         previous_lines = lines
-    return merged + conflict.base[position:]
+    return merged_lines + conflict.base[position:]
 
 
 def _line_changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, list[str]]]:
@@ -58,9 +58,9 @@ def _join_insertions(left: list[str], right: list[str]) -> list[str]:
     if not left_entries or not right_entries:
         left_text, right_text = ("\n".join(["", *lines, ""]) for lines in (left, right))
         return left if right_text in left_text else right if left_text in right_text else left + right
-    known = {entry.strip("\n") for entry in left_entries}
+    left_entry_texts = {entry.strip("\n") for entry in left_entries}
     return "\n".join(
-        left_entries + [entry for entry in right_entries if entry.strip("\n") not in known]
+        left_entries + [entry for entry in right_entries if entry.strip("\n") not in left_entry_texts]
     ).split("\n")
 
 
@@ -78,7 +78,7 @@ def _split_entries(lines: list[str]) -> list[str] | None:
             (entries[-1] if entries else leading_blanks).append(line)
         elif entries and indent > depth:
             entries[-1].append(line)
-        elif _ENTRY_START.match(line):
+        elif _ITEM_OR_ROW_PATTERN.match(line):
             entries.append([*leading_blanks, line])
             leading_blanks = []
             depth = indent

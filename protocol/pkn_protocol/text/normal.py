@@ -12,12 +12,12 @@ from pkn_protocol.text.unassigned import UNASSIGNED
 
 # Invisible inside words: soft hyphen, joiners, marks of direction, selectors of glyph variants. U+200B (zero
 # width space) is not among them: it stands between the words of some languages.
-_INVISIBLE = re.compile(
+_INVISIBLE_CHARS_PATTERN = re.compile(
     "[\u00ad\u034f\u061c\u180b-\u180d\u180f\u200c-\u200f\u2060\ufe00-\ufe0f\ufeff\U000e0100-\U000e01ef]+"
 )
 _COMBINING_ACCENTS = re.compile("[\u0300-\u036f]+")
 # Letters that NFD does not decompose, though people type them without the stroke or as two letters.
-_PLAIN_LETTERS = str.maketrans(
+_PLAIN_LETTER_TRANSLATIONS = str.maketrans(
     {"æ": "ae", "đ": "d", "ħ": "h", "ı": "i", "ł": "l", "ø": "o", "œ": "oe", "ŧ": "t"}
 )
 MAX_COMBINING_MARKS = 32
@@ -26,7 +26,7 @@ MAX_COMBINING_MARKS = 32
 Real text has fewer than ten.
 """
 _HALFWIDTH_MARKS = "\uff9e\uff9f"
-_JOINING_JAMO = re.compile("[\u1161-\u1175\u11a8-\u11c2]")
+_JOINING_HANGUL_PATTERN = re.compile("[\u1161-\u1175\u11a8-\u11c2]")
 
 
 def normal_form(text: str) -> str:
@@ -38,8 +38,8 @@ def normal_form(text: str) -> str:
     """
     if text.isascii():
         return text.lower()
-    clean = _limit_combining_marks(UNASSIGNED.sub(" ", _INVISIBLE.sub("", text)))
-    return _COMBINING_ACCENTS.sub("", normalize("NFKC", normalize("NFKC", clean).casefold()))
+    cleaned_text = _limit_combining_marks(UNASSIGNED.sub(" ", _INVISIBLE_CHARS_PATTERN.sub("", text)))
+    return _COMBINING_ACCENTS.sub("", normalize("NFKC", normalize("NFKC", cleaned_text).casefold()))
 
 
 def _limit_combining_marks(text: str) -> str:
@@ -58,7 +58,9 @@ def without_accents(word: str) -> str:
     """Strip a word of its accents (U+0300 to U+036F after NFD), and make letters such as ø plain."""
     if word.isascii():
         return word
-    return normalize("NFC", _COMBINING_ACCENTS.sub("", normalize("NFD", word)).translate(_PLAIN_LETTERS))
+    return normalize(
+        "NFC", _COMBINING_ACCENTS.sub("", normalize("NFD", word)).translate(_PLAIN_LETTER_TRANSLATIONS)
+    )
 
 
 def normal_form_with_places(text: str) -> tuple[str, list[int], list[int]]:
@@ -71,24 +73,24 @@ def normal_form_with_places(text: str) -> tuple[str, list[int], list[int]]:
     parts: list[str] = []
     starts: list[int] = []
     ends: list[int] = []
-    for start, end in _independent_parts(text):
+    for start, end in _split_for_normalisation(text):
         part = normal_form(text[start:end])
         parts.append(part)
         starts += [start] * len(part)
         ends += [end] * len(part)
-    normal = "".join(parts)
-    normalised_at_once = normal_form(text)
-    if normal == normalised_at_once:
-        return normal, starts, ends
+    text_normalised_by_parts = "".join(parts)
+    text_normalised_whole = normal_form(text)
+    if text_normalised_by_parts == text_normalised_whole:
+        return text_normalised_by_parts, starts, ends
     # Parts that join after all (some vowel signs of India, loose vowels of Hangul): every word of such a text
     # is marked as a whole.
-    return normalised_at_once, [0] * len(normalised_at_once), [len(text)] * len(normalised_at_once)
+    return text_normalised_whole, [0] * len(text_normalised_whole), [len(text)] * len(text_normalised_whole)
 
 
-def _independent_parts(text: str) -> Iterator[tuple[int, int]]:
+def _split_for_normalisation(text: str) -> Iterator[tuple[int, int]]:
     start = 0
     for position in range(1, len(text)):
-        if not _joins_previous(text[position]):
+        if not _combines_with_previous_char(text[position]):
             yield start, position
             start = position
     if text:
@@ -96,11 +98,11 @@ def _independent_parts(text: str) -> Iterator[tuple[int, int]]:
 
 
 @lru_cache(maxsize=4096)
-def _joins_previous(char: str) -> bool:
+def _combines_with_previous_char(char: str) -> bool:
     """Tell whether normalisation may combine a code point with the one before it, or change either."""
     if char.isascii():
         return False
-    if _INVISIBLE.match(char) or _JOINING_JAMO.match(char):
+    if _INVISIBLE_CHARS_PATTERN.match(char) or _JOINING_HANGUL_PATTERN.match(char):
         return True
     return combining(normalize("NFKD", char)[0]) != 0
 

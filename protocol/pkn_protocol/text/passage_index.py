@@ -25,11 +25,11 @@ _MIN_PASSAGE_CHARS = 140
 _SOFT_MAX_PASSAGE_CHARS = 400
 _PASSAGE_END = re.compile(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[ \t]*+[-*+|\d])))")
 """The end of a sentence, a paragraph, a list item or a row."""
-_SPACE = re.compile(r"\s+")
-_REST_OF_MARKUP = re.compile(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
+_WHITESPACE_PATTERN = re.compile(r"\s+")
+_MARKUP_REMAINDER_PATTERN = re.compile(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
 """Matches the rest of a link, tag or comment, which must stay in one passage."""
 _CLAUSE_END = re.compile("[、。，：；（）]")
-_EDGE_HASH_BYTES = 8 * HASH_BYTES
+_PASSAGE_EDGE_HASH_BYTES = 8 * HASH_BYTES
 """Bytes of word hashes that are kept at the edge of a passage without markup, next to one with markup.
 
 They set how far a phrase in the source text may reach into the passage without markup.
@@ -189,12 +189,12 @@ def _keep_differing_hashes(source_hashes: list[bytes], rendered_hashes: list[byt
     A passage keeps its source hashes if they differ from its rendered hashes. An adjacent passage keeps only
     the hashes at its edge, so that a phrase can cross the boundary.
     """
-    differs = [*map(bytes.__ne__, source_hashes, rendered_hashes), False]
+    rendering_differs = [*map(bytes.__ne__, source_hashes, rendered_hashes), False]
     return [
         passage_hashes
-        if differs[index] or (differs[index - 1] and differs[index + 1])
-        else passage_hashes[:_EDGE_HASH_BYTES] * differs[index - 1]
-        + passage_hashes[-_EDGE_HASH_BYTES:] * differs[index + 1]
+        if rendering_differs[index] or (rendering_differs[index - 1] and rendering_differs[index + 1])
+        else passage_hashes[:_PASSAGE_EDGE_HASH_BYTES] * rendering_differs[index - 1]
+        + passage_hashes[-_PASSAGE_EDGE_HASH_BYTES:] * rendering_differs[index + 1]
         for index, passage_hashes in enumerate(source_hashes)
     ]
 
@@ -220,9 +220,11 @@ def _split_passages(text: str, position: int, *, is_markdown: bool) -> Iterator[
         while position < start:
             min_end = position + _MIN_PASSAGE_CHARS
             max_end = min(start, position + _SOFT_MAX_PASSAGE_CHARS)
-            cut = _PASSAGE_END.search(text, min_end, max_end) or _SPACE.search(text, max_end, start)
+            cut = _PASSAGE_END.search(text, min_end, max_end) or _WHITESPACE_PATTERN.search(
+                text, max_end, start
+            )
             if cut and is_markdown:
-                cut = _REST_OF_MARKUP.match(text, cut.end(), start) or cut
+                cut = _MARKUP_REMAINDER_PATTERN.match(text, cut.end(), start) or cut
             yield position, (position := cut.end() if cut else start), ""
         if position == start < end:
             yield start, (position := end), heading

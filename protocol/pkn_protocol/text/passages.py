@@ -21,28 +21,28 @@ from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Quote, QuoteOccurrence
 
-_MIN_DISTINCTIVE_BYTES = 32
+_MIN_DISTINCTIVE_MATCH_BYTES = 32
 """The length from which a match is distinctive. A shorter match may well be in an unrelated sentence."""
-_MARGIN_BYTES = 8
+_EXTRA_CONTEXT_MATCH_BYTES = 8
 """The extra context that an occurrence must match, to be told apart from identical words elsewhere.
 
 The occurrence must match this many more bytes of the quote's context than any other occurrence did when the
 quote was made. A smaller lead may be chance.
 """
-_COINCIDENCE_BYTES = 4
+_MIN_MEANINGFUL_MATCH_BYTES = 4
 """A match of fewer bytes than this between two contexts is treated as a coincidence."""
 _MAX_OCCURRENCES = 1000
-_ANCHOR_CHARS = 10
+_CONTEXT_SNIPPET_CHARS = 10
 """Length of the pieces of context that are searched for, to locate a reworded passage."""
-_MAX_WINDOWS = 3
-_MAX_WORD_PAIRS = 20_000
+_MAX_CANDIDATE_WINDOWS = 3
+_MAX_EQUAL_WORD_PAIRS = 20_000
 """Limit on the pairs of equal words in one comparison, since quotes and texts come from peers."""
-_MIN_UNCHANGED_SHARE = 0.6
+_MIN_UNCHANGED_QUOTE_SHARE = 0.6
 """The share of a quoted passage that must be unchanged for a match.
 
 The same share of the sentence around the passage must be unchanged too.
 """
-_MIN_CONTEXT_SHARE = 0.8
+_MIN_MATCHING_CONTEXT_SHARE = 0.8
 """The share of the context that must match on each side of a reworded passage.
 
 The share is high because the entries of a list are often much alike.
@@ -51,7 +51,7 @@ UNSPACED_RANGES = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u
 """The character ranges of the scripts without spaces, for use in a regular expression's character class."""
 _TOKEN = lazy_pattern(rf"[^\W{UNSPACED_RANGES}]+|\S")
 _SENTENCE_END = re.compile(r"\n|(?<=[.?!]) |(?<=[。！？])")
-_TWO_LETTERS = lazy_pattern(rf"[^\W{UNSPACED_RANGES}]{{2}}")
+_TWO_WORD_CHARS_PATTERN = lazy_pattern(rf"[^\W{UNSPACED_RANGES}]{{2}}")
 
 
 class Span(NamedTuple):
@@ -74,7 +74,7 @@ class QuotableText:
     def __init__(self, text: str) -> None:
         words = text.split()
         self.text = "\n".join(filter(None, (" ".join(line.split()) for line in text.split("\n"))))
-        self._compact_text = "".join(words)
+        self._text_without_whitespace = "".join(words)
         self._word_starts = [0, *accumulate(map(len, words))]
 
     def occurrences(self, selection: str, before: str = "", after: str = "") -> list[Span]:
@@ -82,14 +82,14 @@ class QuotableText:
 
         If the context `before` or `after` is given, return only the occurrences that fit it best.
         """
-        spans = self._find_exact(Quote(selection, before, after))
+        spans = self._find_exact_occurrences(Quote(selection, before, after))
         if before or after:
             before = remove_whitespace(before)
             after = remove_whitespace(after)
             scores = [self._context_score(span, before, after) for span in spans]
             best = max(scores, default=0)
             return [span for span, score in zip(spans, scores, strict=True) if score == best]
-        spans = spans or self._find_loosely(selection)
+        spans = spans or self._find_by_folded_letters(selection)
         return [span for span in spans if not any(map(self._is_within_word, span))] or spans
 
     def quote(self, span: Span) -> Quote:
@@ -112,7 +112,7 @@ class QuotableText:
 
     def find(self, quote: Quote) -> Span | None:
         """Find a quote's passage, even if it was moved or reworded. Return None if it is gone."""
-        return self._find_unchanged(quote) or self._find_reworded(quote)
+        return self._find_unchanged_quote(quote) or self._find_reworded_quote(quote)
 
     def to_compact_span(self, span: Span) -> Span:
         """Convert a span to offsets in the text with all white space removed."""
@@ -124,9 +124,9 @@ class QuotableText:
     def digest(self) -> bytes:
         return blake2b(self.text.encode(errors="replace"), digest_size=16).digest()
 
-    def _find_unchanged(self, quote: Quote) -> Span | None:
-        overlaps = self._find_in_similar_sentences(quote)
-        spans = list(overlaps)
+    def _find_unchanged_quote(self, quote: Quote) -> Span | None:
+        sentence_overlap_by_span = self._find_in_similar_sentences(quote)
+        spans = list(sentence_overlap_by_span)
         before = remove_whitespace(quote.before)
         after = remove_whitespace(quote.after)
         scores = [
@@ -142,9 +142,9 @@ class QuotableText:
         ):
             return spans[twins.index]
         ranked = sorted(
-            (overlaps[span], sum(score), span)
+            (sentence_overlap_by_span[span], sum(score), span)
             for index, (span, score) in enumerate(zip(spans, scores, strict=True))
-            if _is_unambiguous(quote, score, index, len(spans))
+            if _is_occurrence_unambiguous(quote, score, index, len(spans))
         )
         if not ranked:
             return None
@@ -163,8 +163,10 @@ class QuotableText:
         Map each occurrence to the share of words that the two sentences have in common.
         """
         quote_words = Counter(_sentence_words(quote))
-        overlaps = {span: self._sentence_overlap(quote_words, span) for span in self._find_exact(quote)}
-        return {span: overlap for span, overlap in overlaps.items() if overlap >= _MIN_UNCHANGED_SHARE}
+        overlaps = {
+            span: self._sentence_overlap(quote_words, span) for span in self._find_exact_occurrences(quote)
+        }
+        return {span: overlap for span, overlap in overlaps.items() if overlap >= _MIN_UNCHANGED_QUOTE_SHARE}
 
     def _sentence_overlap(self, sentence: Counter[str], span: Span) -> float:
         """Return the share of the words in `sentence` that also occur in the sentence around `span`."""
@@ -180,28 +182,30 @@ class QuotableText:
         before = _truncate_utf8(self.text[max(span.begin - limit, 0) : span.begin][::-1], limit)[::-1]
         return before, _truncate_utf8(self.text[span.end : span.end + limit], limit)
 
-    def _find_reworded(self, quote: Quote) -> Span | None:
+    def _find_reworded_quote(self, quote: Quote) -> Span | None:
         """Find a quote's passage after it was reworded.
 
         The passage must still have most of the quote's words, and most of the quote's context on each side.
         """
         has_words = any(map(str.isalnum, quote.exact))
-        if not has_words or (quote.twins is not None and quote.twins.likeness > _MIN_DISTINCTIVE_BYTES):
+        if not has_words or (quote.twins is not None and quote.twins.likeness > _MIN_DISTINCTIVE_MATCH_BYTES):
             return None
         quote_words = Counter(_sentence_words(quote))
-        spans = self._find_exact(quote)
+        spans = self._find_exact_occurrences(quote)
         # Lines may be added around words that occur nowhere else, and whose sentence has lost nothing.
         is_single = quote.twins is None and len(spans) == 1 and quote_words.total() > 1
         intact_span = spans[0] if is_single and quote_words <= Counter(self._sentence_at(spans[0])) else None
         candidates = {
             self._align_in_window(quote, window, intact_span)
-            for window in islice(self._candidate_windows(quote), _MAX_WINDOWS)
+            for window in islice(self._candidate_windows(quote), _MAX_CANDIDATE_WINDOWS)
         }
         matches = [
             span
             for span in candidates
             if span
-            and (span == intact_span or self._sentence_overlap(quote_words, span) >= _MIN_UNCHANGED_SHARE)
+            and (
+                span == intact_span or self._sentence_overlap(quote_words, span) >= _MIN_UNCHANGED_QUOTE_SHARE
+            )
         ]
         if len(matches) != 1:
             return None
@@ -215,21 +219,23 @@ class QuotableText:
 
         Each region surrounds a short piece of the quote's context that occurs exactly once in the text.
         """
-        radius = 2 * len(quote.before + quote.exact + quote.after)
+        window_radius_chars = 2 * len(quote.before + quote.exact + quote.after)
         windows = list[Span]()
         for side in (remove_whitespace(quote.before), remove_whitespace(quote.after)):
-            for start in range(0, len(side) - _ANCHOR_CHARS + 1, _ANCHOR_CHARS):
-                offsets = _find_offsets(self._compact_text, side[start : start + _ANCHOR_CHARS], 2)
+            for start in range(0, len(side) - _CONTEXT_SNIPPET_CHARS + 1, _CONTEXT_SNIPPET_CHARS):
+                offsets = _find_offsets(
+                    self._text_without_whitespace, side[start : start + _CONTEXT_SNIPPET_CHARS], 2
+                )
                 offset = (
                     self._from_compact_offsets(offsets[0], offsets[0] + 1).begin
                     if len(offsets) == 1
                     else None
                 )
                 if offset is not None and not any(
-                    abs(offset - sum(window) // 2) < radius // 2 for window in windows
+                    abs(offset - sum(window) // 2) < window_radius_chars // 2 for window in windows
                 ):
-                    windows.append(Span(offset - radius, offset + radius))
-                    yield Span(max(offset - radius, 0), offset + radius)
+                    windows.append(Span(offset - window_radius_chars, offset + window_radius_chars))
+                    yield Span(max(offset - window_radius_chars, 0), offset + window_radius_chars)
 
     def _align_in_window(self, quote: Quote, window: Span, intact: Span | None) -> Span | None:
         """Align a quote and its context with the words in a region of the text.
@@ -243,7 +249,7 @@ class QuotableText:
             None, [token[0] for token in old_tokens], [token[0] for token in new_tokens], autojunk=False
         )
         positions: dict[str, list[int]] = matcher.b2j  # type: ignore[attr-defined]
-        if sum(len(positions.get(token[0], ())) for token in old_tokens) > _MAX_WORD_PAIRS:
+        if sum(len(positions.get(token[0], ())) for token in old_tokens) > _MAX_EQUAL_WORD_PAIRS:
             return None
         matched_tokens_by_part: tuple[list[re.Match[str]], ...] = ([], [], [])
         for block in matcher.get_matching_blocks():
@@ -255,9 +261,9 @@ class QuotableText:
                 matched_tokens_by_part[part].append(new_tokens[block.b + step])
         sizes = [sum(len(token[0]) for token in part) for part in matched_tokens_by_part]
         min_sizes = (
-            _MIN_CONTEXT_SHARE * len(remove_whitespace(quote.before)),
-            _MIN_UNCHANGED_SHARE * len(remove_whitespace(quote.exact)),
-            _MIN_CONTEXT_SHARE * len(remove_whitespace(quote.after)),
+            _MIN_MATCHING_CONTEXT_SHARE * len(remove_whitespace(quote.before)),
+            _MIN_UNCHANGED_QUOTE_SHARE * len(remove_whitespace(quote.exact)),
+            _MIN_MATCHING_CONTEXT_SHARE * len(remove_whitespace(quote.after)),
         )
         if not matched_tokens_by_part[1] or any(
             size < min_size for size, min_size in zip(sizes, min_sizes, strict=True)
@@ -265,31 +271,32 @@ class QuotableText:
             return None
         span = Span(matched_tokens_by_part[1][0].start(), matched_tokens_by_part[1][-1].end())
         # All between the two contexts must be mostly the old passage.
-        between_contexts = self.text[
+        text_between_contexts = self.text[
             matched_tokens_by_part[0][-1].end()
             if matched_tokens_by_part[0]
             else span.begin : matched_tokens_by_part[2][0].start() if matched_tokens_by_part[2] else span.end
         ]
-        is_mostly_unchanged = sizes[1] >= _MIN_UNCHANGED_SHARE * _MIN_UNCHANGED_SHARE * len(
-            remove_whitespace(between_contexts)
+        is_mostly_unchanged = sizes[1] >= _MIN_UNCHANGED_QUOTE_SHARE * _MIN_UNCHANGED_QUOTE_SHARE * len(
+            remove_whitespace(text_between_contexts)
         )
         return span if is_mostly_unchanged or span == intact else None
 
-    def _find_exact(self, quote: Quote) -> list[Span]:
+    def _find_exact_occurrences(self, quote: Quote) -> list[Span]:
         """Find all occurrences of a quote's exact words.
 
         If the words occur very often, only occurrences that also have the quote's nearest context count.
         """
         words = remove_whitespace(quote.exact)
-        if len(offsets := _find_offsets(self._compact_text, words)) == _MAX_OCCURRENCES:
-            before = remove_whitespace(quote.before)[-_ANCHOR_CHARS:]
-            after = remove_whitespace(quote.after)[:_ANCHOR_CHARS]
+        if len(offsets := _find_offsets(self._text_without_whitespace, words)) == _MAX_OCCURRENCES:
+            before = remove_whitespace(quote.before)[-_CONTEXT_SNIPPET_CHARS:]
+            after = remove_whitespace(quote.after)[:_CONTEXT_SNIPPET_CHARS]
             offsets = [
-                offset + len(before) for offset in _find_offsets(self._compact_text, before + words + after)
+                offset + len(before)
+                for offset in _find_offsets(self._text_without_whitespace, before + words + after)
             ]
         return [self._from_compact_offsets(offset, offset + len(words)) for offset in offsets]
 
-    def _find_loosely(self, words: str) -> list[Span]:
+    def _find_by_folded_letters(self, words: str) -> list[Span]:
         """Find words by their letters and digits alone, ignoring upper and lower case."""
         letters, offsets = self._folded_letters
         pattern = "".join(map(_fold_char, words))
@@ -305,7 +312,7 @@ class QuotableText:
         return "".join(map(folded.__getitem__, self.text)), offsets
 
     def _is_within_word(self, offset: int) -> bool:
-        return offset > 0 and _TWO_LETTERS.match(self.text, offset - 1) is not None
+        return offset > 0 and _TWO_WORD_CHARS_PATTERN.match(self.text, offset - 1) is not None
 
     def _context_score(self, span: Span, before: str, after: str) -> int:
         """Count the bytes of context that match next to a span. The context must have no white space."""
@@ -329,33 +336,35 @@ def _find_offsets(text: str, pattern: str, limit: int = _MAX_OCCURRENCES) -> lis
     return offsets
 
 
-def _is_unambiguous(quote: Quote, scores: tuple[int, int], index: int, count: int) -> bool:
+def _is_occurrence_unambiguous(quote: Quote, scores: tuple[int, int], index: int, count: int) -> bool:
     """Tell whether the context of an occurrence proves that it is the occurrence that was quoted.
 
     The text has `count` occurrences, and this one has the index `index`. `scores` has the numbers of context
     bytes that match before and after the occurrence.
     """
     sizes = (_utf8_size(remove_whitespace(quote.before)), _utf8_size(remove_whitespace(quote.after)))
-    twins = quote.twins
-    min_score = min(_MIN_DISTINCTIVE_BYTES - _utf8_size(remove_whitespace(quote.exact)), sum(sizes))
-    if twins is None:
+    duplicate_info = quote.twins
+    min_score = min(_MIN_DISTINCTIVE_MATCH_BYTES - _utf8_size(remove_whitespace(quote.exact)), sum(sizes))
+    if duplicate_info is None:
         return sum(scores) >= min_score
-    is_in_order = (index, count) == (twins.index, twins.count)
+    is_in_order = (index, count) == (duplicate_info.index, duplicate_info.count)
     sentence_sizes = (_utf8_size(remove_whitespace(side)) for side in _sentence_context(quote))
-    if sum(map(min, scores, sentence_sizes)) <= twins.likeness:
+    if sum(map(min, scores, sentence_sizes)) <= duplicate_info.likeness:
         # Where an entry of a list is deleted, an equal one beside it gets its context on one side.
         weak_scores = [
             side_score
             for side_score, size in zip(scores, sizes, strict=True)
-            if side_score <= twins.likeness and side_score < size
+            if side_score <= duplicate_info.likeness and side_score < size
         ]
         if weak_scores and not (
-            is_in_order and max(weak_scores) < _COINCIDENCE_BYTES and sum(scores) > _MARGIN_BYTES
+            is_in_order
+            and max(weak_scores) < _MIN_MEANINGFUL_MATCH_BYTES
+            and sum(scores) > _EXTRA_CONTEXT_MATCH_BYTES
         ):
             return False
     if scores == sizes or is_in_order:
-        return sum(scores) > twins.likeness
-    return sum(scores) >= max(min_score, twins.likeness + _MARGIN_BYTES)
+        return sum(scores) > duplicate_info.likeness
+    return sum(scores) >= max(min_score, duplicate_info.likeness + _EXTRA_CONTEXT_MATCH_BYTES)
 
 
 def _sentence_context(quote: Quote) -> tuple[str, str]:

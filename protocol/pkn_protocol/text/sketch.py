@@ -93,15 +93,15 @@ def sketch_of_counts(counts: Iterable[tuple[int, int]], length: int) -> Sketch:
 
 def encode_sketch(sketch: Sketch) -> bytes:
     """Encode a sketch as bytes. Its stems must be in ascending order, as this module produces them."""
-    rice = rice_bits(len(sketch.classes))
-    width = rice + CLASS_BITS
-    remainder_mask = (1 << rice) - 1
+    remainder_bit_count = rice_bits(len(sketch.classes))
+    width = remainder_bit_count + CLASS_BITS
+    remainder_mask = (1 << remainder_bit_count) - 1
     bits = bit_count = 0
     previous = -1
     for stem, frequency_class in sketch.classes.items():
         gap = stem - previous - 1
         previous = stem
-        quotient = gap >> rice
+        quotient = gap >> remainder_bit_count
         # The quotient in unary ones, a zero, the gap's remainder, and the frequency class.
         entry = ((1 << quotient) - 1) << width + 1 | (gap & remainder_mask) << CLASS_BITS | frequency_class
         bits = bits << quotient + 1 + width | entry
@@ -163,19 +163,19 @@ def sketch_with(blob: bytes, classes: Mapping[int, int]) -> Sketch:
 
 
 def _decode_stems(packed: bytes, count: int) -> dict[int, int]:
-    rice = rice_bits(count)
+    remainder_bit_count = rice_bits(count)
     bits = bin(int.from_bytes(b"\x01" + packed, "big"))[3:]
-    width = rice + CLASS_BITS
+    fixed_bit_count = remainder_bit_count + CLASS_BITS
     position = 0
     stem = -1
     classes: dict[int, int] = {}
     for _ in range(count):
         zero_position = bits.find("0", position)
-        end = zero_position + 1 + width
+        end = zero_position + 1 + fixed_bit_count
         if zero_position < 0 or end > len(bits):
             raise BadSketch("cut off")
         value = int(bits[zero_position + 1 : end], 2)
-        stem += 1 + ((zero_position - position) << rice | value >> CLASS_BITS)
+        stem += 1 + ((zero_position - position) << remainder_bit_count | value >> CLASS_BITS)
         classes[stem] = value & CLASS_MASK
         position = end
     if stem >= 1 << STEM_BITS:
@@ -213,7 +213,7 @@ def longest_of_code(code: int) -> int:
     return _LENGTH_BY_CODE[code + 1] - 1 if code + 1 < LENGTH_CODES else sys.maxsize
 
 
-def _length_values() -> tuple[int, ...]:
+def _build_length_code_table() -> tuple[int, ...]:
     # Each value is the one before it plus a sixteenth, at least plus 1: whole numbers only, so that all
     # implementations agree.
     values = [0]
@@ -222,7 +222,7 @@ def _length_values() -> tuple[int, ...]:
     return tuple(values)
 
 
-_LENGTH_BY_CODE = _length_values()
+_LENGTH_BY_CODE = _build_length_code_table()
 
 
 def rice_bits(count: int) -> int:

@@ -24,7 +24,7 @@ FEWEST_TOGETHER = 8
 MAX_BATCH_STEMS = 256 * 1024
 """Limit on the stems that are sorted at once, repetitions included: some 20 MB of arrays."""
 _CLASS_OF_COUNT = np.array(CLASS_OF_COUNT, dtype=np.int64)
-_WINDOW_BYTES = 8
+_BIT_WINDOW_BYTES = 8
 _MAX_ENTRY_BITS = 57
 """The longest entry that always fits into an 8-byte window, at whichever bit of a byte it begins."""
 
@@ -55,12 +55,12 @@ def _make_batch(texts: Sequence[Sequence[int]]) -> list[bytes]:
     stems = unique_keys & ((1 << STEM_BITS) - 1)
     sizes = np.bincount(text_indexes, minlength=len(texts))
     classes = _CLASS_OF_COUNT[np.minimum(counts, len(_CLASS_OF_COUNT) - 1)]
-    packed = _encode_entries(text_indexes, stems, classes, sizes)
+    packed_entries = _encode_entries(text_indexes, stems, classes, sizes)
     return [
         make_sketch(text_stems)
         if bits is None
         else bytes((ANALYSER, length_code(len(text_stems)))) + size.to_bytes(2, "big") + bits
-        for text_stems, size, bits in zip(texts, sizes.tolist(), packed, strict=True)
+        for text_stems, size, bits in zip(texts, sizes.tolist(), packed_entries, strict=True)
     ]
 
 
@@ -101,9 +101,11 @@ def _encode_entries(
         - bits_before[np.minimum(first_entries, len(bits_before) - 1)][text_indexes]
         + 8 * (ends - size_bytes)[text_indexes]
     )
-    windows = entry.astype(np.uint64) << (8 * _WINDOW_BYTES - entry_bits - (start_bits & 7)).astype(np.uint64)
-    byte_offsets = (start_bits >> 3)[:, None] + np.arange(_WINDOW_BYTES)
-    parts = windows.astype(">u8").view(np.uint8).reshape(-1, _WINDOW_BYTES)
+    windows = entry.astype(np.uint64) << (8 * _BIT_WINDOW_BYTES - entry_bits - (start_bits & 7)).astype(
+        np.uint64
+    )
+    byte_offsets = (start_bits >> 3)[:, None] + np.arange(_BIT_WINDOW_BYTES)
+    parts = windows.astype(">u8").view(np.uint8).reshape(-1, _BIT_WINDOW_BYTES)
     # No two entries share a bit, so that adding them is joining them.
     data = np.bincount(byte_offsets[fits].ravel(), parts[fits].ravel(), minlength=int(ends[-1]))
     packed = data.astype(np.uint8).tobytes()

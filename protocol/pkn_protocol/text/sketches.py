@@ -37,11 +37,11 @@ MAX_BATCH_SKETCHES = 64
 
 The arrays take about 20 MB if all sketches have the maximum length.
 """
-_QUOTIENT_LIMIT = 2 * MAX_STEMS
+_UNARY_QUOTIENT_LIMIT = 2 * MAX_STEMS
 """Bound on the unary quotient of an entry. With this many one bits, the entry's stem would be too large."""
 _WINDOW_BYTES = 8
 _WINDOW_BITS = 64
-_MIN_COUNT = np.array(MIN_COUNT, np.int64)
+_MIN_COUNT_BY_CLASS = np.array(MIN_COUNT, np.int64)
 
 _IntArray: TypeAlias = NDArray[np.int64]
 
@@ -91,9 +91,9 @@ def decode_sketches(blobs: Sequence[bytes]) -> Sketches:
     parts = []
     for begin in range(0, len(blobs), MAX_BATCH_SKETCHES):
         batch = blobs[begin : begin + MAX_BATCH_SKETCHES]
-        entries, valid = _decode_batch(batch)
+        entries, validity_flags = _decode_batch(batch)
         parts.append(Entries(entries.owners + begin, entries.stems, entries.classes))
-        for index, (blob, is_valid) in enumerate(zip(batch, valid, strict=True), begin):
+        for index, (blob, is_valid) in enumerate(zip(batch, validity_flags, strict=True), begin):
             try:
                 # The plain decoder says what is wrong.
                 lengths[index] = length_of_code(blob[1]) if is_valid else decode_sketch(blob).length
@@ -132,17 +132,19 @@ def _find_entry_bounds(data: bytes, sizes: _IntArray, widths: _IntArray, steps: 
     the size of each sketch in bits.
     """
     # For each bit, how long an entry is that begins there. First its ones, counted in doubling spans.
-    lengths = np.unpackbits(np.frombuffer(data, np.uint8)).astype(np.uint16)
+    entry_bit_lengths = np.unpackbits(np.frombuffer(data, np.uint8)).astype(np.uint16)
     span = 1
-    while span < _QUOTIENT_LIMIT and (is_longer := lengths[:-span] == span).any():
-        lengths[:-span] += lengths[span:] * is_longer
+    while (
+        span < _UNARY_QUOTIENT_LIMIT and (ones_continue_past_span := entry_bit_lengths[:-span] == span).any()
+    ):
+        entry_bit_lengths[:-span] += entry_bit_lengths[span:] * ones_continue_past_span
         span *= 2
-    lengths[:-_WINDOW_BITS] += (1 + widths).astype(np.uint16).repeat(sizes)
+    entry_bit_lengths[:-_WINDOW_BITS] += (1 + widths).astype(np.uint16).repeat(sizes)
     # Entries that the last sketch lacks end beyond it, and go no further.
-    lengths[-_WINDOW_BITS] = 1
+    entry_bit_lengths[-_WINDOW_BITS] = 1
     # A step is one look-up then. Adding in each step takes twice as long.
-    next_starts = np.arange(len(lengths), dtype=np.int64)
-    next_starts += lengths
+    next_starts = np.arange(len(entry_bit_lengths), dtype=np.int64)
+    next_starts += entry_bit_lengths
     bounds = [sizes.cumsum() - sizes + 8 * HEADER_BYTES]
     for _ in range(steps):
         bounds.append(next_starts[bounds[-1]])
@@ -177,20 +179,20 @@ def _decode_batch(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:
 
     is_entry = np.arange(max(header_counts)) < counts[:, None]
     width = widths[owners]
-    rice = width - CLASS_BITS
+    remainder_bit_counts = width - CLASS_BITS
     bit_offsets = bounds[:, 1:][is_entry] - width
     quotients = bit_offsets - 1 - bounds[:, :-1][is_entry]
     # For each byte the number that it makes with the seven bytes after it.
     windows = np.ndarray(len(data) - _WINDOW_BYTES + 1, ">i8", data, strides=1)
     values = windows[bit_offsets >> 3] >> (_WINDOW_BITS - width - (bit_offsets & 7)) & ((1 << width) - 1)
-    stems = running_sums(1 + (quotients << rice | values >> CLASS_BITS)) - 1
+    stems = running_sums(1 + (quotients << remainder_bit_counts | values >> CLASS_BITS)) - 1
     classes = values & CLASS_MASK
 
     # The rule of `sketch_with` for the length.
     max_lengths = [
         longest_of_code(blob[1]) if count else -1 for blob, count in zip(blobs, checked_counts, strict=True)
     ]
-    valid = np.bincount(owners, _MIN_COUNT[classes], len(blobs)) <= max_lengths
+    valid = np.bincount(owners, _MIN_COUNT_BY_CLASS[classes], len(blobs)) <= max_lengths
     valid[owners[stems >= 1 << STEM_BITS]] = False
     is_in_valid_sketch = valid[owners]
     return Entries(

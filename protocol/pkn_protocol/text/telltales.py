@@ -25,9 +25,9 @@ _TELLTALE_WORDS = {
     "st": "hore empa haholo batho bakeng kapa hobane tse tsa motho",
     "yi": "און איז דער פון פֿון ניט נישט זענען זײַנען האָט האט דאָס מיט אויף",
 }
-_LANGUAGE_OF = {word: lang for lang, words in _TELLTALE_WORDS.items() for word in words.split()}
+_LANGUAGE_BY_TELLTALE_WORD = {word: lang for lang, words in _TELLTALE_WORDS.items() for word in words.split()}
 _PUNCTUATION = ".,;:!?\"'()*_«»„“”،؟।"
-_TELLTALE_SHARE_DIVISOR = 25
+_TELLTALE_WORD_SHARE_DIVISOR = 25
 """At least one in this many of a text's words must be a telltale word of the language."""
 
 
@@ -38,9 +38,11 @@ def guess_by_telltale_words(text: str, default: str) -> str | None:
     language.
     """
     words = {word.strip(_PUNCTUATION) for word in text.lower().split()}
-    counts = Counter(_LANGUAGE_OF[word] for word in sorted(words & _LANGUAGE_OF.keys()))
+    counts = Counter(
+        _LANGUAGE_BY_TELLTALE_WORD[word] for word in sorted(words & _LANGUAGE_BY_TELLTALE_WORD.keys())
+    )
     for lang, count in counts.most_common():
-        if lang == default or (count > 1 and count * _TELLTALE_SHARE_DIVISOR >= len(words)):
+        if lang == default or (count > 1 and count * _TELLTALE_WORD_SHARE_DIVISOR >= len(words)):
             return lang
     return None
 

@@ -55,8 +55,8 @@ def _decode_ranges() -> list[tuple[int, int]]:
     ranges = []
     end = 0
     for encoded_range in _ENCODED_RANGES.split():
-        distance, _, length = encoded_range.partition("-")
-        start = end + int(distance, 36)
+        gap_from_previous_range, _, length = encoded_range.partition("-")
+        start = end + int(gap_from_previous_range, 36)
         end = start + int(length, 36)
         ranges.append((start, end))
     return ranges

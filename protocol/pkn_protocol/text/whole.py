@@ -41,7 +41,9 @@ _MAX_CACHED_TOKEN_CHARS = 64
 _MAX_CACHED_TOKEN_STEMS = 12
 
 _TOKEN = re.compile(r"\S+")
-_PLAIN_WORD = re.compile(r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*")
+_PLAIN_ASCII_WORD_PATTERN = re.compile(
+    r"[!-/:-@\[-`{-~]*+([A-Za-z]?[a-z]*|[A-Z]+|[0-9]+)[!\"$-*,-/:-@\[-`{-~]*"
+)
 """Matches a token that is a single ASCII word, without symbols such as those of C# or C++.
 
 Most tokens are of this kind, and get no extra forms.
@@ -85,15 +87,15 @@ def read_stems(text: str, lang: str) -> TextStems:
     """Analyse a text in one pass, for both the shared analysis (version 1) and the local index."""
     analyser = _IndexAnalyser(read_as(lang))
     get_cached = analyser.cache.get
-    analysed: list[int] = []
+    base_stems: list[int] = []
     all_index_stems: list[int] = []
     sizes: list[int] = []
     for token in text.split():
         stems, index_stems = get_cached(token) or analyser.stems_of(token)
-        analysed += stems
+        base_stems += stems
         all_index_stems += index_stems
         sizes.append(len(index_stems))
-    return TextStems(analysed, all_index_stems, sizes)
+    return TextStems(base_stems, all_index_stems, sizes)
 
 
 def tokens_with(tokens: Iterable[str], lang: str, wanted: Set[int]) -> list[str]:
@@ -139,7 +141,7 @@ def heard(stems: Iterable[int]) -> frozenset[int]:
     A peer's query does not tell names such as C, C# and C++ apart. So the stem of C is expanded to the stems
     of all these names.
     """
-    return frozenset(variant for stem in stems for variant in (stem, *_NAME_STEMS.get(stem, ())))
+    return frozenset(variant for stem in stems for variant in (stem, *_AMBIGUOUS_STEM_VARIANTS.get(stem, ())))
 
 
 class _IndexAnalyser:
@@ -155,11 +157,11 @@ class _IndexAnalyser:
 
     def stems_of(self, token: str) -> tuple[_Stems, _Stems]:
         """Return a token's stems for the shared analysis and for the local index, and cache both."""
-        analysed = self._analyser.known.get(token)
-        if analysed is None:
-            analysed = self._analyser.stems_of(token)
+        base_stems = self._analyser.known.get(token)
+        if base_stems is None:
+            base_stems = self._analyser.stems_of(token)
         if self._local_stemmer is None and _match_plain_word(token) is not None:
-            index_stems = analysed
+            index_stems = base_stems
         else:
             normal = normal_form(token)
             if (
@@ -167,7 +169,7 @@ class _IndexAnalyser:
                 and token.isascii()
                 and _WORDS_WITH_OTHER_FORMS.isdisjoint(_ASCII_WORD.findall(normal))
             ):
-                word_stems: Sequence[int] = analysed
+                word_stems: Sequence[int] = base_stems
             else:
                 word_stems = [
                     stem for piece in _searchable_pieces(normal) for stem in self.stems_of_piece(piece)
@@ -178,8 +180,8 @@ class _IndexAnalyser:
         if len(token) <= _MAX_CACHED_TOKEN_CHARS and len(index_stems) <= _MAX_CACHED_TOKEN_STEMS:
             if len(self.cache) >= _MAX_CACHED_TOKENS:
                 self.cache.clear()
-            self.cache[token] = analysed, index_stems
-        return analysed, index_stems
+            self.cache[token] = base_stems, index_stems
+        return base_stems, index_stems
 
     def stems_of_piece(self, piece: Piece) -> _Stems:
         """Return the stem hashes of one word for the local index.
@@ -222,7 +224,7 @@ def _match_plain_word(token: str) -> re.Match[str] | None:
 
     Group 1 of the match is the token's only word, and may be empty.
     """
-    match = _PLAIN_WORD.fullmatch(token)
+    match = _PLAIN_ASCII_WORD_PATTERN.fullmatch(token)
     return (
         None
         if match is None or match[1] in _CASE_SENSITIVE_NAMES or match[1].lower() in _WORDS_WITH_OTHER_FORMS
@@ -241,7 +243,7 @@ def _searchable_pieces(normal: str) -> Iterator[Piece]:
 _TOKEN_CACHES: dict[str, dict[str, tuple[_Stems, _Stems]]] = {
     language: WordDict() for language in (*LANGUAGES, *LOCAL_STEMMERS, UNSTEMMED)
 }
-_NAME_STEMS: dict[int, _Stems] = {
+_AMBIGUOUS_STEM_VARIANTS: dict[int, _Stems] = {
     stem_hash(word): tuple(
         stem_hash(name) for name in (exact_name(word), f"{word}#", f"{word}++", f".{word}")
     )

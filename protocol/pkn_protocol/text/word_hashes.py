@@ -24,12 +24,12 @@ _ASCII_FOLDING_TABLE = bytes(code if chr(code).isalnum() else ord(" ") for code 
 
 def word_hashes(text: str) -> bytes:
     """Hash the words of a text. In a script without spaces each character is a word."""
-    folded = (
+    folded_text = (
         text.encode().translate(_ASCII_FOLDING_TABLE)
         if text.isascii()
         else text.translate(_FOLDING_TABLE).encode()
     )
-    words = folded.split()
+    words = folded_text.split()
     return struct.pack(f"<{len(words)}H", *map(crc_hqx, words, repeat(0)))
 
 
@@ -59,11 +59,11 @@ class _FoldedChars(dict[int, str]):
 
 
 def _fold_char(char: str) -> str:
-    kind = category(char)
+    unicode_category = category(char)
     # Some of the other numbers are emoji too, so a phrase has them twice.
-    if kind[0] == "M" or kind == "No":
+    if unicode_category[0] == "M" or unicode_category == "No":
         return ""
-    if kind[0] not in "LN":
+    if unicode_category[0] not in "LN":
         return " "
     return f" {char} " if UNSPACED.match(char) else char
 

@@ -38,21 +38,21 @@ def distances(
 
     A blocked person is never included, and their vouches lead to nobody.
     """
-    excluded = frozenset(blocked)
-    distance_of = {me: 0}
+    blocked_people = frozenset(blocked)
+    distance_by_person = {me: 0}
     frontier = [me]
     for distance in range(1, horizon + 1):
-        reached: list[AuthorId] = []
+        next_frontier: list[AuthorId] = []
         for author in frontier:
             # The user's own vouches are only for others to read. The user's distances follow from trust
             # alone.
             people = trusted if author == me else vouches.get(author, ())
             for person in people:
-                if person not in distance_of and person not in excluded:
-                    distance_of[person] = distance
-                    reached.append(person)
-        frontier = reached
-    return distance_of
+                if person not in distance_by_person and person not in blocked_people:
+                    distance_by_person[person] = distance
+                    next_frontier.append(person)
+        frontier = next_frontier
+    return distance_by_person
 
 
 def introducers(near: Mapping[AuthorId, int], vouches: Vouches) -> dict[AuthorId, AuthorId]:
@@ -64,13 +64,13 @@ def introducers(near: Mapping[AuthorId, int], vouches: Vouches) -> dict[AuthorId
     introducer_of = {author: author for author, distance in near.items() if distance == 1}
     frontier = sorted(introducer_of)
     while frontier:
-        reached = []
+        next_frontier = []
         for author in frontier:
             for person in vouches.get(author, ()):
                 if person not in introducer_of and near.get(person) == near[author] + 1:
                     introducer_of[person] = introducer_of[author]
-                    reached.append(person)
-        frontier = sorted(reached)
+                    next_frontier.append(person)
+        frontier = sorted(next_frontier)
     return introducer_of
 
 
@@ -90,20 +90,20 @@ def weights(
     So all people who are reached through one voucher weigh less together than that voucher. And being vouched
     for never lowers a person's weight.
     """
-    excluded = {me, *blocked}
-    already_rated = excluded.union(trusted)
-    frontier = {author: 1.0 for author in trusted if author not in excluded}
+    me_and_blocked = {me, *blocked}
+    directly_rated_people = me_and_blocked.union(trusted)
+    frontier = {author: 1.0 for author in trusted if author not in me_and_blocked}
     best_weights = dict(frontier)
     for _ in range(1, horizon):
-        reached: dict[AuthorId, float] = {}
+        next_frontier: dict[AuthorId, float] = {}
         for author, weight in frontier.items():
-            people = set(vouches.get(author, ())) - already_rated - {author}
+            people = set(vouches.get(author, ())) - directly_rated_people - {author}
             for person in people:
                 passed_weight = weight * HANDED_ON / len(people)
-                if passed_weight > max(best_weights.get(person, 0.0), reached.get(person, 0.0)):
-                    reached[person] = passed_weight
-        best_weights |= reached
-        frontier = reached
+                if passed_weight > max(best_weights.get(person, 0.0), next_frontier.get(person, 0.0)):
+                    next_frontier[person] = passed_weight
+        best_weights |= next_frontier
+        frontier = next_frontier
     return best_weights
 
 

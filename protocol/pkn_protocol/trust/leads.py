@@ -85,13 +85,13 @@ def current_lead_lists(
     lists: Iterable[LeadList], partners: Collection[AuthorId], now: int
 ) -> dict[AuthorId, frozenset[AuthorId]]:
     """Merge the lists from each partner's devices, leaving out lists that have expired at `now`."""
-    by_partner: dict[AuthorId, list[tuple[AuthorId, ...]]] = {}
+    lead_lists_by_partner: dict[AuthorId, list[tuple[AuthorId, ...]]] = {}
     for lead_list in sorted(lists, key=lambda lead_list: (-lead_list.last_connected, lead_list.device)):
         if lead_list.partner in partners and now - lead_list.last_connected < LIST_LIFETIME_MS:
-            by_partner.setdefault(lead_list.partner, []).append(lead_list.authors)
+            lead_lists_by_partner.setdefault(lead_list.partner, []).append(lead_list.authors)
     return {
         partner: frozenset(islice(dict.fromkeys(chain(*device_lists)), MAX_LEADS))
-        for partner, device_lists in by_partner.items()
+        for partner, device_lists in lead_lists_by_partner.items()
     }
 
 

@@ -146,11 +146,11 @@ def circle_cuts(
         for circle in sorted(circles, key=len)
     ]
     quota = fair_level([sum(group.values()) for group in groups], room)
-    cuts: dict[AuthorId, int] = {}
+    size_limit_by_author: dict[AuthorId, int] = {}
     for group in groups:
         size_limit = fair_level(group.values(), quota)
-        cuts |= {author: size_limit for author, size in group.items() if size > size_limit}
-    return cuts
+        size_limit_by_author |= {author: size_limit for author, size in group.items() if size > size_limit}
+    return size_limit_by_author
 
 
 def close_cap(share: int, *, max_disk: int) -> int:
@@ -180,17 +180,17 @@ def floor_of(entries: Iterable[QuotaEntry], quota: Quota) -> tuple[int, Cid] | N
     Return None if all records fit. `entries` must be ordered newest first.
     """
     used_bytes = 0
-    last_fitting: QuotaEntry | None = None
+    last_fitting_entry: QuotaEntry | None = None
     for number, entry in enumerate(entries):
         used_bytes += entry.size
         if used_bytes > quota.bytes or (quota.records is not None and number >= quota.records):
             # Nothing fits at all: the floor lies just above the newest.
             return (
-                (last_fitting.time, last_fitting.id)
-                if last_fitting is not None
+                (last_fitting_entry.time, last_fitting_entry.id)
+                if last_fitting_entry is not None
                 else (entry.time + 1, entry.id)
             )
-        last_fitting = entry
+        last_fitting_entry = entry
     return None
 
 

@@ -26,17 +26,17 @@ def standing_vouches(records: Iterable[Record], *, now: int) -> dict[AuthorId, f
         if isinstance(record.body, Vouch) and _is_in_effect(record, now)
     ]
     replaced = {(record.author, replaced_id) for record, _ in effective for replaced_id in record.replaces}
-    current: dict[tuple[AuthorId, AuthorId], tuple[int, Cid, bool]] = {}
+    latest_vouch_by_pair: dict[tuple[AuthorId, AuthorId], tuple[int, Cid, bool]] = {}
     for record, vouch in effective:
         if (record.author, record.id) in replaced:
             continue
         pair = (record.author, vouch.person)
         candidate = (record.time, record.id, vouch.vouched)
-        if pair not in current or candidate > current[pair]:
-            current[pair] = candidate
+        if pair not in latest_vouch_by_pair or candidate > latest_vouch_by_pair[pair]:
+            latest_vouch_by_pair[pair] = candidate
     vouched_by_author: dict[AuthorId, set[AuthorId]] = defaultdict(set)
-    for (author, person), (_, _, vouched) in current.items():
-        if vouched and author != person:
+    for (author, person), (_, _, is_vouched_for) in latest_vouch_by_pair.items():
+        if is_vouched_for and author != person:
             vouched_by_author[author].add(person)
     return {author: frozenset(people) for author, people in vouched_by_author.items()}
 

@@ -57,7 +57,7 @@ from pknd.faces.services import Services
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.reading.shelf import TEMPLATES_FOLDER
 
-_MAX_REMEMBERED_BASES = 1_000
+_MAX_CACHED_EDIT_BASES = 1_000
 _Written = TypeVar("_Written", items.Published, remarks.Remark)
 
 
@@ -70,36 +70,38 @@ class EditBases:
     """
 
     def __init__(self) -> None:
-        self._shown_by_base: FIFOCache[str, tuple[str, ...]] = FIFOCache(_MAX_REMEMBERED_BASES)
+        self._merged_versions_by_base: FIFOCache[str, tuple[str, ...]] = FIFOCache(_MAX_CACHED_EDIT_BASES)
 
     def remember(self, detail: ItemDetail) -> None:
         """Remember which versions were merged into an item's text, when the item is sent to a client."""
-        self._shown_by_base.pop(detail.id, None)
+        self._merged_versions_by_base.pop(detail.id, None)
         # A newer version may have come while an editor was open on this one.
         if len(detail.shown) > 1 and detail.shown[0] == detail.id:
-            self._shown_by_base[detail.id] = detail.shown
+            self._merged_versions_by_base[detail.id] = detail.shown
 
     def fill_in_shown(self, request: EditRequest) -> EditRequest:
         """Add the remembered versions to an edit request that has no `shown`."""
-        return replace(request, shown=request.shown or self._shown_by_base.get(request.base or "", ()))
+        return replace(
+            request, shown=request.shown or self._merged_versions_by_base.get(request.base or "", ())
+        )
 
 
 def bind_all_routes(router: Router, services: Services) -> None:
     """Bind every route of the control API."""
     for bind_group in (
-        _bind_daemon,
-        _bind_items,
-        _bind_shelf,
-        _bind_sign_offs,
-        _bind_finding,
-        _bind_transfer,
-        _bind_people,
-        _bind_network,
+        _bind_daemon_routes,
+        _bind_item_routes,
+        _bind_pin_favourite_routes,
+        _bind_sign_off_routes,
+        _bind_search_news_routes,
+        _bind_import_export_routes,
+        _bind_people_routes,
+        _bind_network_routes,
     ):
         bind_group(router, services)
 
 
-def _bind_daemon(router: Router, services: Services) -> None:
+def _bind_daemon_routes(router: Router, services: Services) -> None:
     async def alerts() -> status.Alerts:
         return status.Alerts(await services.status.alerts(thorough=True))
 
@@ -152,7 +154,7 @@ def _bind_daemon(router: Router, services: Services) -> None:
     bind(review.RESUME, lambda request: services.review.resume(request.digest))
 
 
-def _bind_items(router: Router, services: Services) -> None:
+def _bind_item_routes(router: Router, services: Services) -> None:
     bases = EditBases()
 
     async def show(ref: str, request: items.ShowOptions) -> items.ItemDetail:
@@ -173,10 +175,10 @@ def _bind_items(router: Router, services: Services) -> None:
         return replace(detail, comments=visible_comments, hidden_comments=())
 
     async def send_payload(request: web.Request) -> web.StreamResponse:
-        ref, wait = await read_arguments(items.PAYLOAD, request)
-        first, last = read_byte_range(request)
+        ref, wait_options = await read_arguments(items.PAYLOAD, request)
+        first_byte, last_byte = read_byte_range(request)
         content = await services.library.items.payload(
-            ref, timeout_s=_timeout_seconds(wait), first=first, last=last, hidden=True
+            ref, timeout_s=_timeout_seconds(wait_options), first=first_byte, last=last_byte, hidden=True
         )
         return await send_content(request, content)
 
@@ -255,7 +257,7 @@ def _bind_items(router: Router, services: Services) -> None:
     )
 
 
-def _bind_shelf(router: Router, services: Services) -> None:
+def _bind_pin_favourite_routes(router: Router, services: Services) -> None:
     """Bind the routes of pinned pages, templates and favourites."""
 
     async def as_reply(listing: Awaitable[list[shelf.Shelved]]) -> shelf.ShelvedItems:
@@ -279,7 +281,7 @@ def _bind_shelf(router: Router, services: Services) -> None:
     bind(shelf.UNSET_FAVOURITE, lambda ref: services.library.shelf.set_favourite(ref, enabled=False))
 
 
-def _bind_sign_offs(router: Router, services: Services) -> None:
+def _bind_sign_off_routes(router: Router, services: Services) -> None:
     bind = router.bind
     bind(sign_offs.TO_READ, services.library.sign_offs.inbox_requests)
     bind(sign_offs.RECORD, services.library.sign_offs.report)
@@ -295,7 +297,7 @@ def _bind_sign_offs(router: Router, services: Services) -> None:
     bind(sign_offs.PROOF, services.library.sign_offs.export_proof)
 
 
-def _bind_finding(router: Router, services: Services) -> None:
+def _bind_search_news_routes(router: Router, services: Services) -> None:
     """Bind the routes that list, search and watch items, and the routes of folder trees, drafts and news."""
 
     async def begin_watching(request: news.WatchedRequest) -> news.Watched:
@@ -346,7 +348,7 @@ def _bind_finding(router: Router, services: Services) -> None:
     bind(news.END_WATCHING, services.finding.watch_list.stop_watching)
 
 
-def _bind_transfer(router: Router, services: Services) -> None:
+def _bind_import_export_routes(router: Router, services: Services) -> None:
     """Bind the routes of imports, exports, followed folders and feeds."""
 
     async def import_paths(
@@ -387,7 +389,7 @@ def _bind_transfer(router: Router, services: Services) -> None:
     )
 
 
-def _bind_people(router: Router, services: Services) -> None:
+def _bind_people_routes(router: Router, services: Services) -> None:
     bind = router.bind
     bind(people.PEOPLE, services.social.people.people)
     bind(people.PERSON, services.social.people.person)
@@ -414,7 +416,7 @@ def _bind_people(router: Router, services: Services) -> None:
     bind(circles.CONTINUE_CIRCLE, services.social.circles.continue_circle)
 
 
-def _bind_network(router: Router, services: Services) -> None:
+def _bind_network_routes(router: Router, services: Services) -> None:
     bind = router.bind
     bind(people.PEERS, services.network.directory.list_peers)
     bind(people.NETWORK, services.network.directory.network_status)

@@ -16,9 +16,9 @@ from pknd.base.services import PayloadContent
 from pknd.faces.control.replies import explain_error
 
 _FALLBACK_MEDIA_TYPE = "application/octet-stream"
-_RANGE_HEADER = re.compile(r"bytes=([0-9]{1,13})-([0-9]{1,13})?")
+_RANGE_HEADER_PATTERN = re.compile(r"bytes=([0-9]{1,13})-([0-9]{1,13})?")
 # RFC 6838, section 4.2; the record's media type is foreign text and goes into a header.
-_MEDIA_TYPE = re.compile(r"[A-Za-z0-9][\w!#$&^.+-]{0,126}/[A-Za-z0-9][\w!#$&^.+-]{0,126}", re.ASCII)
+_MEDIA_TYPE_PATTERN = re.compile(r"[A-Za-z0-9][\w!#$&^.+-]{0,126}/[A-Za-z0-9][\w!#$&^.+-]{0,126}", re.ASCII)
 
 
 def read_byte_range(request: web.Request) -> tuple[int, int | None]:
@@ -31,7 +31,7 @@ def read_byte_range(request: web.Request) -> tuple[int, int | None]:
 
 
 def _parse_range(request: web.Request) -> tuple[int, int | None] | None:
-    match = _RANGE_HEADER.fullmatch(request.headers.get("Range", ""))
+    match = _RANGE_HEADER_PATTERN.fullmatch(request.headers.get("Range", ""))
     if match is None:
         return None
     first = int(match[1])
@@ -54,7 +54,7 @@ async def send_content(
     if policy is not None:
         response.headers["Content-Security-Policy"] = policy
     response.content_type = (
-        content.media_type if _MEDIA_TYPE.fullmatch(content.media_type) else _FALLBACK_MEDIA_TYPE
+        content.media_type if _MEDIA_TYPE_PATTERN.fullmatch(content.media_type) else _FALLBACK_MEDIA_TYPE
     )
     end = content.size if content.end is None else content.end
     size = end - content.start

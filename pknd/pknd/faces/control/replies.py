@@ -27,7 +27,7 @@ _JSON = "application/json"
 _NDJSON = "application/x-ndjson"
 # How long streams and mutations may take to end when the daemon stops; it has 2 s in all.
 SHUTDOWN_SECONDS = 0.7
-_FILE_ERRORS = {
+_ERROR_REPLY_BY_ERRNO = {
     number: (code, hint)
     for numbers, code, hint in (
         ((errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.ELOOP), ErrorCode.CONFLICT, "check the path"),
@@ -141,8 +141,8 @@ def explain_error(error: Exception, request: web.Request) -> ErrorBody:
     """
     if isinstance(error, ExceptionGroup):
         # Tasks that work side by side fail together. Each fault among their errors gets into the log.
-        first, *_ = [explain_error(inner_error, request) for inner_error in error.exceptions]
-        return first
+        first_error_body, *_ = [explain_error(inner_error, request) for inner_error in error.exceptions]
+        return first_error_body
     if isinstance(error, DomainError):
         return error.body()
     if isinstance(error, TimeoutError):
@@ -151,8 +151,8 @@ def explain_error(error: Exception, request: web.Request) -> ErrorBody:
         # Python carries other bytes of a command line or a file name as lone surrogates.
         excerpt = error.object[max(0, error.start - 20) : error.start + 20].encode(errors="replace").decode()
         return ErrorBody(ErrorCode.BAD_REQUEST, f"{excerpt!r} is not UTF-8", "write it in UTF-8")
-    if isinstance(error, OSError) and error.errno in _FILE_ERRORS:
-        code, hint = _FILE_ERRORS[error.errno]
+    if isinstance(error, OSError) and error.errno in _ERROR_REPLY_BY_ERRNO:
+        code, hint = _ERROR_REPLY_BY_ERRNO[error.errno]
         has_filename = isinstance(error.filename, str | bytes | os.PathLike)
         name = os.fsencode(error.filename).decode(errors="replace") if has_filename else "a file"
         log.event("control.file_mishap", LogLevel.WARNING, path=request.path, reason=error.strerror)
@@ -185,9 +185,9 @@ async def errors_as_json(request: web.Request, handler: Handler) -> web.StreamRe
 
 def _describe_http_error(error: web.HTTPException, request: web.Request) -> ErrorBody:
     if isinstance(error, web.HTTPMethodNotAllowed):
-        allowed = ", ".join(sorted(error.allowed_methods))
+        allowed_methods = ", ".join(sorted(error.allowed_methods))
         return ErrorBody(
-            ErrorCode.WRONG_METHOD, f"{request.path} has no {request.method}", f"it has {allowed}"
+            ErrorCode.WRONG_METHOD, f"{request.path} has no {request.method}", f"it has {allowed_methods}"
         )
     if error.status == 404:
         return ErrorBody(

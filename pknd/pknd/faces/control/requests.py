@@ -31,7 +31,7 @@ _MAX_NUMBER_BITS = 63
 _LONG_QUERY_HINT = "a question has at most 8,192 characters: use fewer words"
 _LONG_TEXT_HINT = "save a long text as a file and publish its path"
 _WEB_SCHEMES = ("http://", "https://")
-_MAX_DESCRIPTION_BYTES = 4000
+_MAX_PODCAST_DESCRIPTION_BYTES = 4000
 """The longest podcast description that Apple accepts."""
 
 
@@ -99,7 +99,9 @@ async def _read_body(request: web.Request, max_bytes: int, too_large_hint: str) 
 
 def _parse_json(body: bytes) -> Json:
     try:
-        value: Json = json.loads(body.decode("utf-8"), parse_constant=_refuse_constant, parse_int=_parse_int)
+        value: Json = json.loads(
+            body.decode("utf-8"), parse_constant=_refuse_nan_and_infinity, parse_int=_parse_int
+        )
     except (ValueError, RecursionError) as error:
         raise DomainError(ErrorCode.BAD_REQUEST, f"the body is not JSON: {error}") from None
     return value
@@ -114,15 +116,15 @@ def _parse_int(digits: str) -> int:
     return number
 
 
-def _refuse_constant(name: str) -> NoReturn:
+def _refuse_nan_and_infinity(name: str) -> NoReturn:
     raise ValueError(f"{name} is not JSON")
 
 
 def _parse_parameter(field: Field[Any], texts: list[str]) -> object:
     if field.default == ():
         return texts
-    text, *repeats = texts
-    if repeats:
+    text, *repeated_values = texts
+    if repeated_values:
         raise _parameter_error(field.name, "may be given once")
     if field.metadata:
         minimum = field.metadata["minimum"]
@@ -223,8 +225,10 @@ def _check_podcast(podcast: Podcast) -> None:
         _refuse_request(
             f'the cover "{podcast.cover}" is not a web address', "put it on your site, and give its address"
         )
-    if len(podcast.description.encode("utf-8", "replace")) > _MAX_DESCRIPTION_BYTES:
-        _refuse_request(f"a podcast's description may have {_MAX_DESCRIPTION_BYTES:,} bytes", "shorten it")
+    if len(podcast.description.encode("utf-8", "replace")) > _MAX_PODCAST_DESCRIPTION_BYTES:
+        _refuse_request(
+            f"a podcast's description may have {_MAX_PODCAST_DESCRIPTION_BYTES:,} bytes", "shorten it"
+        )
 
 
 def _refuse_request(message: str, hint: str = "") -> NoReturn:

@@ -18,7 +18,7 @@ from pknd.faces.control.mutations import Mutations
 from pknd.faces.control.replies import Handler, Streams, json_reply
 from pknd.faces.control.requests import read_arguments
 
-_Answer: TypeAlias = Awaitable[Result] | AsyncGenerator[object, None]
+_ResultOrEventStream: TypeAlias = Awaitable[Result] | AsyncGenerator[object, None]
 
 
 class Router:
@@ -26,19 +26,25 @@ class Router:
 
     def __init__(self, application: web.Application, mutations: Mutations, streams: Streams) -> None:
         self._application = application
-        self._mutations = mutations
-        self._streams = streams
+        self._mutation_shield = mutations
+        self._stream_responder = streams
         self._handlers: dict[tuple[str, str], dict[str | None, Handler]] = {}
 
     @overload
-    def bind(self, route: Route[None, Result], service: Callable[[], _Answer[Result]]) -> None: ...
-    @overload
-    def bind(self, route: Route[None, Result], service: Callable[[str], _Answer[Result]]) -> None: ...
-    @overload
-    def bind(self, route: Route[Request, Result], service: Callable[[Request], _Answer[Result]]) -> None: ...
+    def bind(
+        self, route: Route[None, Result], service: Callable[[], _ResultOrEventStream[Result]]
+    ) -> None: ...
     @overload
     def bind(
-        self, route: Route[Request, Result], service: Callable[[str, Request], _Answer[Result]]
+        self, route: Route[None, Result], service: Callable[[str], _ResultOrEventStream[Result]]
+    ) -> None: ...
+    @overload
+    def bind(
+        self, route: Route[Request, Result], service: Callable[[Request], _ResultOrEventStream[Result]]
+    ) -> None: ...
+    @overload
+    def bind(
+        self, route: Route[Request, Result], service: Callable[[str, Request], _ResultOrEventStream[Result]]
     ) -> None: ...
     def bind(self, route: Route[Any, Any], service: Callable[..., Any]) -> None:
         """Make `service` answer a route.
@@ -58,15 +64,15 @@ class Router:
         """
 
         async def handler(request: web.Request) -> web.StreamResponse:
-            switches = filter(None, self._handlers[route.method, route.path])
-            answer = service(*await read_arguments(route, request, *switches))
+            handler_selecting_flags = filter(None, self._handlers[route.method, route.path])
+            answer = service(*await read_arguments(route, request, *handler_selecting_flags))
             if isinstance(route, Stream):
-                return await self._streams.respond(
+                return await self._stream_responder.respond(
                     request, _stream_lines(route, answer), headers_first=not route.events
                 )
             return json_reply(await answer, route.status)
 
-        self.add_handler(route, self._mutations.shield(handler) if shielded else handler)
+        self.add_handler(route, self._mutation_shield.shield(handler) if shielded else handler)
 
     def add_handler(self, route: Route[Any, Any], handler: Handler) -> None:
         """Answer a route by a handler that reads the request itself."""
@@ -75,20 +81,20 @@ class Router:
             # By default aiohttp matches no braces, which a title may have.
             path = route.path.replace("}", ":[^/]+}")
             self._application.add_routes(
-                [web.route(route.method, path, partial(_dispatch_by_switch, handlers))]
+                [web.route(route.method, path, partial(_dispatch_by_query_flag, handlers))]
             )
         handlers[route.switch] = handler
 
 
-async def _dispatch_by_switch(
+async def _dispatch_by_query_flag(
     handlers: dict[str | None, Handler], request: web.Request
 ) -> web.StreamResponse:
     """Call one of the handlers that share a path, chosen by a query flag with the value 1 (a switch).
 
     If the query has no such flag, call the path's default handler.
     """
-    switch = next((name for name in handlers if name and request.query.get(name) == "1"), None)
-    return await handlers[switch](request)
+    query_flag = next((name for name in handlers if name and request.query.get(name) == "1"), None)
+    return await handlers[query_flag](request)
 
 
 async def _stream_lines(

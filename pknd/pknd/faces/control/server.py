@@ -30,18 +30,18 @@ from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.storage.home import Home
 
-_LISTENERS = web.AppKey("listeners", list[ControlListener])
+_CURRENT_LISTENER_KEY = web.AppKey("listeners", list[ControlListener])
 """The application's key for a list whose only element is the current listener.
 
 A running application accepts no new values, but the list's element can be replaced.
 """
-_ADMITTED_BY = web.RequestKey("admitted", ControlListener)
+_ADMITTING_LISTENER_KEY = web.RequestKey("admitted", ControlListener)
 """The request's key for the listener that accepted the client as the daemon's own user."""
 _LISTEN_BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
 _LINGER_SECONDS = 2.0
 # Requests below these paths can give something to the user's readers.
-_SHARING_PATHS = (
+_SHARING_ROUTE_PREFIXES = (
     "/v1/items",
     "/v1/comments",
     "/v1/import",
@@ -73,7 +73,7 @@ async def serve_control_api(home: Home, services: Services) -> AsyncIterator[Pat
     streams = Streams()
     tasks = Tasks()
     application = _build_application(services, mutations, streams)
-    listeners = application[_LISTENERS] = [bind_socket(home.socket)]
+    listeners = application[_CURRENT_LISTENER_KEY] = [bind_socket(home.socket)]
     runner = web.AppRunner(
         application,
         access_log=None,
@@ -109,7 +109,7 @@ async def _restore_deleted_socket(home: Home, runner: web.AppRunner, database_in
         if not os.path.lexists(path) and _database_inode(home) == database_inode:
             for site in runner.sites:
                 await site.stop()
-            listener = runner.app[_LISTENERS][0] = bind_socket(path)
+            listener = runner.app[_CURRENT_LISTENER_KEY][0] = bind_socket(path)
             await web.SockSite(runner, listener.socket, backlog=_LISTEN_BACKLOG).start()
             log.event("control.socket_renewed", LogLevel.WARNING, path=path)
 
@@ -147,11 +147,11 @@ def _build_application(services: Services, mutations: Mutations, streams: Stream
 
 
 async def _add_headers(services: Services, request: web.Request, response: web.StreamResponse) -> None:
-    if _ADMITTED_BY not in request:
+    if _ADMITTING_LISTENER_KEY not in request:
         return
-    response.headers.update(request[_ADMITTED_BY].proof)
+    response.headers.update(request[_ADMITTING_LISTENER_KEY].proof)
     problems = [with_advice(problem) for problem in services.problems()]
-    may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING_PATHS)
+    may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING_ROUTE_PREFIXES)
     if may_share and (warning := services.status.stale_readers_warning()):
         problems.append(with_advice(warning))
     if problems:
@@ -165,13 +165,13 @@ async def require_same_user(request: web.Request, handler: Handler) -> web.Strea
     try:
         if connection is None:
             raise UnsafeSocket("the connection is gone")
-        (listener := request.app[_LISTENERS][0]).admit(connection, request.headers)
+        (listener := request.app[_CURRENT_LISTENER_KEY][0]).admit(connection, request.headers)
     except (UnsafeSocket, OSError) as error:
         log.event("control.refused", LogLevel.WARNING, reason=str(error))
         response = error_reply(ErrorBody(ErrorCode.OTHER_USER, "this pknd belongs to another user"))
         response.force_close()
         return response
-    request[_ADMITTED_BY] = listener
+    request[_ADMITTING_LISTENER_KEY] = listener
     PROGRAM.set(unquote(request.headers.get(PROGRAM_HEADER, "pkn")))
     KNOWS_NEW_COMMANDS.set(VERBS_HEADER in request.headers)
     return await handler(request)

@@ -32,14 +32,14 @@ from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.settings import NOTIFIED_ENTRIES
 
-_MAX_NAMED_ENTRIES = 3
+_MAX_ENTRIES_PER_NOTIFICATION = 3
 """The number of entries that a combined notification names."""
-_MAX_FORMER_KEYS = 500
+_MAX_PAST_ENTRY_KEYS = 500
 """The most keys that are kept for notified entries that have left the inbox.
 
 Such an entry may return, for example when its item is restored from the trash.
 """
-_MORNING_HOUR = 7
+_EARLIEST_REMINDER_HOUR = 7
 """The hour before which no due-date reminder is shown.
 
 Without this limit, a computer that is always on would show reminders at midnight.
@@ -66,14 +66,14 @@ class Backlog:
         self._people = people
         self._news = news
         self._notified_keys = NOTIFIED_ENTRIES.of(screen)
-        self._keys_by_seq: dict[int, bytes] = {}
+        self._entry_key_cache: dict[int, bytes] = {}
         """Cache of each unread entry's key, by sequence number. It saves reading the record again."""
 
     async def next_notification(self) -> PendingNotification | None:
         """Return one notification for everything that is new, or None if nothing is."""
         requests = await self._news.list_read_requests()
-        read_line = self._news.line_reader()
-        return await self._env.store.read(lambda db: self._build_notification(db, requests, read_line))
+        read_news_line = self._news.line_reader()
+        return await self._env.store.read(lambda db: self._build_notification(db, requests, read_news_line))
 
     async def mark_shown(self, pending: PendingNotification) -> None:
         await self._env.store.write(lambda db: self._notified_keys.put(db, pending.keys))
@@ -87,45 +87,48 @@ class Backlog:
         notifications = list[Notification]()
         now = datetime.fromtimestamp(self._env.now() / 1000)
         for request in requests:
-            request_keys = _request_keys(request)
-            due_keys = _due_date_keys(request, now.date())
-            is_repeated = request_keys <= notified_keys
-            if is_repeated and now.hour < _MORNING_HOUR:
-                due_keys &= notified_keys
-            current_keys |= request_keys | due_keys
-            if not request_keys | due_keys <= notified_keys:
-                is_restricted = self._is_restricted(db, request.item)
+            request_keys = _read_request_dedup_keys(request)
+            due_reminder_keys = _due_date_keys(request, now.date())
+            was_notified_before = request_keys <= notified_keys
+            if was_notified_before and now.hour < _EARLIEST_REMINDER_HOUR:
+                due_reminder_keys &= notified_keys
+            current_keys |= request_keys | due_reminder_keys
+            if not request_keys | due_reminder_keys <= notified_keys:
+                is_restricted = self._must_hide_item_text(db, request.item)
                 notifications.append(
                     request_notification(
-                        request, now.date(), is_restricted=is_restricted, is_repeated=is_repeated
+                        request, now.date(), is_restricted=is_restricted, is_repeated=was_notified_before
                     )
                 )
         unread = {entry.piece.seq: entry for entry in self._news.inbox_entries(db)}
-        self._keys_by_seq = {
-            seq: self._keys_by_seq.get(seq) or _news_key(db, entry) for seq, entry in unread.items()
+        self._entry_key_cache = {
+            seq: self._entry_key_cache.get(seq) or _news_dedup_key(db, entry) for seq, entry in unread.items()
         }
-        current_keys.update(self._keys_by_seq.values())
-        new_entries = [entry for seq, entry in unread.items() if self._keys_by_seq[seq] not in notified_keys]
+        current_keys.update(self._entry_key_cache.values())
+        new_entries = [
+            entry for seq, entry in unread.items() if self._entry_key_cache[seq] not in notified_keys
+        ]
         if not (count := len(notifications) + len(new_entries)):
             return None
-        for entry in new_entries[:_MAX_NAMED_ENTRIES]:
+        for entry in new_entries[:_MAX_ENTRIES_PER_NOTIFICATION]:
             line = read_line(db, entry)
             # A remark may have fewer readers than its item, as the note of a share does.
-            is_restricted = self._is_restricted(db, line.item.item) or self._may_be_section(
+            is_restricted = self._must_hide_item_text(db, line.item.item) or self._may_hold_restricted_text(
                 entry.audience or PUBLIC
             )
             notifications.append(news_notification(line, is_restricted=is_restricted))
-        former_keys = [key for key in stored_keys if key not in current_keys][:_MAX_FORMER_KEYS]
+        former_keys = [key for key in stored_keys if key not in current_keys][:_MAX_PAST_ENTRY_KEYS]
         return PendingNotification(
-            combine_notifications(notifications[:_MAX_NAMED_ENTRIES], count), [*current_keys, *former_keys]
+            combine_notifications(notifications[:_MAX_ENTRIES_PER_NOTIFICATION], count),
+            [*current_keys, *former_keys],
         )
 
-    def _is_restricted(self, db: sqlite3.Connection, item: str) -> bool:
+    def _must_hide_item_text(self, db: sqlite3.Connection, item: str) -> bool:
         """Tell whether a notification must hide an item's title and words."""
         version = current_version(db, parse_cid(item))
-        return version is None or self._may_be_section(version.record.audience or PUBLIC)
+        return version is None or self._may_hold_restricted_text(version.record.audience or PUBLIC)
 
-    def _may_be_section(self, audience: str) -> bool:
+    def _may_hold_restricted_text(self, audience: str) -> bool:
         """Tell whether a record for this audience may contain text from a team's restricted section.
 
         A private record counts too, since it can be a copy of text that was erased.
@@ -135,7 +138,7 @@ class Backlog:
         return audience == PRIVATE or name_in(audience) is not None
 
 
-def _request_keys(request: ReadRequest) -> set[bytes]:
+def _read_request_dedup_keys(request: ReadRequest) -> set[bytes]:
     if request.shut_out or request.asker.own:
         return {_hash_key(request.id, person.author) for person in request.shut_out}
     return {_hash_key(request.id, request.reminded)}
@@ -153,19 +156,19 @@ def _due_date_keys(request: ReadRequest, today: date) -> set[bytes]:
     return {_hash_key(request.id, request.due, days < 0)} if days <= 1 else set()
 
 
-def _news_key(db: sqlite3.Connection, entry: NewsEntry) -> bytes:
+def _news_dedup_key(db: sqlite3.Connection, entry: NewsEntry) -> bytes:
     """Return the key that records that an inbox entry's notification was shown.
 
     An edited comment keeps its key. All edits of a page by one person on one day share a key.
     """
-    piece = entry.piece
-    is_mention = piece.reason is Reason.MENTION
-    if piece.remark and (stored := get_by_rowid(db, entry.rowid)):
-        return _hash_key(first_version_id(stored.record), is_mention)
+    news_piece = entry.piece
+    is_mention = news_piece.reason is Reason.MENTION
+    if news_piece.remark and (stored_record := get_by_rowid(db, entry.rowid)):
+        return _hash_key(first_version_id(stored_record.record), is_mention)
     return (
-        _hash_key(piece.item)
+        _hash_key(news_piece.item)
         if is_mention
-        else _hash_key(piece.item, piece.author, piece.event, piece.time // _DAY_MS)
+        else _hash_key(news_piece.item, news_piece.author, news_piece.event, news_piece.time // _DAY_MS)
     )
 
 

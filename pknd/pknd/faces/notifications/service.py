@@ -42,7 +42,7 @@ POLL_SECONDS = 60.0
 
 One long timer would not work, since timers stand still while the computer sleeps.
 """
-_MAX_BURST_SECONDS, _MAX_CATCH_UP_SECONDS = 30.0, 300.0
+_MAX_BURST_DELAY_SECONDS, _MAX_SYNC_DELAY_SECONDS = 30.0, 300.0
 """The longest delays of a notification: while new records keep arriving, and while a sync is unfinished."""
 _WAKEUP_TOPICS = (Topic.NEWS, Topic.REMARKS, Topic.STATES, Topic.PEOPLE, Topic.SETTINGS)
 
@@ -67,11 +67,11 @@ class Notifications:
         self._config = config
         self._people = people
         self._news = news
-        self._is_catching_up = is_catching_up
-        self._sign_in = sign_in
+        self._is_sync_catching_up = is_catching_up
+        self._make_sign_in_address = sign_in
         self._wakeup = env.store.changes.wakeup(*_WAKEUP_TOPICS)
-        self._browsers: list[ShowNotification] = []
-        self._phones: dict[str, ShowNotification] = {}
+        self._browser_callbacks: list[ShowNotification] = []
+        self._callback_by_phone: dict[str, ShowNotification] = {}
         self._notifier: Notifier | None = None
         self._connect_lock = asyncio.Lock()
         self._click_tasks = Tasks()
@@ -92,7 +92,7 @@ class Notifications:
             while not self._should_notify():
                 await self._wakeup.wait()
             try:
-                await self._serve_screen(
+                await self._run_notification_loop(
                     "computer", self._show_on_computer, self._wakeup, self._should_notify
                 )
             finally:
@@ -105,12 +105,12 @@ class Notifications:
 
         This lasts until the caller is cancelled.
         """
-        self._browsers.append(show)
+        self._browser_callbacks.append(show)
         self._wakeup.set()
         try:
             await asyncio.Event().wait()
         finally:
-            self._browsers.remove(show)
+            self._browser_callbacks.remove(show)
 
     async def serve_phone(self, name: str, show: ShowNotification) -> None:
         """Show notifications on a phone through one event stream, until the phone opens a new stream.
@@ -118,9 +118,9 @@ class Notifications:
         Waiting for a write to fail would not work: a stream that a sleeping phone has abandoned still accepts
         writes.
         """
-        self._phones[name] = show
+        self._callback_by_phone[name] = show
         wakeup = self._env.store.changes.wakeup(*_WAKEUP_TOPICS)
-        await self._serve_screen(name, show, wakeup, lambda: self._phones[name] is show)
+        await self._run_notification_loop(name, show, wakeup, lambda: self._callback_by_phone[name] is show)
 
     async def can_notify_system(self) -> bool:
         """Tell whether notifications are switched on, and the operating system can show them now."""
@@ -147,9 +147,9 @@ class Notifications:
     def _should_notify(self) -> bool:
         # A browser listens only if the user has agreed there.
         setting = self._config.config.notifications
-        return bool(self._browsers) if setting is None else setting
+        return bool(self._browser_callbacks) if setting is None else setting
 
-    async def _serve_screen(
+    async def _run_notification_loop(
         self, screen: str, show: ShowNotification, wakeup: Wakeup, should_notify: Callable[[], bool]
     ) -> None:
         from pknd.faces.notifications.backlog import Backlog
@@ -160,7 +160,7 @@ class Notifications:
             # After a change the check waits too, since a large sync would cause one each second.
             if is_woken or await backlog.next_notification():
                 await asyncio.sleep(0 if is_woken else MIN_GAP_SECONDS)
-                await self._wait_for_quiet()
+                await self._wait_until_arrivals_stop()
                 # The user may have read, signed or switched off meanwhile.
                 if (
                     should_notify()
@@ -174,13 +174,19 @@ class Notifications:
                     await asyncio.sleep(MIN_GAP_SECONDS)
             is_woken = await wakeup.wait(POLL_SECONDS, debounce=1)
 
-    async def _wait_for_quiet(self) -> None:
+    async def _wait_until_arrivals_stop(self) -> None:
         """Wait until records stop arriving and the sync has caught up, within a time limit."""
         started_at = self._env.monotonic()
-        arrivals = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS, Topic.REMARKS)
+        arrival_wakeup = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS, Topic.REMARKS)
         while True:
-            has_more = await arrivals.wait(0, debounce=QUIET_SECONDS)
-            limit = _MAX_CATCH_UP_SECONDS if self._is_catching_up() else _MAX_BURST_SECONDS if has_more else 0
+            has_more = await arrival_wakeup.wait(0, debounce=QUIET_SECONDS)
+            limit = (
+                _MAX_SYNC_DELAY_SECONDS
+                if self._is_sync_catching_up()
+                else _MAX_BURST_DELAY_SECONDS
+                if has_more
+                else 0
+            )
             if self._env.monotonic() - started_at >= limit:
                 return
 
@@ -190,7 +196,7 @@ class Notifications:
                 return True
 
             async def open_view() -> None:
-                await notifier.open_address(await self._sign_in(notification.address))
+                await notifier.open_address(await self._make_sign_in_address(notification.address))
 
             try:
                 await notifier.show(
@@ -208,7 +214,7 @@ class Notifications:
         return await self._show_in_browser(notification)
 
     async def _show_in_browser(self, notification: Notification) -> bool:
-        return bool(self._browsers) and await self._browsers[-1](notification)
+        return bool(self._browser_callbacks) and await self._browser_callbacks[-1](notification)
 
     def _log_unavailable(self, error: OSError) -> None:
         if (problem := str(error) or "the service does not answer") != self._logged_problem:

@@ -19,8 +19,10 @@ from pknd.faces.news_words import describe_news
 
 _MAX_TITLE_CHARS = 120
 _MAX_BODY_CHARS = 200
-_RESTRICTED_TITLE = "a restricted page"
-_BLANK_OR_UNSAFE = re.compile(r"[\s\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]+")
+_HIDDEN_TITLE_PLACEHOLDER = "a restricted page"
+_BLANK_OR_UNSAFE_PATTERN = re.compile(
+    r"[\s\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]+"
+)
 """Matches white space, control characters, text direction overrides, and what D-Bus or XML rejects."""
 
 
@@ -38,7 +40,7 @@ def news_notification(line: NewsLine, *, is_restricted: bool) -> Notification:
     wording = describe_news(line)
     action = f"{_author_name(line.by or line.comment or line.item)} {wording.action}"
     if is_restricted:
-        return _plain_notification(f"{action} {_RESTRICTED_TITLE}", "", wording.address)
+        return _plain_notification(f"{action} {_HIDDEN_TITLE_PLACEHOLDER}", "", wording.address)
     # The system would keep the erased words that such a title may have.
     title = "a page" if line.event in (LATE, ERASURE_LATE) else line.item.title
     return _plain_notification(
@@ -54,7 +56,7 @@ def request_notification(
     `is_repeated` means that the user was notified before. The notification is then a reminder of the due
     date.
     """
-    title, note = (_RESTRICTED_TITLE, "") if is_restricted else (request.title, request.note)
+    title, note = (_HIDDEN_TITLE_PLACEHOLDER, "") if is_restricted else (request.title, request.note)
     address = f"/items/{request.item}"
     if request.shut_out and not is_repeated:
         return _plain_notification(f"A new member cannot open {title}", "", f"{address}/signed")
@@ -91,5 +93,5 @@ def _plain_notification(title: str, body: str, address: str) -> Notification:
 
 
 def _to_one_line(text: str, max_chars: int) -> str:
-    line = _BLANK_OR_UNSAFE.sub(" ", text).strip()
+    line = _BLANK_OR_UNSAFE_PATTERN.sub(" ", text).strip()
     return line if len(line) <= max_chars else line[: max_chars - 1] + "…"

@@ -14,22 +14,22 @@ from aiohttp import web
 from pknd.faces.web.face import FACE, browser_port, cookie_name, redirect_to
 from pknd.faces.web.gate import HOST
 
-_LINKABLE_PATH = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks")
+_EXTERNALLY_LINKABLE_PATTERN = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks")
 """The paths that other sites may link to.
 
 Opening these views publishes nothing and contacts no site. An item must be named by its id, since a title
 could be guessed.
 """
-_OPEN_PREFIX = "/open"
+_REDIRECT_PATH_PREFIX = "/open"
 """The path prefix that makes the interstitial page's request differ from the link's URL.
 
 If the two were equal and had a #fragment, the browser would only scroll, and send no request.
 """
-_COOKIE_NAME = re.compile(r"pkn-([1-9][0-9]{3,4})")
+_COOKIE_NAME_PATTERN = re.compile(r"pkn-([1-9][0-9]{3,4})")
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get(_OPEN_PREFIX + "/{path:.+}", _redirect_to_view)]
+    return [web.get(_REDIRECT_PATH_PREFIX + "/{path:.+}", _redirect_to_view)]
 
 
 def is_link_navigation(request: web.Request) -> bool:
@@ -42,7 +42,7 @@ def is_link_navigation(request: web.Request) -> bool:
         and request.headers.get("Sec-Fetch-Mode") == "navigate"
         and request.headers.get("Sec-Fetch-Dest") == "document"
         and "Sec-Purpose" not in request.headers
-        and _LINKABLE_PATH.fullmatch(request.path) is not None
+        and _EXTERNALLY_LINKABLE_PATTERN.fullmatch(request.path) is not None
     )
 
 
@@ -53,7 +53,7 @@ def render_interstitial(request: web.Request) -> web.Response:
     click in the page.
     """
     is_click = request.headers.get("Sec-Fetch-User") == "?1"
-    next_address = _OPEN_PREFIX + request.rel_url.raw_path_qs
+    next_address = _REDIRECT_PATH_PREFIX + request.rel_url.raw_path_qs
     return request.app[FACE].render(request, "arriving.html", onward=next_address, at_once=is_click)
 
 
@@ -65,23 +65,23 @@ def answer_unknown_browser(request: web.Request) -> web.Response:
     daemon that this browser uses.
     """
     face = request.app[FACE]
-    path = request.path.removeprefix(_OPEN_PREFIX)
+    path = request.path.removeprefix(_REDIRECT_PATH_PREFIX)
     other_daemons = []
-    if path.startswith("/items/") and _LINKABLE_PATH.fullmatch(path):
+    if path.startswith("/items/") and _EXTERNALLY_LINKABLE_PATTERN.fullmatch(path):
         cookie_names = (name for name in request.cookies if name != cookie_name(browser_port(request)))
-        ports = (match[1] for name in cookie_names if (match := _COOKIE_NAME.fullmatch(name)))
+        ports = (match[1] for name in cookie_names if (match := _COOKIE_NAME_PATTERN.fullmatch(name)))
         other_daemons = [(port, f"http://{HOST}:{port}{path}") for port in ports]
     if other_daemons:
         return face.render(request, "arriving.html", others=other_daemons)
     if is_link_navigation(request):
         # Safari keeps the cookie back when a link from another site is reloaded, but sends it after a click.
-        next_address = _OPEN_PREFIX + request.rel_url.raw_path_qs
+        next_address = _REDIRECT_PATH_PREFIX + request.rel_url.raw_path_qs
         return face.render(request, "arriving.html", status=403, onward=next_address)
     return face.render_not_admitted(request)
 
 
 async def _redirect_to_view(request: web.Request) -> web.StreamResponse:
-    if not _LINKABLE_PATH.fullmatch(path := request.path.removeprefix(_OPEN_PREFIX)):
+    if not _EXTERNALLY_LINKABLE_PATTERN.fullmatch(path := request.path.removeprefix(_REDIRECT_PATH_PREFIX)):
         raise web.HTTPNotFound
     query = request.rel_url.raw_query_string
     return redirect_to(f"{path}?{query}" if query else path)

@@ -124,7 +124,7 @@ class KnownPeople:
             person for person in self.people if any(team in teams_of_two for team in person.circles)
         ]
         """The people with whom the user is connected by a team of two."""
-        self._team_of_two_notes = {f"in {team}" for team in teams_of_two}
+        self._two_person_team_labels = {f"in {team}" for team in teams_of_two}
         self._circle = circle
         self._people_by_id = {person.id: person for person in self.people}
         self.me = next((person for person in self.people if person.trust is Trust.SELF), None)
@@ -148,11 +148,11 @@ class KnownPeople:
 
     def person_speaker(self, person: Person, voucher_name: str | None) -> Speaker:
         """Describe a known person as a `Speaker`. `voucher_name` names the person who vouches for them."""
-        return self._hide_team_of_two(speaker_from_person(person, voucher_name))
+        return self._relabel_two_person_team(speaker_from_person(person, voucher_name))
 
-    def _hide_team_of_two(self, person: Speaker) -> Speaker:
+    def _relabel_two_person_team(self, person: Speaker) -> Speaker:
         """Change a speaker's note from "in TEAM" to "connected", if TEAM only connects two people."""
-        return replace(person, note="connected") if person.note in self._team_of_two_notes else person
+        return replace(person, note="connected") if person.note in self._two_person_team_labels else person
 
     def speaker(self, item: ItemSummary) -> Speaker:
         """Describe the author of an item. For a forwarded item, describe the original writer."""
@@ -173,7 +173,7 @@ class KnownPeople:
             met_in=() if person is None else person.met_in,
             voucher_name=self.voucher_name(item.author) if item.distance not in (None, 0, 1) else None,
         )
-        author = self._hide_team_of_two(author)
+        author = self._relabel_two_person_team(author)
         if item.through and item.trust is Trust.NONE and author.distance > 1:
             return replace(author, note=f"through {item.through}")
         return (
@@ -292,7 +292,7 @@ class Face:
 
         The join form's URL has that key in place of the text.
         """
-        self._flash_by_cookie: dict[str, dict[str, Any]] = {}
+        self._flash_messages_by_cookie: dict[str, dict[str, Any]] = {}
         self._cached_people: tuple[int, KnownPeople] | None = None
         self._templates = _TemplateEnvironment(
             loader=PackageLoader("pknd.faces.web"),
@@ -462,9 +462,9 @@ class Face:
         if item.audience not in BUILTIN_AUDIENCES:
             for circle in await self.joined_circles():
                 if circle.name == item.audience:
-                    others = known_people.other_member_names(circle) or "nobody else yet"
+                    other_members_text = known_people.other_member_names(circle) or "nobody else yet"
                     noun = "section" if circle.team else "team"
-                    return f"The {noun} {circle.name} can read this: you, with {others}."
+                    return f"The {noun} {circle.name} can read this: you, with {other_members_text}."
         return describe_audience(
             item.audience,
             known_people.trusted_names,
@@ -477,7 +477,7 @@ class Face:
     ) -> web.Response:
         """Render a template as an HTML response, with a form token and any waiting warnings."""
         if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
-            context["saved"] = self._flash_by_cookie.pop(request.get(COOKIE, ""), None)
+            context["saved"] = self._flash_messages_by_cookie.pop(request.get(COOKIE, ""), None)
         if "Sec-Fetch-Mode" in request.headers:
             # The random suffix distinguishes this view's forms from all others (sent_forms.py).
             context["token"] = f"{self.gate.form_token(request.get(COOKIE, ''))}.{self.random_bytes(6).hex()}"
@@ -503,7 +503,7 @@ class Face:
         self, request: web.Request, address: str, warnings: Sequence[str]
     ) -> web.Response:
         """Redirect to an address, whose view then shows the warnings once."""
-        self._flash_by_cookie[request[COOKIE]] = {"warnings": warnings}
+        self._flash_messages_by_cookie[request[COOKIE]] = {"warnings": warnings}
         request[WARNINGS] = warnings
         return redirect_to(address)
 
@@ -538,9 +538,9 @@ class Face:
 
     def check_token(self, request: web.Request, token: object) -> None:
         """Raise DomainError unless `token`, from a form or a WebSocket, is this browser's CSRF token."""
-        expected = self.gate.form_token(request[COOKIE])
+        expected_token = self.gate.form_token(request[COOKIE])
         signed_part = token.partition(".")[0] if isinstance(token, str) else ""
-        if not (signed_part.isascii() and hmac.compare_digest(signed_part, expected)):
+        if not (signed_part.isascii() and hmac.compare_digest(signed_part, expected_token)):
             raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
 
 

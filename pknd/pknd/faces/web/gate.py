@@ -13,7 +13,7 @@ HOST = "127.0.0.1"
 SECRET_BYTES = 32
 INVITATION_SECONDS = 600.0
 """The lifetime of an invitation (a sign-in token). It is long enough for a browser that is slow to start."""
-_MAX_INVITATIONS = 16
+_MAX_SIGN_IN_TOKENS = 16
 _TOKEN_BYTES = 16
 
 
@@ -31,7 +31,7 @@ class Gate:
         self._secret = secret
         self._random_bytes = random_bytes
         self._monotonic = monotonic
-        self._invitations: FIFOCache[str, tuple[float, str]] = FIFOCache(_MAX_INVITATIONS)
+        self._sign_in_tokens: FIFOCache[str, tuple[float, str]] = FIFOCache(_MAX_SIGN_IN_TOKENS)
 
     def invite(self, target: str = "/") -> str:
         """Create a single-use sign-in token for a URL.
@@ -39,7 +39,7 @@ class Gate:
         The browser that uses the token is sent to `target`.
         """
         token = _encode_base64(self._random_bytes(_TOKEN_BYTES))
-        self._invitations[token] = self._monotonic() + INVITATION_SECONDS, target
+        self._sign_in_tokens[token] = self._monotonic() + INVITATION_SECONDS, target
         return token
 
     def redeem_invitation(self, token: str) -> tuple[str, str] | None:
@@ -47,7 +47,7 @@ class Gate:
 
         Return None if the token is invalid or has expired.
         """
-        expires_at, target = self._invitations.pop(token, (None, ""))
+        expires_at, target = self._sign_in_tokens.pop(token, (None, ""))
         if expires_at is None or expires_at < self._monotonic():
             return None
         session_id = _encode_base64(self._random_bytes(_TOKEN_BYTES))
@@ -66,9 +66,9 @@ class Gate:
         return self._sign(cookie, "form")
 
     def _sign(self, value: str, purpose: str) -> str:
-        personalisation = f"pkn page {purpose}".encode()
+        hash_domain_label = f"pkn page {purpose}".encode()
         return _encode_base64(
-            blake2b(value.encode(), key=self._secret, person=personalisation, digest_size=24).digest()
+            blake2b(value.encode(), key=self._secret, person=hash_domain_label, digest_size=24).digest()
         )
 
 

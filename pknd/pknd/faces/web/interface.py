@@ -36,7 +36,7 @@ class WebInterface:
         self._services = services
         self._runner: web.AppRunner | None = None
         self._face: Face | None = None
-        self._mutations = Mutations()
+        self._mutation_shield = Mutations()
         self.phones = PhoneAccess(env, config, self._phone_application)
         self._lock = asyncio.Lock()
 
@@ -83,10 +83,10 @@ class WebInterface:
         from pknd.faces.web.server import build_application
         from pknd.faces.web.settings.next_home import NEXT_HOME, NextHome
 
-        gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
+        sign_in_gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
         face = Face(
             self._services(),
-            gate,
+            sign_in_gate,
             self.phones,
             now=self._env.now,
             random_bytes=self._env.random_bytes,
@@ -95,7 +95,7 @@ class WebInterface:
         )
         await asyncio.to_thread(face.preload)
         last_port = await self._env.store.read(WEB_PORT.get)
-        app = build_application(face, self._mutations)
+        app = build_application(face, self._mutation_shield)
         app[NEXT_HOME] = next_home = NextHome(self._env, face.services.stop)
         app.on_cleanup.append(lambda _: next_home.close())
         runner, face.port = await listen(app, HOST, self._candidate_ports(last_port))
@@ -126,7 +126,7 @@ class WebInterface:
             face = self._face
             self._runner = self._face = None
             if runner is not None and face is not None:
-                await self._mutations.close()
+                await self._mutation_shield.close()
                 await runner.cleanup()
                 await face.renderer.close()
                 await asyncio.to_thread(face.pending_files.close)
@@ -144,4 +144,4 @@ class WebInterface:
         face = await self.start()
         from pknd.faces.web.phone.server import phone_application
 
-        return phone_application(face, self._mutations)
+        return phone_application(face, self._mutation_shield)

@@ -13,7 +13,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.control.replies import SHUTDOWN_SECONDS
 from pknd.network.channel.ports import PORT_TAKEN_ERRNOS
 
-_MAX_ADDRESS_BYTES = 256 * 1024
+_MAX_URL_BYTES = 256 * 1024
 """The size limit of a request's URL, and of a header such as Referer.
 
 The limit fits the longest allowed search query in any alphabet. The search itself refuses a longer query.
@@ -35,8 +35,8 @@ async def listen(
         access_log=None,
         handler_cancellation=True,
         shutdown_timeout=SHUTDOWN_SECONDS,
-        max_line_size=_MAX_ADDRESS_BYTES,
-        max_field_size=_MAX_ADDRESS_BYTES,
+        max_line_size=_MAX_URL_BYTES,
+        max_field_size=_MAX_URL_BYTES,
     )
     await runner.setup()
     try:

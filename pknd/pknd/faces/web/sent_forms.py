@@ -32,15 +32,15 @@ from pknd.faces.web.face import (
     redirect_to,
 )
 
-_TICKET_PARAMETER = "outcome"
-_MAX_FORMS = 64
+_OUTCOME_TICKET_PARAMETER = "outcome"
+_MAX_CACHED_OUTCOMES = 64
 _OUTCOME_TTL_MS = 3600_000
 _VIEW_TTL_SECONDS = 60
 """How long a form's result page stays in memory.
 
 The time is short, because the page may show recovery words or erased words.
 """
-_SHOWN_ONCE_WARNING = "the answer to a form is shown only once, and nothing was sent again"
+_ANSWER_SHOWN_ONCE_WARNING = "the answer to a form is shown only once, and nothing was sent again"
 _UPLOAD_PATHS = ("/import", "/signatures", "/restore/file")
 """The paths of forms that are streamed, and so cannot be read in advance.
 
@@ -66,10 +66,10 @@ class _FormOutcome:
 async def _identify_form(request: web.Request) -> tuple[str, object]:
     """Return a form's token, and the values that distinguish it from the other forms of its view."""
     if request.path in _UPLOAD_PATHS:
-        start = await read_form_start(request)
-        return start.token, (
-            start.token,
-            start.first_part and start.first_part.headers.get("Content-Disposition"),
+        form_start = await read_form_start(request)
+        return form_start.token, (
+            form_start.token,
+            form_start.first_part and form_start.first_part.headers.get("Content-Disposition"),
         )
     fields = await request.post()
     values = [(name, getattr(value, "filename", value)) for name, value in fields.items()]
@@ -82,12 +82,14 @@ class FormDeduplicator:
     def __init__(self, face: Face, mutations: Mutations) -> None:
         self._face = face
         self._mutations = mutations
-        self._outcomes = TTLCache[str, _FormOutcome, int](_MAX_FORMS, _OUTCOME_TTL_MS, face.now)
-        self._tickets = TTLCache[tuple[str, str], _FormOutcome, int](_MAX_FORMS, _OUTCOME_TTL_MS, face.now)
+        self._outcomes = TTLCache[str, _FormOutcome, int](_MAX_CACHED_OUTCOMES, _OUTCOME_TTL_MS, face.now)
+        self._outcomes_by_ticket = TTLCache[tuple[str, str], _FormOutcome, int](
+            _MAX_CACHED_OUTCOMES, _OUTCOME_TTL_MS, face.now
+        )
 
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        if COOKIE in request and request.method == "GET" and _TICKET_PARAMETER in request.query:
+        if COOKIE in request and request.method == "GET" and _OUTCOME_TICKET_PARAMETER in request.query:
             return self._show_view_once(request)
         is_form = request.method == "POST" and request.headers.get("Sec-Fetch-Mode") == "navigate"
         if not is_form or COOKIE not in request:
@@ -113,7 +115,7 @@ class FormDeduplicator:
                     return response
                 outcome.view = response, request[RENDERED_TEMPLATE]
                 outcome.address = local_address(URL(request.headers.get("Referer", "")).raw_path_qs) or "/"
-                outcome.warnings = [_SHOWN_ONCE_WARNING]
+                outcome.warnings = [_ANSWER_SHOWN_ONCE_WARNING]
                 outcome.expire_view_later()
         # A browser that is still sending its files would miss the answer.
         await request.release()
@@ -126,25 +128,29 @@ class FormDeduplicator:
     def _redirect_to_view(self, request: web.Request, outcome: _FormOutcome) -> web.Response:
         """Redirect to a URL with a single-use ticket, with which the browser fetches the result page."""
         ticket = self._face.random_bytes(8).hex()
-        self._tickets[request[COOKIE], ticket] = outcome_copy = replace(outcome)
+        self._outcomes_by_ticket[request[COOKIE], ticket] = outcome_copy = replace(outcome)
         outcome_copy.expire_view_later()
-        return redirect_to(str(request.rel_url.update_query({_TICKET_PARAMETER: ticket})))
+        return redirect_to(str(request.rel_url.update_query({_OUTCOME_TICKET_PARAMETER: ticket})))
 
     def _show_view_once(self, request: web.Request) -> web.Response:
         """Show a form's result page, but only once for each ticket.
 
         Words on the page may have been erased by the time the user goes back or reloads.
         """
-        outcome = self._tickets.get((request[COOKIE], request.query[_TICKET_PARAMETER]), _FormOutcome())
+        outcome = self._outcomes_by_ticket.get(
+            (request[COOKIE], request.query[_OUTCOME_TICKET_PARAMETER]), _FormOutcome()
+        )
         if outcome.view is None:
             has_view = request.match_info.http_exception is None
             address = (
-                str(request.rel_url.without_query_params(_TICKET_PARAMETER)) if has_view else outcome.address
+                str(request.rel_url.without_query_params(_OUTCOME_TICKET_PARAMETER))
+                if has_view
+                else outcome.address
             )
             address = local_address(address) or "/"
             is_navigation = request.headers.get("Sec-Fetch-Mode") == "navigate"
             return (
-                self._face.redirect_with_warnings(request, address, [_SHOWN_ONCE_WARNING])
+                self._face.redirect_with_warnings(request, address, [_ANSWER_SHOWN_ONCE_WARNING])
                 if is_navigation
                 else redirect_to(address)
             )

@@ -13,16 +13,16 @@ from aiohttp import web
 
 from pknd.formats.html.sanitizer import read_text_style_sheet
 
-_FOLDER = Path(__file__).with_name("static")
+_STATIC_FOLDER = Path(__file__).with_name("static")
 _MEDIA_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
-_CACHE_FOR_EVER = "max-age=31536000, immutable"
+_IMMUTABLE_CACHE_CONTROL = "max-age=31536000, immutable"
 
 
 @cache
 def _load_files() -> dict[str, bytes]:
     """Read all files once, so that an upgrade changes nothing under a running daemon."""
-    paths = sorted(path for path in _FOLDER.rglob("*") if path.suffix in _MEDIA_TYPES)
-    files = {path.relative_to(_FOLDER).as_posix(): path.read_bytes() for path in paths}
+    paths = sorted(path for path in _STATIC_FOLDER.rglob("*") if path.suffix in _MEDIA_TYPES)
+    files = {path.relative_to(_STATIC_FOLDER).as_posix(): path.read_bytes() for path in paths}
     # One style sheet, so that a view waits for one request.
     style_sheets = [files.pop(name) for name in list(files) if name.startswith("styles/")]
     return files | {"style.css": b"".join(style_sheets) + read_text_style_sheet()}
@@ -49,12 +49,12 @@ async def send_file(request: web.Request) -> web.StreamResponse:
     told not to cache it.
     """
     name = request.match_info["name"]
-    folder, _, inner_name = name.partition("/")
-    if (body := _load_files().get(inner_name if folder.startswith("v-") else name)) is None:
+    folder, _, name_within_folder = name.partition("/")
+    if (body := _load_files().get(name_within_folder if folder.startswith("v-") else name)) is None:
         raise web.HTTPNotFound
     headers = {
         "ETag": f'"{version()}"',
-        "Cache-Control": _CACHE_FOR_EVER if folder == version() else "no-cache",
+        "Cache-Control": _IMMUTABLE_CACHE_CONTROL if folder == version() else "no-cache",
     }
     if request.headers.get("If-None-Match") == headers["ETag"]:
         return web.Response(status=304, headers=headers)

@@ -33,7 +33,7 @@ from pknd.storage.store.social.leads import is_hidden_lead
 
 _MAX_RELAYED_PER_HOUR = 3600
 """Hourly limit on the requests relayed for one person. A page with its pictures may take dozens."""
-_MAX_ASKERS = 1024
+_MAX_RATE_LIMITED_ASKERS = 1024
 _MAX_LINKED_ITEMS = 128
 _MAX_REPLY_BLOCKS = 512
 
@@ -59,9 +59,9 @@ class GoBetween:
         self._people = people
         self._sync = sync
         self._fetcher = fetcher
-        self._copies = copies
+        self._copy_service = copies
         self._charge_bytes = charge_bytes
-        self._rate_limits = LRUCache[AuthorId, TokenBucket](_MAX_ASKERS)
+        self._rate_limits = LRUCache[AuthorId, TokenBucket](_MAX_RATE_LIMITED_ASKERS)
 
     async def answer_fetch(self, connection: Connection, fetch: m.Fetch) -> AsyncIterator[m.Records]:
         """Yield the replies to a peer's request for records, relaying it if it has `through`."""
@@ -69,11 +69,11 @@ class GoBetween:
         if fetch.through is not None:
             yield await self._answer_relayed_fetch(asker, fetch.ids[0], fetch.through)
             return
-        amend = partial(self._amend_blocks, asker, fetch.devices)
-        async for part in self._sync.answer_fetch(connection, fetch, amend):
+        adjust_blocks = partial(self._adjust_blocks_for_asker, asker, fetch.devices)
+        async for part in self._sync.answer_fetch(connection, fetch, adjust_blocks):
             yield part
 
-    def _amend_blocks(
+    def _adjust_blocks_for_asker(
         self, asker: AuthorId, with_devices: bool, db: sqlite3.Connection, cid: Cid, blocks: list[bytes]
     ) -> list[bytes]:
         """Adjust the blocks that sync would send for the record `cid`.
@@ -115,33 +115,33 @@ class GoBetween:
 
     async def _answer_relayed_fetch(self, asker: AuthorId, cid: Cid, through: m.Through) -> m.Records:
         """Answer a relayed request, first fetching the item's state or content if the asker may have that."""
-        read = self._env.store.read
+        read_store = self._env.store.read
         next_hop = replace(through, steps=through.steps - 1)
         refusal = self._admit_request(asker)
         if not refusal:
             hit = self.forwarded_hits.get(cid)
             if hit:
-                await self._copies.store_hit(hit)
+                await self._copy_service.store_hit(hit)
         if through.content:
-            version = await read(lambda db: self._find_version_for_asker(db, asker, through.item, cid))
+            version = await read_store(lambda db: self._find_version_for_asker(db, asker, through.item, cid))
             if refusal:
-                lacks = refusal
+                failure_reason = refusal
             elif version:
-                lacks = await self._fetch_content_for(asker, version, next_hop)
+                failure_reason = await self._fetch_content_for(asker, version, next_hop)
             else:
-                lacks = "away"
-            return m.Records((), lacks=lacks)
+                failure_reason = "away"
+            return m.Records((), lacks=failure_reason)
         if not refusal:
-            await self._copies.refresh_copy(through.item, next_hop.steps, asker)
-        return await read(lambda db: self._build_reply(db, asker, cid, through))
+            await self._copy_service.refresh_copy(through.item, next_hop.steps, asker)
+        return await read_store(lambda db: self._build_reply(db, asker, cid, through))
 
     def _admit_request(self, asker: AuthorId) -> str:
         """Count a request against the asker's hourly limit. Return the reason for refusing it, or ""."""
         if asker not in self._people.view.neighbours:
             return "stranger"
         now = self._env.monotonic()
-        full_bucket = TokenBucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
-        bucket = self._rate_limits.setdefault(asker, full_bucket)
+        new_token_bucket = TokenBucket(_MAX_RELAYED_PER_HOUR, _MAX_RELAYED_PER_HOUR / 3600, now)
+        bucket = self._rate_limits.setdefault(asker, new_token_bucket)
         if not bucket.try_consume(1, now):
             return "limit"
         return ""
@@ -164,21 +164,21 @@ class GoBetween:
             return "limit"
         if not self._charge_bytes(asker, await self._count_missing_bytes(version, payload.size)):
             return "limit"
-        reply = await self._copies.request_content(version.record, next_hop.steps, asker)
+        reply = await self._copy_service.request_content(version.record, next_hop.steps, asker)
         started_at = self._env.monotonic()
         timeout_s = CONTENT_TIMEOUT_SECONDS - 1
-        lacks = "slow" if reply and reply.lacks == "slow" else "away"
+        failure_reason = "slow" if reply and reply.lacks == "slow" else "away"
         try:
             if await self._fetcher.fetch(version, timeout_s, dial=False):
                 return "nothing"
         except DomainError:
-            lacks = "room"
+            failure_reason = "room"
         if self._env.monotonic() - started_at >= timeout_s:
             return "slow"
         # Refund the bytes that were charged but have not arrived.
         missing_bytes = await self._count_missing_bytes(version, payload.size)
         self._charge_bytes(asker, -missing_bytes)
-        return lacks
+        return failure_reason
 
     async def _count_missing_bytes(self, version: StoredRecord, size: int) -> int:
         stored_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, version.rowid))

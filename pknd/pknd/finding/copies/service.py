@@ -65,11 +65,11 @@ CONTENT_TIMEOUT_SECONDS = 20.0
 """Timeout for each hop of a relayed request for content."""
 _RECORD_TIMEOUT_SECONDS = 1.0
 """Timeout for each hop of a relayed request for records."""
-_UNRESPONSIVE_SECONDS = 45.0
+_SKIP_UNRESPONSIVE_PEER_SECONDS = 45.0
 """Time for which a peer that did not answer is skipped. By then pings have ended a dead connection."""
 _MAX_CONCURRENT_REQUESTS = 2
 """Limit per connection, for records and for contents each. Queries share the connection's eight slots."""
-_REFRESH_SECONDS = 3600.0
+_REFRESH_INTERVAL_SECONDS = 3600.0
 _MAX_COPIES_PER_ROUND = 50
 _MAX_ASKED_PEERS = 3
 """Number of peers that are asked for one item, one after another."""
@@ -85,7 +85,7 @@ _FAILURE_MESSAGES = {
     "slow": "{} is still fetching it",
     "stranger": "{} fetches contents only for friends and, from pkn 0.7 on, colleagues",
 }
-_OLD_PEER_MESSAGE = "{} does not have it, and needs a newer pkn to fetch it"
+_PEER_NEEDS_UPGRADE_MESSAGE = "{} does not have it, and needs a newer pkn to fetch it"
 
 
 class _IdRange(NamedTuple):
@@ -98,7 +98,7 @@ class _IdRange(NamedTuple):
         return self.low <= cid <= self.high
 
 
-class _Opening(NamedTuple):
+class _OpenItemRequest(NamedTuple):
     """A request to open the item `ref`, with the options of `Copies.open_item`."""
 
     ref: str
@@ -109,7 +109,7 @@ class _Opening(NamedTuple):
     is_local: bool
 
 
-class _OpeningPlan(NamedTuple):
+class _OpenItemPlan(NamedTuple):
     """The item's copy, the fetch that brings it up to date, and the fetches of its missing link targets."""
 
     copy: Copy | None
@@ -144,7 +144,7 @@ class Copies:
         self._fetcher = fetcher
         self._unresponsive_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
         self._requested_links = TTLCache[Cid, bool](_MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS, env.monotonic)
-        self._shares_lock = asyncio.Lock()
+        self._shared_items_fetch_lock = asyncio.Lock()
 
     async def open_item(
         self, ref: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False
@@ -157,7 +157,7 @@ class Copies:
         ids = _ids_named_by(ref)
         view = self._people.view
         is_hit = await self._store_matching_hits(ids)
-        opening = _Opening(ref, ids, is_hit, is_read, is_download, is_local)
+        opening = _OpenItemRequest(ref, ids, is_hit, is_read, is_download, is_local)
         plan_opening = partial(self._plan_opening, opening=opening, view=view)
         plan = await self._env.store.read(plan_opening)
         if plan.copy and not plan.copy.opened:
@@ -202,7 +202,7 @@ class Copies:
 
     async def fetch_shared(self, sender: AuthorId, items: Collection[Cid]) -> None:
         """Fetch missing shared items from the person who has just sent shares of `items`."""
-        async with self._shares_lock:
+        async with self._shared_items_fetch_lock:
             missing = await self._env.store.read(partial(plan_missing_shares, shared_items=items))
             for share in missing[:_MAX_COPIES_PER_ROUND]:
                 await self._fetch_state(share._replace(people=(sender,)), is_opened=True, long_timeout=True)
@@ -242,7 +242,7 @@ class Copies:
             return f"{name} did not answer"
         if reply.lacks == "nothing":
             return None
-        return _FAILURE_MESSAGES.get(reply.lacks, _OLD_PEER_MESSAGE).format(name)
+        return _FAILURE_MESSAGES.get(reply.lacks, _PEER_NEEDS_UPGRADE_MESSAGE).format(name)
 
     async def run(self) -> None:
         """Refresh copies and shared items when their supplier connects, and every hour."""
@@ -253,7 +253,7 @@ class Copies:
         while True:
             if self._env.monotonic() >= next_round_at:
                 handled_connections = WeakSet()
-                next_round_at = self._env.monotonic() + _REFRESH_SECONDS
+                next_round_at = self._env.monotonic() + _REFRESH_INTERVAL_SECONDS
             new_people = {
                 connection.peer.author
                 for connection in self._network.connections.values()
@@ -262,8 +262,8 @@ class Copies:
             handled_connections.update(self._network.connections.values())
             if new_people:
                 copies, shares = await self._env.store.read(partial(plan_refreshes, people=new_people))
-                await self._confirm_in_turns(shares, last_asked_at)
-                await self._confirm_in_turns(copies, last_asked_at)
+                await self._confirm_longest_waiting_copies(shares, last_asked_at)
+                await self._confirm_longest_waiting_copies(copies, last_asked_at)
             await wakeup.wait(next_round_at - self._env.monotonic())
 
     async def _store_matching_hits(self, ids: _IdRange) -> bool:
@@ -278,7 +278,9 @@ class Copies:
             self.recent_hits.pop(hit.record.id, None)
         return bool(hits)
 
-    def _plan_opening(self, db: sqlite3.Connection, opening: _Opening, view: PeopleView) -> _OpeningPlan:
+    def _plan_opening(
+        self, db: sqlite3.Connection, opening: _OpenItemRequest, view: PeopleView
+    ) -> _OpenItemPlan:
         """Plan the fetches for an item that is opened. A missing item is fetched only by its whole id."""
         ids = opening.ids
         try:
@@ -287,27 +289,29 @@ class Copies:
             is_missing = error.code == ErrorCode.NO_SUCH_ITEM
             is_missing_id = is_missing and ids.low == ids.high and is_record_cid(Cid(ids.low))
             if is_missing_id and not opening.is_local:
-                return _OpeningPlan(None, plan_link_target(db, Cid(ids.low), view), [])
-            return _OpeningPlan(None, None, [])
+                return _OpenItemPlan(None, plan_link_target(db, Cid(ids.low), view), [])
+            return _OpenItemPlan(None, None, [])
         item = record.item_id
         # An update could delete the very version that a download names.
-        names_version = record.item is not None and ids.includes(record.id)
-        needs_update = opening.is_read or opening.is_hit or (opening.is_download and not names_version)
+        ref_names_version = record.item is not None and ids.includes(record.id)
+        needs_update = opening.is_read or opening.is_hit or (opening.is_download and not ref_names_version)
         update = plan_update(db, item, view) if needs_update else None
         copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())
         links = plan_missing_links(db, item, view) if opening.is_read else []
-        return _OpeningPlan(copy, update, links)
+        return _OpenItemPlan(copy, update, links)
 
     async def _fetch_link_targets(self, links: list[FetchPlan]) -> None:
         """Fetch at once the first link targets that have a connected supplier and were not tried lately."""
-        untried = [link for link in links if link.item not in self._requested_links]
-        reachable = [link for link in untried if self._connections_to(link.people)]
-        chosen = reachable[:_MAX_LINKS_PER_READ]
-        for link in chosen:
+        untried_links = [link for link in links if link.item not in self._requested_links]
+        reachable_links = [link for link in untried_links if self._connections_to(link.people)]
+        links_to_fetch = reachable_links[:_MAX_LINKS_PER_READ]
+        for link in links_to_fetch:
             self._requested_links[link.item] = True
-        await asyncio.gather(*(self._fetch_state(link) for link in chosen))
+        await asyncio.gather(*(self._fetch_state(link) for link in links_to_fetch))
 
-    async def _confirm_in_turns(self, plans: list[FetchPlan], last_asked_at: dict[Cid, float]) -> None:
+    async def _confirm_longest_waiting_copies(
+        self, plans: list[FetchPlan], last_asked_at: dict[Cid, float]
+    ) -> None:
         """Confirm the copies that have waited longest, so that unconfirmable ones do not starve the rest."""
         longest_waiting_first = sorted(plans, key=lambda plan: last_asked_at.get(plan.item, -1.0))
         for plan in longest_waiting_first[:_MAX_COPIES_PER_ROUND]:
@@ -316,18 +320,18 @@ class Copies:
 
     async def _confirm_copy(self, plan: FetchPlan) -> None:
         """Refresh a copy, or fetch a shared item. An item that was readable offline stays readable."""
-        read = self._env.store.read
+        read_store = self._env.store.read
         item = plan.item
-        old_version = await read(partial(current_version, item=item))
+        old_version = await read_store(partial(current_version, item=item))
         if old_version is None:
             await self._fetch_state(plan, is_opened=True, long_timeout=True)
             return
-        was_readable = await read(partial(self._is_readable_offline, item=item, current=old_version))
+        was_readable = await read_store(partial(self._is_readable_offline, item=item, current=old_version))
         await self.refresh_copy(item)
-        state = await read(partial(state_of, item=item))
+        state = await read_store(partial(state_of, item=item))
         text = state.text_merge
         ids = (*text.merged, *text.awaited) if was_readable else ()
-        for new_version in await read(partial(load_versions, ids=ids)):
+        for new_version in await read_store(partial(load_versions, ids=ids)):
             payload = body_of(new_version.record).payload
             if payload and payload.size <= MAX_RELAYED_BYTES:
                 # If the disk has no room, the user is told at the next reading.
@@ -375,9 +379,9 @@ class Copies:
             source = self._describe_source(connection, reply, view, is_opened=is_opened)
             # A link may name a later version.
             actual_item = known_version.item_id if known_version else item
-            relevant = select_relevant_records(records, actual_item, known_version, source)
-            if relevant:
-                await self._store_records(actual_item, relevant, source)
+            relevant_records = select_relevant_records(records, actual_item, known_version, source)
+            if relevant_records:
+                await self._store_records(actual_item, relevant_records, source)
                 return
 
     def _is_unresponsive(self, connection: Connection) -> bool:
@@ -404,7 +408,7 @@ class Copies:
             async with asyncio.timeout(timeout_s), slot:
                 parts = [part async for part in fetch_records(connection, fetch, timeout_s=timeout_s)]
         except (ConnectionClosed, TimeoutError):
-            self._unresponsive_until[connection] = self._env.monotonic() + _UNRESPONSIVE_SECONDS
+            self._unresponsive_until[connection] = self._env.monotonic() + _SKIP_UNRESPONSIVE_PEER_SECONDS
             return None
         if not parts:
             return None

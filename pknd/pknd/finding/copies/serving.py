@@ -29,13 +29,13 @@ from pknd.storage.store.records.version_list import writers_of
 
 ITEM_STATUS_KINDS = ("retraction", "place")
 """The kinds of record that delete an item, or move it to the trash."""
-_SELECT_PUBLIC = "SELECT block FROM record WHERE +wire AND +scope = x'' AND"
+_SELECT_PUBLIC_BLOCKS_SQL = "SELECT block FROM record WHERE +wire AND +scope = x'' AND"
 _MAX_RECORDS_PER_KIND = 32
 """Limit on the records of one kind in a reply: twice the devices that a person can have at a time."""
 
 # Bounds of an item's state. They leave room for its pictures in one message.
 _MAX_HEADS = 16
-_MAX_BASES = 32
+_MAX_MERGE_BASES = 32
 _MAX_COMMENTS = 100
 _MAX_COMMENTS_BYTES = 64 * 1024
 
@@ -54,7 +54,7 @@ def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId
             return []
         records.append(main_version)
     rows = db.execute(
-        f"{_SELECT_PUBLIC} item = ? AND +kind IN {ITEM_STATUS_KINDS} ORDER BY time DESC LIMIT ?",
+        f"{_SELECT_PUBLIC_BLOCKS_SQL} item = ? AND +kind IN {ITEM_STATUS_KINDS} ORDER BY time DESC LIMIT ?",
         (item, _MAX_RECORDS_PER_KIND),
     )
     return records + [decode_stored(block) for (block,) in rows]
@@ -73,7 +73,7 @@ def state_records(
 def author_blocks(db: sqlite3.Connection, author: AuthorId, *, with_profile: bool) -> list[bytes]:
     """List the encoded records of an author's devices and their removals, and optionally the profile."""
     rows = db.execute(
-        f"{_SELECT_PUBLIC} (id IN (SELECT record FROM device WHERE author = ?1 LIMIT ?2)"  # noqa: S608
+        f"{_SELECT_PUBLIC_BLOCKS_SQL} (id IN (SELECT record FROM device WHERE author = ?1 LIMIT ?2)"  # noqa: S608
         " OR rowid IN (SELECT record FROM device_retraction WHERE author = ?1 LIMIT ?2))",
         (author, _MAX_RECORDS_PER_KIND),
     ).fetchall()
@@ -120,7 +120,7 @@ class _SendableState:
             history = load_full_history(self._db, self._item)
             common_ancestors = history.common_ancestors([[cid] for cid in head_ids])
             between = history.upto(head_ids) - history.ancestors_of(common_ancestors) - set(head_ids)
-            if len(between) <= _MAX_BASES:
+            if len(between) <= _MAX_MERGE_BASES:
                 newest_first = history.in_order(between, history.sort_key)[::-1]
                 bases = self._load(newest_first) + bases
         # If the versions between were missing, the receiver would take an old version for a head.

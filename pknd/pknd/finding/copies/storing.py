@@ -41,7 +41,7 @@ from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.social.leads import is_hidden_lead
 
 _AUTHOR_INFO_KINDS = ("device", "profile", "retraction")
-_CONFIRMATION_SLACK_MS = 600_000
+_MIN_CONFIRMATION_INTERVAL_MS = 600_000
 """A confirmation this soon after the last is not stored, since each write makes open browsers ask again."""
 
 
@@ -88,14 +88,14 @@ def select_relevant_records(
     state = [
         record for record in public if record.item_id == item and _is_accepted(record, known_version, source)
     ]
-    linked = _select_linked_records(public, item, state, source)
-    authors = {record.author for record in state + linked}
+    linked_records = _select_linked_records(public, item, state, source)
+    authors = {record.author for record in state + linked_records}
     author_info = [
         record
         for record in public
         if record.kind in _AUTHOR_INFO_KINDS and not record.item and record.author in authors
     ]
-    return author_info + state + linked
+    return author_info + state + linked_records
 
 
 def store_stranger_records(
@@ -113,14 +113,14 @@ def store_stranger_records(
 
     cap_check = CapCheck(db, caps_for)
     ordered = sorted(records, key=lambda record: (record.kind != "device", record.is_item))
-    admitted = [
+    admitted_records = [
         IncomingRecord(record)
         for record in ordered
         if record.author not in view.blocked and cap_check.try_admit(record)
     ]
     leads = view.leads.keys() & {record.author for record in ordered}
     with without_floors(db, leads):
-        ingest_many(db, admitted, now=now, near=view.trust_network)
+        ingest_many(db, admitted_records, now=now, near=view.trust_network)
 
 
 def is_worth_storing(
@@ -129,17 +129,17 @@ def is_worth_storing(
     """Tell whether a supplier's records would change enough to be worth a write to the store."""
     copy = copy_of(db, item)
     state = _select_item_state(records, item)
-    unlisted = (record for record in records if not (copy and copy.lists_record(record.id)))
-    if any(get_wire_record(db, record.id) is None for record in unlisted):
+    records_not_in_copy = (record for record in records if not (copy and copy.lists_record(record.id)))
+    if any(get_wire_record(db, record.id) is None for record in records_not_in_copy):
         return True
     if not state:
         return _reports_retraction(records, item) and bool(_records_to_erase(db, item, source, view))
     if copy is None:
         return any(record.author not in view.neighbours for record in state)
     is_recently_confirmed = (
-        copy.device == source.device and copy.confirmed > source.confirmed_at - _CONFIRMATION_SLACK_MS
+        copy.device == source.device and copy.confirmed > source.confirmed_at - _MIN_CONFIRMATION_INTERVAL_MS
     )
-    has_other_records = source.has_full_state and copy.records != _pack_far_ids(state, view)
+    has_other_records = source.has_full_state and copy.records != _pack_untrusted_record_ids(state, view)
     return not is_recently_confirmed or has_other_records or current_version(db, item) is None
 
 
@@ -183,7 +183,7 @@ class _CopyUpdate:
         self._item = self._main_version.item_id
         self._supplied_ids = {record.id for record in state}
         self._old_versions = stored_versions(db, self._item)
-        self._absent_versions = [
+        self._versions_not_supplied = [
             version
             for version in self._old_versions
             if version.record.id not in self._supplied_ids and not version.scope
@@ -234,8 +234,8 @@ class _CopyUpdate:
         return any(
             self._belongs_to_copy(version.record)
             and _is_older(self._main_version, version.record)
-            and not self._is_taken_back(version.record)
-            for version in self._absent_versions
+            and not self._is_withdrawn_by_supplier(version.record)
+            for version in self._versions_not_supplied
         )
 
     def _belongs_to_copy(self, version: Record) -> bool:
@@ -243,7 +243,7 @@ class _CopyUpdate:
             return self._old_copy.covers(version)
         return version.author == self._main_version.author
 
-    def _is_taken_back(self, absent_version: Record) -> bool:
+    def _is_withdrawn_by_supplier(self, absent_version: Record) -> bool:
         """Tell whether the device that once supplied a version has left it out of a full state."""
         copy = self._old_copy
         if not copy or not self._source.has_full_state:
@@ -275,11 +275,11 @@ class _CopyUpdate:
         obsolete: list[StoredRecord] = []
         replaced_rowids: set[int] = set()
         if has_new_version:
-            absent = self._absent_versions
+            absent = self._versions_not_supplied
             obsolete = [version for version in absent if version.record.author not in view.known_people]
             replaced_rowids = {version.rowid for version in absent if version.head}
         if self._source.has_full_state:
-            supplied_before = _far_supplied_records(db, self._item, view)
+            supplied_before = _supplied_non_neighbour_records(db, self._item, view)
             obsolete += [stored for stored in supplied_before if stored.record.id not in self._supplied_ids]
         obsolete = [stored for stored in obsolete if not is_synced_from_lead(db, stored.record, view.leads)]
         # Erasure reads the whole database and renews the backups, which is too much for each edit.
@@ -290,7 +290,7 @@ class _CopyUpdate:
         """Describe the copy after this update. An untrusted supplier does not displace a trusted one."""
         source = self._source
         old_copy = self._old_copy
-        far_ids = _pack_far_ids(self._records_to_list(), self._view)
+        far_ids = _pack_untrusted_record_ids(self._records_from_neighbours(), self._view)
         previously_confirmed_at = min(self._now, old_copy.confirmed) if old_copy else 0
         confirmed_at = max(source.confirmed_at, previously_confirmed_at)
         was_listed = any(
@@ -304,7 +304,7 @@ class _CopyUpdate:
             origin = self._trusted_copy
         return Copy(self._item, author, origin.supplier, origin.device, confirmed_at, opened, lapsed, far_ids)
 
-    def _records_to_list(self) -> list[Record]:
+    def _records_from_neighbours(self) -> list[Record]:
         """List the records that count as supplied by a neighbour. A full state replaces the earlier ones."""
         records: list[Record] = []
         if self._source.is_trusted or self._trusted_copy:
@@ -354,21 +354,23 @@ def _select_item_state(records: Sequence[Record], item: Cid) -> list[Record]:
     return versions + comments
 
 
-def _pack_far_ids(records: Sequence[Record], view: PeopleView) -> bytes:
+def _pack_untrusted_record_ids(records: Sequence[Record], view: PeopleView) -> bytes:
     """Concatenate the sorted ids of the records whose authors are not near, as `Copy.records` stores them."""
     return b"".join(sorted({record.id for record in records if record.author not in view.trust_network}))
 
 
-def _far_supplied_records(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[StoredRecord]:
+def _supplied_non_neighbour_records(
+    db: sqlite3.Connection, item: Cid, view: PeopleView
+) -> list[StoredRecord]:
     """List an item's supplied records whose authors are not the user's neighbours."""
     return [stored for stored in supplied_records(db, item) if stored.record.author not in view.neighbours]
 
 
 def _reports_retraction(records: Sequence[Record], item: Cid) -> bool:
     """Tell whether a reply has an item's retraction in place of a version."""
-    of_item = [record for record in records if record.item_id == item]
-    has_retraction = any(record.kind == "retraction" for record in of_item)
-    has_version = any(record.is_item for record in of_item)
+    records_of_item = [record for record in records if record.item_id == item]
+    has_retraction = any(record.kind == "retraction" for record in records_of_item)
+    has_version = any(record.is_item for record in records_of_item)
     return has_retraction and not has_version
 
 
@@ -387,9 +389,9 @@ def _records_to_erase(
         for version in stored_versions(db, item)
         if version.record.kind == "page" and not version.scope
     ]
-    ended = _far_supplied_records(db, item, view)
-    ended += [page for page in pages if page.record.author not in spared_authors]
-    return [stored for stored in ended if not is_synced_from_lead(db, stored.record, view.leads)]
+    erasable_records = _supplied_non_neighbour_records(db, item, view)
+    erasable_records += [page for page in pages if page.record.author not in spared_authors]
+    return [stored for stored in erasable_records if not is_synced_from_lead(db, stored.record, view.leads)]
 
 
 def _erase_records(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> None:

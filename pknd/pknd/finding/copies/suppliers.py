@@ -17,11 +17,13 @@ from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import all_copies, copy_of
 from pknd.storage.store.records.version_list import writers_of
 
-_FROM_COMMENT_LINKS = (
+_FROM_COMMENT_LINKS_SQL = (
     "FROM record JOIN named_id ON named_id.record = record.rowid WHERE kind = 'comment' AND shown"
 )
-_IS_STORED_OR_DELETED = "SELECT 1 FROM record WHERE id = ?1 UNION ALL SELECT 1 FROM retracted WHERE item = ?1"
-_MAX_TEXTS = 200
+_STORED_OR_DELETED_SQL = (
+    "SELECT 1 FROM record WHERE id = ?1 UNION ALL SELECT 1 FROM retracted WHERE item = ?1"
+)
+_MAX_SCANNED_TEXTS = 200
 """Limit on the texts that are read for their links, and on the shares that are read for their items."""
 
 
@@ -58,7 +60,7 @@ def plan_shared_items(db: sqlite3.Connection, condition: str = "1", *values: obj
         f"SELECT block FROM record WHERE kind = 'share' AND shown AND {BY_KNOWN} AND {condition}"  # noqa: S608
         " AND NOT EXISTS (SELECT 1 FROM record AS held WHERE held.item = record.item"
         f" AND held.kind IN ({ITEM_KIND_LIST}) AND +held.author IN near) ORDER BY time DESC LIMIT ?",
-        (*values, _MAX_TEXTS),
+        (*values, _MAX_SCANNED_TEXTS),
     )
     plans = []
     for (block,) in rows:
@@ -95,8 +97,8 @@ def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Fet
     """Plan the fetch of a missing item from the people who wrote or supplied texts that link to it."""
     rows = db.execute(
         "SELECT block FROM link CROSS JOIN record ON record.rowid = link.record WHERE target = ?1 AND shown"  # noqa: S608
-        f" UNION ALL SELECT block {_FROM_COMMENT_LINKS} AND named = ?1 LIMIT ?2",
-        (item, _MAX_TEXTS),
+        f" UNION ALL SELECT block {_FROM_COMMENT_LINKS_SQL} AND named = ?1 LIMIT ?2",
+        (item, _MAX_SCANNED_TEXTS),
     )
     linking_texts = [decode_stored(block) for (block,) in rows]
     return FetchPlan(item, item, _find_suppliers(db, linking_texts, view))
@@ -105,14 +107,16 @@ def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> Fet
 def plan_missing_links(db: sqlite3.Connection, item: Cid, view: PeopleView) -> list[FetchPlan]:
     """Plan the fetches of the missing items that an item's text and comments link to."""
     heads = [head.record for head in load_versions(db, state_of(db, item).heads)]
-    rows = db.execute(f"SELECT named, id {_FROM_COMMENT_LINKS} AND item = ? LIMIT ?", (item, _MAX_TEXTS))
+    rows = db.execute(
+        f"SELECT named, id {_FROM_COMMENT_LINKS_SQL} AND item = ? LIMIT ?", (item, _MAX_SCANNED_TEXTS)
+    )
     text_ids_by_target: dict[Cid, Cid] = dict(rows.fetchall())
     for head in heads:
         for target in body_of(head).links:
             text_ids_by_target[target] = head.id
     plans = []
     for target, text_id in text_ids_by_target.items():
-        if db.execute(_IS_STORED_OR_DELETED, (target,)).fetchone() or current_version(db, target):
+        if db.execute(_STORED_OR_DELETED_SQL, (target,)).fetchone() or current_version(db, target):
             continue
         linking_text = get_record(db, text_id)
         if linking_text:

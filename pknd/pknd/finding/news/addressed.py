@@ -82,10 +82,10 @@ def is_only_for_relaying(db: sqlite3.Connection, remark: StoredRecord, me: Autho
     record = remark.record
     if not isinstance(comment := record.body, Comment) or not comment.onward:
         return False
-    side = read_side(db, record.item_id)
-    if side.referral is not None:
-        return side.owner == me
-    parent_post = find_up_thread(side, comment.about, lambda post: post.author != record.author)
+    conversation_side = read_side(db, record.item_id)
+    if conversation_side.referral is not None:
+        return conversation_side.owner == me
+    parent_post = find_up_thread(conversation_side, comment.about, lambda post: post.author != record.author)
     return (
         parent_post is not None and parent_post.author == me and original_of(parent_post.record) is not None
     )

@@ -70,8 +70,8 @@ _MAX_REMEMBERED_MATCHES = 10_000
 An item is matched a second time when its full text arrives.
 """
 _BATCH_SIZE = 500
-_OTHER_ACTION_KINDS = "('drop', 'hidden', 'relayed')"
-_IS_SIGNATURE = f"mark IS '{READ}'"
+_OTHER_ACTION_KINDS_SQL = "('drop', 'hidden', 'relayed')"
+_IS_SIGNATURE_SQL = f"mark IS '{READ}'"
 """SQL condition for an "I have read this" comment (a signature).
 
 Unlike other comments, a signature does not make later edits of the item news for its writer. The reason is
@@ -106,7 +106,7 @@ class Watcher:
 
 
 @dataclass(slots=True)
-class _Matches:
+class _BatchSearchMatches:
     """The matches that a batch of new records has with saved searches and with streamed searches."""
 
     saved_by_arrival: dict[int, list[int]] = field(default_factory=dict)
@@ -126,7 +126,7 @@ class _CheckedBatch:
     last_seq: int
     count: int
     news: tuple[FoundNews, ...]
-    matches: _Matches
+    matches: _BatchSearchMatches
     watched_changes: WatchedChanges
 
 
@@ -232,11 +232,11 @@ class NewsCollector:
         """Read the next batch of new records, and find its news and matches. Nothing is written."""
         arrivals = arrivals_after(db, self._checked_seq, limit=_BATCH_SIZE)
         view = self._people.view
-        blocked = view.blocked
+        blocked_people = view.blocked
         # An enclosure needs no news entry, because the answer that names it has one.
         candidates = [arrival for arrival in arrivals if not _is_enclosed(db, arrival)]
         matches = self._find_matches(db, candidates, watchers)
-        watched = WatchedChanges(db, view.me)
+        watched_changes = WatchedChanges(db, view.me)
         news: list[FoundNews] = []
         for arrival in candidates:
             watch_numbers = tuple(matches.saved_by_arrival.get(arrival.seq, ()))
@@ -248,13 +248,13 @@ class NewsCollector:
                 news.append(
                     FoundNews(arrival.seq, arrival.rowid, Reason.VERSION, event=late.name, actor=late.actor)
                 )
-            if not (arrival.is_shown or is_deletion_or_placement) or arrival.author in blocked:
+            if not (arrival.is_shown or is_deletion_or_placement) or arrival.author in blocked_people:
                 continue
             try:
-                event, effect = detect_event(db, arrival, view.me), watched.find_effect(db, arrival)
+                event, effect = detect_event(db, arrival, view.me), watched_changes.find_effect(db, arrival)
                 if effect.move_event is not None and arrival.author != view.me:
                     event = event or NewsEvent(effect.move_event, arrival.author)
-                if event is not None and event.actor not in blocked:
+                if event is not None and event.actor not in blocked_people:
                     news.append(_news_for_event(db, arrival, event, effect, view.me))
                 if is_deletion_or_placement or arrival.is_join:
                     continue
@@ -274,12 +274,12 @@ class NewsCollector:
                     news_entry = replace(news_entry, is_watched=True, since=effect.previous_version)
                 news.append(news_entry)
         last_seq = arrivals[-1].seq if arrivals else self._checked_seq
-        return _CheckedBatch(last_seq, len(arrivals), tuple(news), matches, watched)
+        return _CheckedBatch(last_seq, len(arrivals), tuple(news), matches, watched_changes)
 
     def _find_matches(
         self, db: sqlite3.Connection, arrivals: Sequence[QueuedArrival], watchers: Sequence[Watcher]
-    ) -> _Matches:
-        matches = _Matches()
+    ) -> _BatchSearchMatches:
+        matches = _BatchSearchMatches()
         view = self._people.view
         now = self._env.now()
         holders = self._holders()
@@ -292,12 +292,12 @@ class NewsCollector:
         items = NewItems(db, arrivals, view, self._matchers, cached_text_loader(self._text_of))
         for watch, watcher in questions:
             try:
-                for arrival, confirmed in items.find_matches(watch, now):
+                for arrival, is_match_confirmed in items.find_matches(watch, now):
                     if watcher is None:
                         matches.saved_by_arrival.setdefault(arrival.seq, []).append(watch.number)
                     elif stored := get_by_rowid(db, arrival.rowid):
                         matches.for_watchers.append(
-                            (watcher, _build_match(db, stored, view, holders, confirmed=confirmed))
+                            (watcher, _build_match(db, stored, view, holders, confirmed=is_match_confirmed))
                         )
             except (sqlite3.Error, OSError):
                 raise
@@ -354,7 +354,7 @@ class NewsCollector:
             took_part=(is_watched and not is_rating_or_share)
             or (
                 arrival.is_later_version
-                and _took_part(db, arrival.item, view.me, only_versions=is_rating_or_share)
+                and _has_user_participated(db, arrival.item, view.me, only_versions=is_rating_or_share)
             ),
         )
 
@@ -382,7 +382,9 @@ def _news_for_event(
     db: sqlite3.Connection, arrival: QueuedArrival, event: NewsEvent, effect: WatchEffect, me: AuthorId
 ) -> FoundNews:
     is_watched = effect.is_watched or effect.move_event is not None
-    is_personal = is_watched or event.name not in (TRASHED, RESTORED) or _took_part(db, arrival.item, me)
+    is_personal = (
+        is_watched or event.name not in (TRASHED, RESTORED) or _has_user_participated(db, arrival.item, me)
+    )
     reason = Reason.VERSION if is_personal else Reason.PUBLISHED
     return FoundNews(
         arrival.seq, arrival.rowid, reason, event=event.name, actor=event.actor, is_watched=is_watched
@@ -422,10 +424,12 @@ def _derives_from_own_work(db: sqlite3.Connection, arrival: QueuedArrival, me: A
         return False
     # The item is named by its first version, or by the one that was read.
     origin = get_record(db, item.derived_from)
-    return _took_part(db, item.derived_from if origin is None else origin.record.item_id, me)
+    return _has_user_participated(db, item.derived_from if origin is None else origin.record.item_id, me)
 
 
-def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, only_versions: bool = False) -> bool:
+def _has_user_participated(
+    db: sqlite3.Connection, item: Cid, me: AuthorId, *, only_versions: bool = False
+) -> bool:
     """Tell whether the user has edited, commented on or otherwise acted on an item.
 
     With `only_versions`, only writing a version counts.
@@ -434,9 +438,9 @@ def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, only_versions
     if not only_versions:
         query += (
             f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND author = ?2 AND {IS_REMARK}"  # noqa: S608
-            f" AND NOT {_IS_SIGNATURE} AND mark IS NOT '{STATUS_MARK}'"
+            f" AND NOT {_IS_SIGNATURE_SQL} AND mark IS NOT '{STATUS_MARK}'"
             " UNION ALL SELECT 1 FROM record WHERE item = ?1 AND +author = ?2 AND kind IN "
-            f"{_OTHER_ACTION_KINDS}"
+            f"{_OTHER_ACTION_KINDS_SQL}"
         )
     return db.execute(query, (item, me)).fetchone() is not None
 

@@ -128,18 +128,18 @@ def _edits_erased_text(db: sqlite3.Connection, version: Record, me: AuthorId) ->
 
     An edit does not count if it also builds on the version that survived the erasure.
     """
-    drops = [drop for drop in drops_of(db, version.item_id) if drop.record.author == me]
-    if not drops:
+    own_version_drops = [drop for drop in drops_of(db, version.item_id) if drop.record.author == me]
+    if not own_version_drops:
         return False
     history = load_full_history(db, version.item_id)
-    past = history.upto([version.id])
+    ancestor_ids = history.upto([version.id])
 
     def is_missed(drop: Drop) -> bool:
-        if drop.about is None or drop.about in past or past.isdisjoint(drop.record.replaces):
+        if drop.about is None or drop.about in ancestor_ids or ancestor_ids.isdisjoint(drop.record.replaces):
             return False
         return version.id not in history.upto([drop.about])
 
-    return any(map(is_missed, drops))
+    return any(map(is_missed, own_version_drops))
 
 
 def _detect_revival(
@@ -152,26 +152,26 @@ def _detect_revival(
     The records involved arrive in any order. Only the last record to arrive gives the event, so the event is
     reported once.
     """
-    trash = state.trash
-    if record.is_item and _follows_later_edit(db, record, trash.heads):
+    trash_state = state.trash
+    if record.is_item and _follows_later_edit(db, record, trash_state.heads):
         return None
     history = load_full_history(db, state.item)
-    if trash.author is None or not set(trash.heads) <= history.versions.keys() | history.dropped:
+    if trash_state.author is None or not set(trash_state.heads) <= history.versions.keys() | history.dropped:
         return None
-    trashed = history.upto(trash.heads)
+    trashed = history.upto(trash_state.heads)
     later_versions = [
         history.versions[cid] for cid in history.upto(state.heads) - trashed if cid in history.versions
     ]
     first_edits = [version for version in later_versions if trashed.issuperset(version.replaces)]
-    if record.id != trash.id and record.id not in trash.heads and record not in first_edits:
+    if record.id != trash_state.id and record.id not in trash_state.heads and record not in first_edits:
         return None
-    editors = [edit.author for edit in first_edits if edit.author != trash.author]
-    if editors and trash.author == me:
+    editors = [edit.author for edit in first_edits if edit.author != trash_state.author]
+    if editors and trash_state.author == me:
         return NewsEvent(
             REVIVED, record.author if record in first_edits and record.author != me else min(editors)
         )
     if me in editors:
-        return NewsEvent(OWN_REVIVED, trash.author)
+        return NewsEvent(OWN_REVIVED, trash_state.author)
     return None
 
 

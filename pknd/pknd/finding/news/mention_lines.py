@@ -20,7 +20,7 @@ from pknd.storage.store.records.lookup import StoredRecord
 MAX_LINE_CHARS = 200
 _CHARS_BEFORE_NAME = 60
 """Number of characters kept before the name when a long line is shortened."""
-_CONTEXT_CHARS = 2000
+_CHARS_READ_AROUND_NAME = 2000
 """The number of Markdown characters that are read on each side of the user's name.
 
 It is far more than is shown, because links make Markdown much longer than its visible text.
@@ -46,11 +46,11 @@ def _mention_line_in_version(
     db: sqlite3.Connection, files: BlockFiles, view: PeopleView, version: StoredRecord
 ) -> str:
     own_name = MentionIndex(view, (), version.record.audience or "").public_name(view.me)
-    slot: Slot[str] = _LINE_CACHE.slot((view.me, version.record.id), stamp=own_name)
-    if slot.value is not None:
-        return slot.value
+    cache_slot: Slot[str] = _LINE_CACHE.slot((view.me, version.record.id), stamp=own_name)
+    if cache_slot.value is not None:
+        return cache_slot.value
     text = read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
-    return "" if text is None else slot.store(find_mention_line(view, version, text))
+    return "" if text is None else cache_slot.store(find_mention_line(view, version, text))
 
 
 def find_mention_line(view: PeopleView, stored: StoredRecord, text: str) -> str:
@@ -61,8 +61,8 @@ def find_mention_line(view: PeopleView, stored: StoredRecord, text: str) -> str:
     if (name := next((mention for mention in mentions if mention.people == (view.me,)), None)) is None:
         return ""
     end = name.start + len(name.text)
-    before = text[max(0, name.start - _CONTEXT_CHARS) : name.start].rpartition("\n")[2]
-    after = text[end : end + _CONTEXT_CHARS].partition("\n")[0]
+    before = text[max(0, name.start - _CHARS_READ_AROUND_NAME) : name.start].rpartition("\n")[2]
+    after = text[end : end + _CHARS_READ_AROUND_NAME].partition("\n")[0]
     line = " ".join(plain_prose(before + name.text + after).split())
     if (
         len(line) > MAX_LINE_CHARS

@@ -83,12 +83,12 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
 
     Only refusals since the time `after` (ms) are listed.
     """
-    recent = [
+    recent_refusals = [
         refusal
         for refusal in removal_refusals(db)
         if refusal.time > after and refusal.remover not in view.blocked
     ]
-    known_circles = recorded_circles(db, view.me) if recent else {}
+    known_circles = recorded_circles(db, view.me) if recent_refusals else {}
     return tuple(
         RefusedRemoval(
             audience_label(view, refusal.circle),
@@ -97,7 +97,7 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
             tuple(sorted(name_in_team(view, team, person) for person in refusal.people)),
             refusal.time,
         )
-        for refusal in recent
+        for refusal in recent_refusals
         if refusal.circle in known_circles
         and (team := view.teams.get(refusal.circle))
         and not _has_taken_effect(team, refusal)
@@ -158,7 +158,7 @@ def _has_suspended_links(team: Team, time: int) -> bool:
 def _describe_member_change(view: PeopleView, change: MembershipChange) -> MemberChange:
     person = change.person
     team = view.teams.get(change.circle)
-    described = MemberChange(
+    member_change = MemberChange(
         audience_label(view, change.circle),
         did_key(person),
         *view.name(person),
@@ -167,10 +167,10 @@ def _describe_member_change(view: PeopleView, change: MembershipChange) -> Membe
         own=person == view.me,
         trusted=person in view.trusted,
     )
-    if described.claimed and team is not None and team.id not in view.circles and person in team.names:
-        described = replace(described, name=team.names[person], claimed=False)
+    if member_change.claimed and team is not None and team.id not in view.circles and person in team.names:
+        member_change = replace(member_change, name=team.names[person], claimed=False)
     if team is None or change.is_member:
-        return described
+        return member_change
     if (
         team.followed_team_id
         and (parent_team := view.teams.get(team.followed_team_id))
@@ -178,11 +178,11 @@ def _describe_member_change(view: PeopleView, change: MembershipChange) -> Membe
     ):
         team = parent_team  # A section's admin has only repeated what happened in the team.
     elif team.followed_team_id and person in view.former_members(team.followed_team_id):
-        return described
+        return member_change
     added_by = find_removed_inviter(team.log, person)
     removers = removers_of(team.log, added_by or person)
     return replace(
-        described,
+        member_change,
         asked=not (removers or added_by) and bool(team.log.removals(person)),
         removed_by=tuple(sorted(name_in_team(view, team, remover) for remover in removers)),
         added_by=name_in_team(view, team, added_by) if added_by and removers else None,

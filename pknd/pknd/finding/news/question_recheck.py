@@ -39,37 +39,37 @@ class QuestionRechecker:
     ) -> None:
         self._env = env
         self._people = people
-        self._meaning = meaning
+        self._semantic_search = meaning
         self._collector = collector
         self._may_know = may_know
         self._embedding_wakeup = env.store.changes.wakeup(Topic.EMBEDDED)
-        self._last_checked = 0
+        self._last_checked_embedding_seq = 0
         """The sequence number of the latest embedding that has been checked."""
 
     async def run(self) -> None:
         while True:
             await self._embedding_wakeup.wait()
-            if self._meaning.helps_suggestions:
+            if self._semantic_search.helps_suggestions:
                 await self._recheck_questions()
 
     async def _recheck_questions(self) -> None:
         store = self._env.store
-        last_vector, questions = await store.read(self._find_unchecked)
+        last_vector, questions = await store.read(self._find_unchecked_questions)
         if questions:
             await self._collector.wait_until_caught_up(seconds=_CATCH_UP_TIMEOUT_SECONDS)
         for question in questions:
             if await store.read(partial(self._is_news, question=question)):
                 await store.write(partial(make_question_news, question=question.record.id))
-        self._last_checked = last_vector
+        self._last_checked_embedding_seq = last_vector
 
-    def _find_unchecked(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
+    def _find_unchecked_questions(self, db: sqlite3.Connection) -> tuple[int, list[StoredRecord]]:
         """Return the latest embedding's sequence number, and the recent questions still to be checked.
 
         These are the questions that were embedded since the last check.
         """
         since = self._env.now() - _MAX_QUESTION_AGE_MS
         return last_embedding_seq(db), embedded_questions(
-            db, self._last_checked, since=since, limit=_MAX_QUESTIONS
+            db, self._last_checked_embedding_seq, since=since, limit=_MAX_QUESTIONS
         )
 
     def _is_news(self, db: sqlite3.Connection, question: StoredRecord) -> bool:

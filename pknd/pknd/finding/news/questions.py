@@ -107,12 +107,12 @@ class NewItems:
                 or arrival.is_join
             ):
                 continue
-            awaited = awaited_text(db, arrival.rowid)
+            awaited_text_entry = awaited_text(db, arrival.rowid)
             stored = get_by_rowid(db, arrival.rowid)
-            if stored and (awaited or not arrival.is_text):
+            if stored and (awaited_text_entry or not arrival.is_text):
                 # A join stands in the index for the versions that it has merged.
-                indexed = stored if stored.head else current_version(db, arrival.item) or stored
-                self._items.setdefault(arrival.rowid, _NewItem(arrival, indexed, awaited))
+                indexed_version = stored if stored.head else current_version(db, arrival.item) or stored
+                self._items.setdefault(arrival.rowid, _NewItem(arrival, indexed_version, awaited_text_entry))
         self._doc_rowids = {item.indexed_version.rowid for item in self._items.values()}
         self._matcher = matchers.for_subset(db, subset_of(db, self._doc_rowids), text_of)
         self._matched_watches: dict[int, list[int]] = defaultdict(list)
@@ -143,19 +143,19 @@ class NewItems:
 
         Such an item is matched again when more of its text is indexed.
         """
-        complete_docs = {
+        fully_indexed_docs = {
             doc
             for (doc,) in select_in(
                 self._db, "SELECT doc FROM whole_document WHERE doc IN", [*self._doc_rowids]
             )
         }
-        for arrival, indexed, awaited in self._items.values():
+        for arrival, indexed_version, awaited_text_entry in self._items.values():
             # Recognised words come in parts, and at any time.
             is_final = (
-                indexed.rowid in complete_docs or not body_of(indexed.record).payload
-            ) and not recognition_kind_of(indexed.record)
-            if awaited or not is_final:
-                first_arrival = awaited if awaited and arrival.is_text else arrival
+                indexed_version.rowid in fully_indexed_docs or not body_of(indexed_version.record).payload
+            ) and not recognition_kind_of(indexed_version.record)
+            if awaited_text_entry or not is_final:
+                first_arrival = awaited_text_entry if awaited_text_entry and arrival.is_text else arrival
                 yield (
                     arrival.seq,
                     AwaitedText(first_arrival.seq, self._matched_watches[arrival.rowid]),

@@ -65,8 +65,8 @@ def describe_remark(
         case model.Rating(_, value):
             return RemarkDetails("rating", _as_comment(remark, f"{value} of 5", view), rating=value)
         case model.Share(_, note):
-            [shared] = describe_shares([remark], view)
-            return RemarkDetails("share", _as_comment(remark, note, view), shared)
+            [share_description] = describe_shares([remark], view)
+            return RemarkDetails("share", _as_comment(remark, note, view), share_description)
     raise TypeError(f"a {remark.record.kind} is no news")
 
 

@@ -100,14 +100,14 @@ class NewsFeed:
         ] = lambda _db, _question: None,
         result_names: Callable[[], Mapping[AuthorId, str]] = dict,
     ) -> None:
-        self._describe_passing = describe_passing
+        self._describe_forwarding = describe_passing
         """Callback that says who may know the answer to a question, and to whom it was forwarded."""
         self._load_read_requests = load_read_requests
         self._env = env
         self._collector = collector
         self._people = people
         self._get_source_devices = holders
-        self._result_names = result_names
+        self._get_search_author_names = result_names
         """Callback that returns the names of the authors of recent search results."""
         self._unread_cache = UnreadNewsCache()
 
@@ -257,7 +257,7 @@ class NewsFeed:
         clean_name = _validate_name(name)
 
         def check_and_save(db: sqlite3.Connection) -> Watch:
-            question = build_saved_watch(db, view, request, self._result_names(), now)
+            question = build_saved_watch(db, view, request, self._get_search_author_names(), now)
             if find_watch(db, clean_name) is not None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
@@ -314,7 +314,7 @@ class NewsFeed:
         now = self._env.now()
         watcher = Watcher(
             await self._env.store.read(
-                lambda db: build_saved_watch(db, view, request, self._result_names(), now)
+                lambda db: build_saved_watch(db, view, request, self._get_search_author_names(), now)
             )
         )
         await self._collector.add_watcher(watcher)
@@ -323,9 +323,9 @@ class NewsFeed:
             while True:
                 yield await watcher.queue.get()
                 if watcher.missed_count and watcher.queue.empty():
-                    missed = watcher.missed_count
+                    missed_match_count = watcher.missed_count
                     watcher.missed_count = 0
-                    yield missed
+                    yield missed_match_count
         finally:
             self._collector.remove_watcher(watcher)
 
@@ -335,7 +335,7 @@ class NewsFeed:
         """Build the display line of an unread entry. For a question, add who may know the answer."""
         line = _build_line(db, self._env.store.files, entry, count, view, holders)
         question = get_by_rowid(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
-        return line if question is None else replace(line, passing=self._describe_passing(db, question))
+        return line if question is None else replace(line, passing=self._describe_forwarding(db, question))
 
     def _find_audience(self, circle: str | None) -> str | None:
         return None if circle is None else find_audience(self._people.view, circle)
@@ -350,8 +350,8 @@ class NewsFeed:
             by_read_time = groupby(entries, key=lambda entry: entry.seen_at)
             all_lines = [
                 line
-                for _, read_together in by_read_time
-                for line in _group_into_lines(list(read_together), bundled)
+                for _, entries_read_together in by_read_time
+                for line in _group_into_lines(list(entries_read_together), bundled)
             ]
             lines = tuple(
                 _build_line(db, self._env.store.files, entry, count, view, holders)
@@ -389,20 +389,20 @@ class NewsFeed:
             if circle is not None:
                 return News(tuple(lines), total, page.left, page.upto, last_read_at)
             since = max(last_read_at or 0, people_after)
-            trusting = new_trusters(db, view, after=since)
-            joined = new_friends(db, view, after=since)
-            members = member_changes(db, view, after=since)
-            refused = refused_removals(db, view, after=since)
+            truster_news = new_trusters(db, view, after=since)
+            friend_news = new_friends(db, view, after=since)
+            membership_news = member_changes(db, view, after=since)
+            refused_removal_news = refused_removals(db, view, after=since)
             return News(
                 tuple(lines),
                 total,
                 page.left,
                 page.upto,
                 last_read_at,
-                trusting,
-                joined,
-                members,
-                refused,
+                truster_news,
+                friend_news,
+                membership_news,
+                refused_removal_news,
                 role_changes(db, view, after=since),
             )
 
@@ -415,12 +415,12 @@ def _group_into_lines(entries: list[NewsEntry], bundled: bool) -> list[tuple[New
     With `bundled`, many similar entries share a line, such as a bulk import by one person.
     """
     by_seq = {entry.piece.seq: entry for entry in entries}
-    bundle_above = BUNDLE_ABOVE if bundled else None
-    page = lines_of([entry.piece for entry in entries], limit=len(entries), bundle_above=bundle_above)
+    bundling_threshold = BUNDLE_ABOVE if bundled else None
+    page = lines_of([entry.piece for entry in entries], limit=len(entries), bundle_above=bundling_threshold)
     return [(by_seq[line.newest.seq], line.count) for line in page.lines]
 
 
-def _compatible_reason(piece: NewsPiece) -> NewsReason:
+def _reason_for_older_clients(piece: NewsPiece) -> NewsReason:
     """Map the reason for a news entry to the closest one that clients of earlier releases accept."""
     if piece.reason in (Reason.MENTION, Reason.ANSWER, Reason.FEED):
         return NewsReason.COMMENT if piece.remark else NewsReason.PUBLISHED
@@ -452,7 +452,7 @@ def _build_line(
     heads = [version for version in versions if version.head and version.shown]
     event = entry.piece.event
     time = stored.record.time
-    reason = _compatible_reason(entry.piece)
+    reason = _reason_for_older_clients(entry.piece)
     is_mention = entry.piece.reason is Reason.MENTION
     if entry.since == 0:
         reason = NewsReason.PUBLISHED

@@ -28,7 +28,7 @@ _MAX_CHANGED_ITEMS = 200
 
 With more changed items, it is faster to reload all news at once.
 """
-_MAX_CACHED_ARRANGEMENTS = 16
+_MAX_CACHED_LINE_LISTS = 16
 
 
 class UnreadNews:
@@ -49,7 +49,7 @@ class UnreadNews:
         """Value of the database's change counter when the snapshot was taken."""
         self.valid_from = valid_from
         self.valid_until = valid_until
-        self.arrange_lines = lru_cache(_MAX_CACHED_ARRANGEMENTS)(self._arrange_lines)
+        self.arrange_lines = lru_cache(_MAX_CACHED_LINE_LISTS)(self._arrange_lines)
 
     @cached_property
     def by_seq(self) -> dict[int, NewsEntry]:
@@ -79,7 +79,7 @@ class UnreadNews:
         With `bundled`, similar entries share a line, and feed entries with a sequence number up to `counted`
         are skipped. The user has already been shown a count of those feed entries.
         """
-        pieces = [
+        news_pieces = [
             entry.piece
             for seq, entry in self.by_seq.items()
             if seq > after
@@ -87,9 +87,9 @@ class UnreadNews:
             and audience in (None, entry.audience)
             and (not personal or entry.piece.reason in PERSONAL)
         ]
-        max_lines = len(pieces) if limit is None else limit
-        bundle_above = BUNDLE_ABOVE if bundled else None
-        return lines_of(pieces, limit=max_lines, bundle_above=bundle_above), len(pieces)
+        max_lines = len(news_pieces) if limit is None else limit
+        bundling_threshold = BUNDLE_ABOVE if bundled else None
+        return lines_of(news_pieces, limit=max_lines, bundle_above=bundling_threshold), len(news_pieces)
 
 
 class UnreadNewsCache:
@@ -137,4 +137,4 @@ def _count_group_sizes(news: Iterable[Sequence[NewsEntry]]) -> Counter[BundleKey
     groups = group_pieces(
         entry.piece for entries in news for entry in entries if entry.piece.reason in PERSONAL
     )
-    return Counter({group: len(pieces) for group, pieces in groups.items()})
+    return Counter({group: len(news_pieces) for group, news_pieces in groups.items()})

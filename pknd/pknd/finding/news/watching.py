@@ -40,7 +40,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.social.circle_members import departure_times
 
-_LIST_WATCHES_STEP = NextStep(Step.LIST_WATCHES)
+_LIST_WATCHES_NEXT_STEP = NextStep(Step.LIST_WATCHES)
 _DEBOUNCE_SECONDS = 0.5
 
 
@@ -61,14 +61,14 @@ class WatchList:
         changed = store.changes.wakeup(Topic.PEOPLE, Topic.STATES, Topic.REMOVALS)
 
         def update_watches(db: sqlite3.Connection) -> None:
-            for old, new in self._find_outdated(db):
+            for old, new in self._find_outdated_watches(db):
                 remove_watched(db, old.target.key)
                 if new is not None and not is_watched(db, new):
                     put_watched(db, replace(old, target=new, former_key=None))
 
         while True:
             await changed.wait(debounce=_DEBOUNCE_SECONDS)
-            if await store.read(self._find_outdated):
+            if await store.read(self._find_outdated_watches):
                 with suppress(DiskFull):
                     await store.write(update_watches)
 
@@ -84,8 +84,8 @@ class WatchList:
 
         def add_watch(db: sqlite3.Connection) -> Watched:
             target = _resolve_target(db, view, request)
-            if (existing := next(iter(_rows_for(db, target)), None)) is None:
-                _make_room(db, view, now)
+            if (existing := next(iter(_find_watch_rows(db, target)), None)) is None:
+                _make_room_for_watch(db, view, now)
             row = existing or WatchedRow(target, now, is_local=True)
             if (watch := _describe_watch(db, view, row, now)) is None:
                 if target.item is None:
@@ -103,13 +103,13 @@ class WatchList:
 
         def remove_watch(db: sqlite3.Connection) -> Watched:
             target = _resolve_target(db, view, request)
-            if not (rows := _rows_for(db, target)):
+            if not (rows := _find_watch_rows(db, target)):
                 watched_folder = target.item and _watched_folder_above(
                     db, view, state_of(db, target.item), now
                 )
                 problem = f"you do not watch this {'folder' if target.item is None else 'page'}"
                 problem += f' itself, but its folder "{watched_folder.title}"' if watched_folder else ""
-                raise DomainError(ErrorCode.NO_SUCH_WATCH, problem, _LIST_WATCHES_STEP)
+                raise DomainError(ErrorCode.NO_SUCH_WATCH, problem, _LIST_WATCHES_NEXT_STEP)
             for row in rows:
                 remove_watched(db, row.target.key)
             item = None if target.item is None else cid_text(target.item)
@@ -139,11 +139,11 @@ class WatchList:
         def load_status(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
             target = _resolve_target(db, view, request)
             ancestors = [WatchTarget(None, target.tree, path) for path in trail(target.path)[:-1]]
-            return is_watched(db, target), _nearest_watched(db, view, ancestors, now)
+            return is_watched(db, target), _describe_nearest_watched_folder(db, view, ancestors, now)
 
         return await self._env.store.read(load_status)
 
-    def _find_outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, WatchTarget | None]]:
+    def _find_outdated_watches(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, WatchTarget | None]]:
         """List the obsolete watches, as pairs of (watch, new location of its folder).
 
         The location is None if the watch ends without a replacement.
@@ -221,12 +221,12 @@ def _resolve_target(db: sqlite3.Connection, view: PeopleView, request: WatchedRe
     return candidates[0] if candidates else WatchTarget(None, did_key(view.me), path)
 
 
-def _rows_for(db: sqlite3.Connection, target: WatchTarget) -> list[WatchedRow]:
+def _find_watch_rows(db: sqlite3.Connection, target: WatchTarget) -> list[WatchedRow]:
     targets = {target} if target.item is None else set(page_targets(db, state_of(db, target.item)))
     return [row for row in watched_rows(db) if row.target in targets]
 
 
-def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
+def _make_room_for_watch(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
     """Make room for one more watch, if the user already has the maximum number.
 
     Room is made by removing the watches whose page or folder is missing. These watches are not removed
@@ -234,21 +234,21 @@ def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
     """
     if len(rows := watched_rows(db)) < MAX_WATCHED:
         return
-    dead_rows = [row for row in rows if _describe_watch(db, view, row, now) is None]
-    if len(rows) - len(dead_rows) >= MAX_WATCHED:
+    rows_with_missing_target = [row for row in rows if _describe_watch(db, view, row, now) is None]
+    if len(rows) - len(rows_with_missing_target) >= MAX_WATCHED:
         problem = f"you already watch {MAX_WATCHED} pages and folders, the maximum"
         raise DomainError(ErrorCode.TOO_MANY, problem, "stop watching one, or watch their folder instead")
-    for row in dead_rows:
+    for row in rows_with_missing_target:
         remove_watched(db, row.target.key)
 
 
 def _watched_folder_above(
     db: sqlite3.Connection, view: PeopleView, state: ItemState, now: int
 ) -> Watched | None:
-    return _nearest_watched(db, view, folder_targets(state, state.path or TOP, view.me), now)
+    return _describe_nearest_watched_folder(db, view, folder_targets(state, state.path or TOP, view.me), now)
 
 
-def _nearest_watched(
+def _describe_nearest_watched_folder(
     db: sqlite3.Connection, view: PeopleView, folders: list[WatchTarget], now: int
 ) -> Watched | None:
     """Describe the last of `folders` that the user watches, or return None."""

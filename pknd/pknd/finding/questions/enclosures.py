@@ -64,7 +64,7 @@ class Enclosures:
         self._store = env.store
         self._publisher = publisher
         self._contents = contents
-        self._picture_lists = Memo(_MAX_CACHED_PICTURE_LISTS)
+        self._picture_ids_cache = Memo(_MAX_CACHED_PICTURE_LISTS)
 
     async def sign(
         self, text: str, pictures: Mapping[str, StoredRecord], reader: AuthorId, question: Cid | None = None
@@ -89,7 +89,7 @@ class Enclosures:
         Return None if it was deleted, is too large or is no enclosure. Raises DomainError while it has not
         arrived.
         """
-        enclosure = await self._load_received(note, writer)
+        enclosure = await self._load_received_record(note, writer)
         if enclosure is None or not is_enclosure(enclosure.record):
             return None
         payload = body_of(enclosure.record).payload
@@ -142,10 +142,10 @@ class Enclosures:
             return True, dependencies
         if is_kept_note(stored.record):
             copies = [copy.record.item_id for copy in kept_notes(db, body.derived_from or note, me)]
-            has_question_moved = body.answers is not None and has_ended(db, body.answers)
+            has_question_ended = body.answers is not None and has_ended(db, body.answers)
             # Two devices may have kept it at once.
             is_duplicate = note in copies[1:]
-            return has_question_moved or is_duplicate, dependencies.union(copies)
+            return has_question_ended or is_duplicate, dependencies.union(copies)
         if commented_item is None:
             return False, dependencies
         return not _is_enclosed(db, note, Cid(commented_item), me), dependencies
@@ -210,16 +210,16 @@ class Enclosures:
     ) -> dict[str, StoredRecord] | None:
         """Load the pictures of a received note, by link. Return None if they are too many or too large."""
         # While a picture is missing, this call is repeated at each change of the store.
-        slot: Slot[dict[str, Cid]] = self._picture_lists.slot(note)
-        picture_ids = slot.value
+        cache_slot: Slot[dict[str, Cid]] = self._picture_ids_cache.slot(note)
+        picture_ids = cache_slot.value
         if picture_ids is None:
             picture_ids = await asyncio.to_thread(_find_embedded_pictures, text)
             if len(picture_ids) > MAX_PICTURES:
                 return None
-            slot.store(picture_ids)
+            cache_slot.store(picture_ids)
         pictures: dict[str, StoredRecord] = {}
         for link, cid in picture_ids.items():
-            picture = await self._load_received(cid, writer)
+            picture = await self._load_received_record(cid, writer)
             if picture and ATTACHED_FIELD in picture.record.extra and picture_size(picture.record):
                 pictures[link] = picture
         total_bytes = sum(picture_size(picture.record) or 0 for picture in pictures.values())
@@ -227,7 +227,7 @@ class Enclosures:
             return None
         return pictures
 
-    async def _load_received(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
+    async def _load_received_record(self, cid: Cid, writer: AuthorId) -> StoredRecord | None:
         """Load a record that `writer` sealed for the user alone. Return None if it was deleted.
 
         Raises DomainError while it has not arrived.

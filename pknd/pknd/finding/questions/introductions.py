@@ -51,7 +51,7 @@ _CONSENT_TEXT = (
 )
 
 
-class _Offer(NamedTuple):
+class _IntroductionOffer(NamedTuple):
     """A received offer. `note` is the enclosure that has the invitation link."""
 
     sender_name: str
@@ -72,22 +72,22 @@ class Introductions:
         enclosures: Enclosures,
     ) -> None:
         self._env = env
-        self._social = social
+        self._social_wing = social
         self._network = network
-        self._remarks = remarks
+        self._remark_service = remarks
         self._note_answers = note_answers
         self._enclosures = enclosures
         self._offer_lock = asyncio.Lock()
 
     async def introduce(self, ref: str, request: IntroduceRequest) -> Remark:
         """Accept the offer `ref`, or send an offer below the forwarded question, answer or reply `ref`."""
-        read = self._env.store.read
-        stored = await read(partial(find_record, ref=ref))
-        view = self._social.people.view
+        read_store = self._env.store.read
+        stored = await read_store(partial(find_record, ref=ref))
+        view = self._social_wing.people.view
         offer = _as_received_offer(stored.record, view.me)
         if offer is None:
             return await self._make_offer(view, ref, request)
-        if not await read(partial(is_enclosure_recipient, person=view.me, copy=stored.record)):
+        if not await read_store(partial(is_enclosure_recipient, person=view.me, copy=stored.record)):
             raise DomainError(ErrorCode.CONFLICT, "this offer is for another person", "make one of your own")
         return await self._accept_offer(ref, offer, request)
 
@@ -106,9 +106,11 @@ class Introductions:
             problem = "this question did not come through a friend"
             raise DomainError(ErrorCode.CONFLICT, problem, "write to its asker directly")
         if not request.yes:
-            terms = _CONSENT_TEXT.format(addressee.name, view.name(addressee.person)[0])
-            terms += f" Your name and words go to {addressee.comment_readers}. {addressee.delay_warning}"
-            raise confirmation_error(terms.rstrip(" ."), "nothing was sent")
+            consent_text = _CONSENT_TEXT.format(addressee.name, view.name(addressee.person)[0])
+            consent_text += (
+                f" Your name and words go to {addressee.comment_readers}. {addressee.delay_warning}"
+            )
+            raise confirmation_error(consent_text.rstrip(" ."), "nothing was sent")
         try:
             async with self._offer_lock:
                 return await self._send_offer(ref, addressee, request.text or "Shall we connect?")
@@ -117,27 +119,27 @@ class Introductions:
 
     async def _send_offer(self, ref: str, addressee: Addressee, comment_text: str) -> Remark:
         """Create a team of two, and send its invitation link as an enclosure."""
-        view = self._social.people.view
+        view = self._social_wing.people.view
         store = self._env.store
         my_name = public_name(view, view.me)
         base_name = f"{_first_name(my_name)} and {_first_name(addressee.name)}"
         used_names = {circle.name.casefold() for circle in view.circles.values()}
         name = await store.write(lambda db: _reserve_team_name(db, view.me, base_name, used_names))
-        await self._social.circles.create(name, CircleRequest())
+        await self._social_wing.circles.create(name, CircleRequest())
         link = await self._network.invitations.invite(InviteRequest(circle=name))
         text = (
             f"# Connect with {my_name}\n\nAccept it at the comment that brought this note."
             f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"
         )
         signed_drafts = await self._enclosures.sign(text, {}, addressee.person, parse_cid(addressee.question))
-        enclosed = SignedEnclosure(signed_drafts, introduces=True)
+        signed_enclosure = SignedEnclosure(signed_drafts, introduces=True)
         team = named_circle(view.me, name)
-        await store.write(partial(OFFERED_TEAM.of(team).put, value=enclosed.note))
-        remark = await self._note_answers.write_comment(ref, addressee, comment_text, enclosed)
+        await store.write(partial(OFFERED_TEAM.of(team).put, value=signed_enclosure.note))
+        remark = await self._note_answers.write_comment(ref, addressee, comment_text, signed_enclosure)
         notice = f"{addressee.name} can accept for seven days, unless you delete this comment"
         return replace(remark, warnings=(*remark.warnings, notice))
 
-    async def _accept_offer(self, ref: str, offer: _Offer, request: IntroduceRequest) -> Remark:
+    async def _accept_offer(self, ref: str, offer: _IntroductionOffer, request: IntroduceRequest) -> Remark:
         """Join the team of an offer's invitation, once the user has agreed to the terms."""
         name = offer.sender_name
         text = await self._enclosures.read_received_text(offer.note, offer.go_between)
@@ -147,14 +149,16 @@ class Introductions:
             problem = f"this invitation would make you trust {name}, so it is no introduction"
             raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
         if not request.yes:
-            terms = _CONSENT_TEXT.format(name, self._social.people.view.name(offer.go_between)[0])
+            consent_text = _CONSENT_TEXT.format(name, self._social_wing.people.view.name(offer.go_between)[0])
             raise confirmation_error(
-                f"{terms} {name} is the team's admin, and can add other people later."
+                f"{consent_text} {name} is the team's admin, and can add other people later."
                 " The question's readers see your name and that you accepted",
                 "nothing was sent",
             )
         join_result = await self._network.joins.join(JoinRequest(text), is_offer=True)
-        remark = await self._remarks.comment(ref, CommentRequest(request.text or "Accepted.", onward=True))
+        remark = await self._remark_service.comment(
+            ref, CommentRequest(request.text or "Accepted.", onward=True)
+        )
         if join_result.circle is None:
             notice = f"{name}'s computer was not reached yet; pkn keeps trying until the offer expires"
         else:
@@ -176,11 +180,11 @@ class Introductions:
     async def _delete_team_if_unused(self, team: str) -> None:
         """Delete a team if the user is the only member that it ever had."""
         circle = await self._env.store.read(partial(known_circle, circle=team))
-        view = self._social.people.view
+        view = self._social_wing.people.view
         if not circle or team not in view.circles:
             return
         if circle.people | circle.former == {view.me}:
-            await self._social.circles.delete(audience_label(view, team))
+            await self._social_wing.circles.delete(audience_label(view, team))
 
     def _find_ended_offers(self, db: sqlite3.Connection) -> dict[str, list[int]]:
         """Map the team of each expired or withdrawn offer to the number of its link, if that still exists."""
@@ -196,13 +200,13 @@ class Introductions:
         return ended
 
 
-def _as_received_offer(record: Record, me: AuthorId) -> _Offer | None:
+def _as_received_offer(record: Record, me: AuthorId) -> _IntroductionOffer | None:
     """Return the offer in a comment that another person relayed. Return None for any other record."""
     body = record.body
     if not isinstance(body, Comment) or record.author == me:
         return None
     if body.introduces and body.encloses and body.speaker:
-        return _Offer(body.speaker, record.author, body.encloses)
+        return _IntroductionOffer(body.speaker, record.author, body.encloses)
     return None
 
 

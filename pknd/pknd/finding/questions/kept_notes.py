@@ -33,7 +33,7 @@ from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version, state_of
 
 
-class _KeepingPlan(NamedTuple):
+class _KeepNotePlan(NamedTuple):
     """The answer whose note is to be kept, and the user's copy of that note if there is one already."""
 
     question: StoredRecord
@@ -52,7 +52,7 @@ class KeptNotes:
     ) -> None:
         self._store = env.store
         self._publisher = publisher
-        self._remarks = remarks
+        self._remark_service = remarks
         self._enclosures = enclosures
 
     async def keep_note(self, ref: str, request: KeepRequest) -> Remark:
@@ -72,26 +72,26 @@ class KeptNotes:
         if is_marked_already and not request.text:
             if signed_drafts:
                 await self._publisher.commit(signed_drafts)
-            remark = self._remarks.build_reply(note, plan.question, unchanged=not signed_drafts)
+            remark = self._remark_service.build_reply(note, plan.question, unchanged=not signed_drafts)
         else:
-            mark = CommentRequest(request.text, mark=SOLVED, onward=request.onward)
-            remark = await self._remarks.comment(
-                cid_text(plan.answer.post.comment_id), mark, extra_versions=signed_drafts
+            solved_mark_request = CommentRequest(request.text, mark=SOLVED, onward=request.onward)
+            remark = await self._remark_service.comment(
+                cid_text(plan.answer.post.comment_id), solved_mark_request, extra_versions=signed_drafts
             )
         readers = describe_audience(self._publisher.people, audience)
         notice = f"the note {body_of(note).title!r} is kept for {readers}"
         return replace(remark, warnings=(notice, *remark.warnings))
 
-    def _plan_keeping(self, db: sqlite3.Connection, ref: str) -> _KeepingPlan:
+    def _plan_keeping(self, db: sqlite3.Connection, ref: str) -> _KeepNotePlan:
         """Find the answer `ref` and its note. Raises DomainError if the user may not keep the note."""
         view = self._publisher.people
         record = find_record(db, ref).record
         question = current_version(db, record.item_id)
-        side = read_side(db, record.item_id)
-        answer = thread_of(side).get(first_version_id(record))
+        conversation_side = read_side(db, record.item_id)
+        answer = thread_of(conversation_side).get(first_version_id(record))
         if question is None or question.record.kind != "question" or answer is None:
             raise DomainError(ErrorCode.CONFLICT, "only an answer's note can be kept", "name the answer")
-        problem = reason_cannot_keep(db, view, side, answer)
+        problem = reason_cannot_keep(db, view, conversation_side, answer)
         note = answer.enclosure
         if problem or note is None:
             raise DomainError(
@@ -102,5 +102,5 @@ class KeptNotes:
             step = NextStep(Step.RESTORE_ITEM, {"item": cid_text(existing_copy.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, "you have kept this note, and it is in the trash", step)
         is_unchanged = same_result(db, lambda db: (has_ended(db, note), len(kept_notes(db, note, view.me))))
-        preconditions = (not_ended_or_erased(state_of(db, side.item)), is_unchanged)
-        return _KeepingPlan(question, side, answer, note, existing_copy, preconditions)
+        preconditions = (not_ended_or_erased(state_of(db, conversation_side.item)), is_unchanged)
+        return _KeepNotePlan(question, conversation_side, answer, note, existing_copy, preconditions)

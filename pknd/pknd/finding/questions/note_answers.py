@@ -56,7 +56,7 @@ from pknd.storage.store.records.audience_changes import current_item_id
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import current_version, state_of
 
-_FOR_READERS_NOTICE = (
+_KEEP_FOR_READERS_NOTICE = (
     "{0} can then keep the note, under your name, for all who read the question, also for later readers."
     " Deleting your answer may not reach every copy."
 )
@@ -91,7 +91,7 @@ class _CleanedNote(NamedTuple):
     omissions: tuple[str, ...]
 
 
-class _LinkReview:
+class _ReviewedNoteLinks:
     """The pictures that go along with a note, and the links that are left out, as collected link by link."""
 
     def __init__(self) -> None:
@@ -166,7 +166,7 @@ class NoteAnswers:
         if not addressee.can_be_kept:
             return preview
         choices = (f"For {addressee.name} and the readers of the question", f"For {addressee.name} only")
-        notice = _FOR_READERS_NOTICE.format(addressee.name)
+        notice = _KEEP_FOR_READERS_NOTICE.format(addressee.name)
         return replace(preview, choices=choices, for_readers_notice=notice)
 
     async def send(self, ref: str, request: EncloseRequest) -> Remark:
@@ -183,8 +183,8 @@ class NoteAnswers:
         signed_drafts = await self._enclosures.sign(
             note.text, note.pictures, addressee.person, parse_cid(addressee.question)
         )
-        enclosed = SignedEnclosure(signed_drafts, for_readers=request.for_readers)
-        return await self.write_comment(ref, addressee, request.text, enclosed)
+        signed_enclosure = SignedEnclosure(signed_drafts, for_readers=request.for_readers)
+        return await self.write_comment(ref, addressee, request.text, signed_enclosure)
 
     async def write_comment(
         self, ref: str, addressee: Addressee, text: str, enclosed: SignedEnclosure
@@ -261,7 +261,7 @@ class NoteAnswers:
             lambda: without_petnames(view, without_comments(text.replace("\r\n", "\n")))
         )
         links = await asyncio.to_thread(_distinct_local_links, text)
-        review = _LinkReview()
+        review = _ReviewedNoteLinks()
         for link, is_embedded in links:
             target = await self._load_link_target(link, targets)
             await self._review_link(review, link, target, is_embedded=is_embedded)
@@ -281,7 +281,7 @@ class NoteAnswers:
         return await self._store.read(partial(_find_current_version, cid=cid))
 
     async def _review_link(
-        self, review: _LinkReview, link: str, target: StoredRecord | None, *, is_embedded: bool
+        self, review: _ReviewedNoteLinks, link: str, target: StoredRecord | None, *, is_embedded: bool
     ) -> None:
         """Add a link to `review`, as a picture that goes along or as an omission."""
         name = body_of(target.record).title if target else link.strip("[]")

@@ -59,12 +59,12 @@ from pknd.storage.store.settings import SKIPPED_QUESTION
 _HOUR_MS = 3_600_000
 MAX_IDLE_MS = 30 * 24 * _HOUR_MS
 """Another person's question leaves the list after so long without a version or comment."""
-_MAX_HINTS = 200
+_MAX_HINTED_QUESTIONS = 200
 """Number of questions in a list for which matching notes and experts are searched, the last active first."""
-_MAX_HOME_HINTS = 12
-"""The limit that replaces `_MAX_HINTS` on a home page, which is opened far more often."""
+_MAX_HINTED_HOME_QUESTIONS = 12
+"""The limit that replaces `_MAX_HINTED_QUESTIONS` on a home page, which is opened far more often."""
 _MAX_CACHED_AUDIENCES = 8
-_INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE)
+_CACHE_INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE)
 _LAST_ACTIVITY_SQL = (
     "(SELECT max(min(post.time, post.received)) FROM record AS post WHERE post.item = record.item"  # noqa: S608
     " AND post.kind IN ('question', 'comment') AND post.shown AND (post.audience NOT NULL"
@@ -90,24 +90,24 @@ class QuestionList:
     ) -> None:
         self._env = env
         self._publisher = publisher
-        self._remarks = remarks
-        self._describe_passing = describe_passing
-        self._waiting_cache = Memo(_MAX_CACHED_AUDIENCES)
+        self._remark_service = remarks
+        self._describe_forwarding = describe_passing
+        self._waiting_questions_cache = Memo(_MAX_CACHED_AUDIENCES)
 
     async def list_questions(self, question_filter: QuestionFilter) -> Questions:
         """List the questions by group. If the limit cuts the list, those that still wait are kept first."""
 
-        def work(db: sqlite3.Connection) -> Questions:
+        def load_questions(db: sqlite3.Connection) -> Questions:
             rows = []
             for number, listed in enumerate(self._find_questions(db, question_filter)):
-                with_hints = question_filter.hints and number < _MAX_HINTS
+                with_hints = question_filter.hints and number < _MAX_HINTED_QUESTIONS
                 rows.append(self._build_row(db, listed, with_hints=with_hints))
             groups = list(GROUP_TITLES)
             rows.sort(key=lambda row: (not row.act, groups.index(row.group)))
             shown = sorted(rows[: question_filter.limit], key=lambda row: groups.index(row.group))
             return Questions(tuple(shown), len(rows) - len(shown))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_questions)
 
     async def list_waiting(self, audience: str | None = None) -> list[Question]:
         """List the waiting questions, without searching for notes or experts.
@@ -115,24 +115,24 @@ class QuestionList:
         The result is cached, because open web pages ask for it after every write.
         """
         store = self._env.store
-        stamp = (store.changes.count(*_INVALIDATING_TOPICS), self._env.now() // _HOUR_MS)
-        slot: Slot[list[Question]] = self._waiting_cache.slot(audience, stamp=stamp)
+        cache_stamp = (store.changes.count(*_CACHE_INVALIDATING_TOPICS), self._env.now() // _HOUR_MS)
+        cache_slot: Slot[list[Question]] = self._waiting_questions_cache.slot(audience, stamp=cache_stamp)
 
-        def work(db: sqlite3.Connection) -> list[Question]:
+        def load_question_rows(db: sqlite3.Connection) -> list[Question]:
             question_filter = QuestionFilter(audience=audience)
             return [
                 self._build_row(db, listed, with_hints=False)
                 for listed in self._find_questions(db, question_filter)
             ]
 
-        if slot.value is not None:
-            return slot.value
-        return slot.store(await store.read(work))
+        if cache_slot.value is not None:
+            return cache_slot.value
+        return cache_slot.store(await store.read(load_question_rows))
 
     async def list_most_urgent(self, audience: str | None, limit: int) -> list[Question]:
         """List the user's own questions that have answers, and then the questions that they can help with."""
         waiting = await self.list_waiting(audience)
-        candidates = sorted(waiting, key=_urgency_key)[:_MAX_HOME_HINTS]
+        candidates = sorted(waiting, key=_urgency_key)[:_MAX_HINTED_HOME_QUESTIONS]
 
         def with_hints(db: sqlite3.Connection) -> Iterator[Question]:
             for question in candidates:
@@ -150,40 +150,40 @@ class QuestionList:
         """Close the user's question, which tells its readers that no more answers are needed."""
         side = await self._env.store.read(partial(self._read_own_question, ref=ref))
         if not closing_marks(side):
-            await self._remarks.comment(cid_text(side.item), CommentRequest("", mark=CLOSED))
+            await self._remark_service.comment(cid_text(side.item), CommentRequest("", mark=CLOSED))
         return await self._describe_question(side.item)
 
     async def reopen(self, ref: str) -> Question:
         """Reopen the user's question by retracting the marks that closed it."""
-        side = await self._env.store.read(partial(self._read_own_question, ref=ref))
-        marks = closing_marks(side)
+        conversation_side = await self._env.store.read(partial(self._read_own_question, ref=ref))
+        marks = closing_marks(conversation_side)
         if marks:
             retractions = [retraction_draft(mark.record.audience, mark.comment_id) for mark in marks]
             await self._publisher.commit(retractions)
             await self._env.store.erase_traces()
-        return await self._describe_question(side.item)
+        return await self._describe_question(conversation_side.item)
 
     async def skip(self, ref: str, *, is_skipped: bool = True) -> Question:
         """Hide another person's question from the list, or show it again. Nobody else learns of it."""
-        side = await self._env.store.read(partial(self._read_question, ref=ref))
-        if is_skipped and self._is_asked_by_user(side):
+        conversation_side = await self._env.store.read(partial(self._read_question, ref=ref))
+        if is_skipped and self._is_asked_by_user(conversation_side):
             raise DomainError(ErrorCode.CONFLICT, "this question is your own", "close it instead")
-        setting = SKIPPED_QUESTION.of(side.item)
+        setting = SKIPPED_QUESTION.of(conversation_side.item)
         if is_skipped:
             await self._env.store.write(partial(setting.put, value=True))
         else:
             await self._env.store.write(setting.remove)
-        return await self._describe_question(side.item)
+        return await self._describe_question(conversation_side.item)
 
     async def lost_note_warnings(self, ref: str) -> tuple[str, ...]:
         """Return warnings about the received and kept notes that would be deleted with a question."""
 
-        def work(db: sqlite3.Connection) -> tuple[str, ...]:
+        def load_warnings(db: sqlite3.Connection) -> tuple[str, ...]:
             view = self._publisher.people
             item = find_item(db, ref).record.item_id
             return tuple(warn_of_lost_notes(db, view, item))
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_warnings)
 
     def _read_question(self, db: sqlite3.Connection, ref: str) -> Side:
         record = find_item(db, ref).record
@@ -192,18 +192,18 @@ class QuestionList:
         return read_side(db, record.item_id)
 
     def _read_own_question(self, db: sqlite3.Connection, ref: str) -> Side:
-        side = self._read_question(db, ref)
-        if not self._is_asked_by_user(side):
+        conversation_side = self._read_question(db, ref)
+        if not self._is_asked_by_user(conversation_side):
             problem = "only the person who asked can close or reopen a question"
             raise DomainError(ErrorCode.NOT_YOURS, problem, "to take it off your list, skip it")
-        return side
+        return conversation_side
 
     def _is_asked_by_user(self, side: Side) -> bool:
         """Tell whether the user is the asker. The owner of a referral is only its go-between."""
         return side.owner == self._env.keys.author and side.referral is None
 
     async def _describe_question(self, item: Cid) -> Question:
-        def work(db: sqlite3.Connection) -> Question:
+        def load_question_row(db: sqlite3.Connection) -> Question:
             version = find_item(db, cid_text(item))
             [last_activity] = db.execute(
                 f"SELECT {_LAST_ACTIVITY_SQL} FROM record WHERE rowid = ?",  # noqa: S608
@@ -212,7 +212,7 @@ class QuestionList:
             listed = _ListedQuestion(version, read_side(db, item), last_activity or version.record.time)
             return self._build_row(db, listed, with_hints=True)
 
-        return await self._env.store.read(work)
+        return await self._env.store.read(load_question_row)
 
     def _find_questions(
         self, db: sqlite3.Connection, question_filter: QuestionFilter
@@ -225,31 +225,31 @@ class QuestionList:
             audience = find_audience(view, question_filter.audience)
         questions = _read_questions_by_activity(db, audience, now)
         items = {version.record.item_id for version, _ in questions}
-        for version, last_activity in questions:
+        for version, last_activity_time in questions:
             item = version.record.item_id
             original_id = question_of(version.record)
             is_own = states.owner_of(db, item) == view.me
             # The question stands for its referrals.
             if original_id is not None and (is_own or original_id in items):
                 continue
-            is_idle = now - last_activity > MAX_IDLE_MS
+            is_idle = now - last_activity_time > MAX_IDLE_MS
             is_hidden = not is_own and (is_idle or SKIPPED_QUESTION.of(item).exists(db))
             if is_hidden and not question_filter.all:
                 continue
-            side = read_side(db, item)
-            if question_filter.all or question_status_of(side, view).is_unresolved:
-                yield _ListedQuestion(version, side, last_activity)
+            conversation_side = read_side(db, item)
+            if question_filter.all or question_status_of(conversation_side, view).is_unresolved:
+                yield _ListedQuestion(version, conversation_side, last_activity_time)
 
     def _build_row(self, db: sqlite3.Connection, listed: _ListedQuestion, *, with_hints: bool) -> Question:
         """Describe a question for the list. With `with_hints`, search for matching notes and experts."""
         view = self._publisher.people
-        side = listed.side
-        conversation = describe_conversation(db, view, side)
-        is_waiting = question_status_of(side, view).is_unresolved and not conversation.skipped
+        conversation_side = listed.side
+        conversation = describe_conversation(db, view, conversation_side)
+        is_waiting = question_status_of(conversation_side, view).is_unresolved and not conversation.skipped
         passing = None
         if is_waiting and with_hints:
-            passing = self._describe_passing(db, listed.version)
-        answers = answers_on(side, view)
+            passing = self._describe_forwarding(db, listed.version)
+        answers = answers_on(conversation_side, view)
         if not is_waiting:
             hint = _describe_outcome(conversation)
             action = ""
@@ -259,15 +259,15 @@ class QuestionList:
             has_answered = any(post.author == view.me and not post.comment.speaker for post in answers)
             hint, action = _next_step_as_helper(passing or Passing(), conversation, has_answered=has_answered)
         asker, go_between = _name_asker_and_go_between(view, listed, is_own=conversation.own)
-        state = states.state_of(db, side.item)
+        state = states.state_of(db, conversation_side.item)
         return Question(
-            cid_text(side.item),
+            cid_text(conversation_side.item),
             state.text_merge.title,
             conversation.state,
-            _choose_group(side, action, view.me, is_own=conversation.own),
+            _choose_group(conversation_side, action, view.me, is_own=conversation.own),
             asker,
             go_between,
-            audience_label(view, side.audience or PUBLIC),
+            audience_label(view, conversation_side.audience or PUBLIC),
             state.created_at,
             listed.last_activity,
             len(answers),

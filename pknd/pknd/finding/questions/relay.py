@@ -58,15 +58,15 @@ from pknd.storage.store.settings import COPIED_ANSWER
 
 _FIRST_RETRY_SECONDS = 2.0
 _MAX_RETRY_SECONDS = 900.0
-_HAS_OWN_MARK = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
+_OWN_RELAY_MARK_SQL = f"mark IN ('{PASSED_ON}', '{STATUS_MARK}') AND author = ?"
 
-_Write = Callable[[], Awaitable[object]]
+_PreparedWrite = Callable[[], Awaitable[object]]
 
 
 class _RelayPlan(NamedTuple):
     """The writes that a question or note needs, and the ids of the items whose changes may require more."""
 
-    writes: list[_Write]
+    writes: list[_PreparedWrite]
     dependencies: set[Cid]
     has_deletions: bool = False
     alert: Alert | None = None
@@ -108,7 +108,7 @@ class Relay:
         backoff = 0.0
         while True:
             await store.pause.wait()
-            people = _facts_for_planning(self._publisher.people)
+            people = _people_facts_affecting_plans(self._publisher.people)
             have_people_changed = people != previous_people
             previous_people = people
             subjects = await self._collect_subjects(unfinished, have_people_changed=have_people_changed)
@@ -139,7 +139,7 @@ class Relay:
         rows = db.execute(
             "SELECT item FROM record INDEXED BY record_derived WHERE (is_enclosure OR is_derived)"  # noqa: S608
             " AND (kind = 'question' OR (kind = 'note' AND author = ?))"
-            f" UNION SELECT item FROM record INDEXED BY record_mark WHERE {_HAS_OWN_MARK}",
+            f" UNION SELECT item FROM record INDEXED BY record_mark WHERE {_OWN_RELAY_MARK_SQL}",
             (me, me),
         )
         return self._find_subjects_of(db, [Cid(item) for (item,) in rows])
@@ -152,7 +152,7 @@ class Relay:
             if current and question_of(current.record):
                 questions = (question_of(version.record) for version in stored_versions(db, item))
                 subjects.update(question for question in questions if question)
-            elif self._find_own_note(db, item) or self._has_own_mark(db, item):
+            elif self._find_own_note(db, item) or self._has_own_relay_mark(db, item):
                 subjects.add(item)
         return subjects
 
@@ -169,9 +169,9 @@ class Relay:
             return current
         return None
 
-    def _has_own_mark(self, db: sqlite3.Connection, item: Cid) -> bool:
+    def _has_own_relay_mark(self, db: sqlite3.Connection, item: Cid) -> bool:
         """Tell whether the user has written a relayed copy or a status on the item."""
-        query = f"SELECT 1 FROM record WHERE item = ? AND {_HAS_OWN_MARK} LIMIT 1"  # noqa: S608
+        query = f"SELECT 1 FROM record WHERE item = ? AND {_OWN_RELAY_MARK_SQL} LIMIT 1"  # noqa: S608
         return db.execute(query, (item, self._env.keys.author)).fetchone() is not None
 
     async def _process_subjects(self, subjects: Collection[Cid]) -> set[Cid]:
@@ -234,7 +234,7 @@ class Relay:
         hint = f"ask an admin to erase pkn:{cid_text(note.record.item_id)}"
         return _RelayPlan([], dependencies, alert=Alert("kept-note-stays", problem, hint))
 
-    def _prepare_write(self, db: sqlite3.Connection, duty: Duty, question: Cid) -> _Write:
+    def _prepare_write(self, db: sqlite3.Connection, duty: Duty, question: Cid) -> _PreparedWrite:
         """Draft the record that a duty calls for, and return the call that commits it."""
         match duty:
             case CopyDuty():
@@ -282,18 +282,18 @@ class Relay:
         """Draft a comment's relayed copy, without its body. It replaces an earlier copy if there is one."""
         version = duty.original.record.id
         must_stay_current = [version]
-        replaces: tuple[Cid, ...] = ()
-        after = 0
+        replaced_ids: tuple[Cid, ...] = ()
+        existing_copy_time = 0
         if duty.existing_copy:
             must_stay_current.append(duty.existing_copy.record.id)
-            replaces = _ids_of(duty.existing_copy)
-            after = duty.existing_copy.record.time
+            replaced_ids = _ids_of(duty.existing_copy)
+            existing_copy_time = duty.existing_copy.record.time
         return UnsignedRecord(
             "comment",
             self._remark_audience(db, duty.target.item),
             duty.target.item,
-            replaces=replaces,
-            after=after,
+            replaces=replaced_ids,
+            after=existing_copy_time,
             in_transaction=partial(COPIED_ANSWER.of(duty.via, version).put, value=version),
             preconditions=[
                 not_ended_or_erased(state_of(db, question)),
@@ -319,7 +319,7 @@ class Relay:
         await self._publisher.commit([*signed_drafts, replace(draft, body=body)])
 
 
-def _facts_for_planning(view: PeopleView) -> tuple[object, ...]:
+def _people_facts_affecting_plans(view: PeopleView) -> tuple[object, ...]:
     """Select the facts about people whose change makes the relay plan all subjects again."""
     return view.opinions, view.circles, view.stale_members, view.left_circles, view.removed_devices
 
@@ -330,7 +330,7 @@ def _next_backoff(seconds: float) -> float:
     return min(2 * seconds, _MAX_RETRY_SECONDS)
 
 
-async def _try_write(write: _Write) -> bool:
+async def _try_write(write: _PreparedWrite) -> bool:
     """Carry out a write. Log the reason and return False if it was refused."""
     try:
         await write()

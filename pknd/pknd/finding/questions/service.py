@@ -56,7 +56,7 @@ from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import owner_of, state_of
 
 _MAX_SUGGESTED_PEOPLE = 2
-_MAX_NOTES = 3
+_MAX_SUGGESTED_NOTES = 3
 _FETCH_TIMEOUT_SECONDS = 5.0
 
 
@@ -76,7 +76,7 @@ class Referrals:
     ) -> None:
         self._env = env
         self._publisher = publisher
-        self._remarks = remarks
+        self._remark_service = remarks
         self._contents = contents
         self._expert_search = expert_search
 
@@ -94,19 +94,19 @@ class Referrals:
         own_notes: list[Record] = []
         if owner != view.me:
             own_notes = self._expert_search.find_answering_notes(db, question, own=True)
-        notes = _as_matching_notes(own_notes[:_MAX_NOTES])
-        takes_notes = owner != view.me and owner in view.neighbours
+        notes = _as_matching_notes(own_notes[:_MAX_SUGGESTED_NOTES])
+        can_enclose_note = owner != view.me and owner in view.neighbours
         referral = referral_in(record)
         if referral is None:
-            passing = self._describe_forwarding(db, view, question, owner)
-            return replace(passing, notes=notes, takes_notes=takes_notes)
+            forwarding_info = self._describe_forwarding(db, view, question, owner)
+            return replace(forwarding_info, notes=notes, takes_notes=can_enclose_note)
         other_side = read_other_side(db, view, record, record.id)
         problem = other_side.problem if other_side else ""
         return Passing(
             asker=referral.asker,
             readers=referral.readers,
             notes=notes,
-            takes_notes=takes_notes and body_of(record).relays and not problem,
+            takes_notes=can_enclose_note and body_of(record).relays and not problem,
             problem=problem,
         )
 
@@ -119,7 +119,7 @@ class Referrals:
         is_others_question = record.kind == "question" and state.owner != view.me
         should_pass_on = request.onward or (is_others_question and record.audience)
         if not should_pass_on:
-            return await self._remarks.share(ref, request)
+            return await self._remark_service.share(ref, request)
         if not is_others_question or not stored.head:
             raise DomainError(ErrorCode.CONFLICT, "only another person's current question can be passed on")
         _check_may_pass_on(record, state.owner)
@@ -128,7 +128,7 @@ class Referrals:
         if audience in referrals_by_audience:
             referral = referrals_by_audience[audience]
             await self._check_not_trashed(referral)
-            return self._remarks.build_reply(referral, stored, unchanged=True)
+            return self._remark_service.build_reply(referral, stored, unchanged=True)
         if len(referrals_by_audience) >= MAX_RECIPIENTS:
             message = f"you have passed it on {MAX_RECIPIENTS} times, the maximum"
             raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
@@ -179,14 +179,14 @@ class Referrals:
             await self._contents.require(question, _FETCH_TIMEOUT_SECONDS)
         draft = await asyncio.to_thread(self._draft_referral, question, audience, note)
         [referral] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
-        informed_asker = asker if self._disclosure_notice(asker) else None
-        readers = circle_of_one(informed_asker) if informed_asker else PRIVATE
+        asker_to_notify = asker if self._disclosure_notice(asker) else None
+        readers = circle_of_one(asker_to_notify) if asker_to_notify else PRIVATE
         report = ReportDuty(Side(record.item_id, record), REFERRED, readers, (referral.record.id, record.id))
         await self._publisher.commit([referral, report_draft(report)])
-        remark = self._remarks.build_reply(referral.record, question)
-        if not informed_asker:
+        remark = self._remark_service.build_reply(referral.record, question)
+        if not asker_to_notify:
             return remark
-        notice = f"{view.name(informed_asker)[0]} sees that you passed it on, but not to whom"
+        notice = f"{view.name(asker_to_notify)[0]} sees that you passed it on, but not to whom"
         return replace(remark, warnings=(notice, *remark.warnings))
 
     def _draft_referral(self, question: StoredRecord, audience: str, note: str) -> UnsignedVersion:
@@ -200,9 +200,9 @@ class Referrals:
         text = store.read_blocking(
             lambda db: read_text(db, store.files, question, max_bytes=MAX_SHOWN_TEXT_BYTES)
         )
-        quoted = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
+        quoted_question = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
         asker = public_name(self._publisher.people, record.author)
-        parsed = capture_markdown(f"{asker} asks:\n\n{quoted}\n{note}".strip(), fallback_title="")
+        parsed = capture_markdown(f"{asker} asks:\n\n{quoted_question}\n{note}".strip(), fallback_title="")
         content = replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang)
         return UnsignedVersion(content, audience, is_by_others=True).with_fields(
             links=(record.item_id,),

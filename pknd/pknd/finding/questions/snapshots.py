@@ -25,13 +25,13 @@ from pknd.library.links.targets import item_id_in_link, local_hrefs
 OMITTED_LINK_TEXT = "(link left out)"
 _HEADING = re.compile(r"^ {0,3}(?:(#{1,6})[ \t].*|[^\s#>*+|-].*\n {0,3}(=+|--+)[ \t]*$)", re.MULTILINE)
 _TAG_LINE = re.compile(r"^(?>#[^\W\d][\w/-]*+[ \t,]*+)++(?:\n|\Z)", re.MULTILINE)
-_LINK_END = re.compile(r""">?\s*(?:"[^"]*"|'[^']*'|\([^()]*\))?[^()\n]*\)""")
+_INLINE_LINK_END_PATTERN = re.compile(r""">?\s*(?:"[^"]*"|'[^']*'|\([^()]*\))?[^()\n]*\)""")
 _REST_OF_LINE = re.compile(".*")
-_FRAGMENT = re.compile(r"(?:#[\w%^-]*)?")
+_URL_FRAGMENT_PATTERN = re.compile(r"(?:#[\w%^-]*)?")
 _MAX_LABEL_CHARS = 1000
 _BRACKET = re.compile(r"(?<!\\)[\[\]]")
-_PICTURE_LABELS = re.compile(r"!\[([^\[\]]*+)\](?:\[([^\[\]]*+)\])?")
-_PICTURE_DESCRIPTIONS = (
+_PICTURE_LABEL_PATTERN = re.compile(r"!\[([^\[\]]*+)\](?:\[([^\[\]]*+)\])?")
+_PICTURE_ALT_TEXT_PATTERNS = (
     # In `![label]` and `![label][]` the words also name the definition, so they must stay.
     re.compile(r"!\[(?P<alt>(?>\\.|[^\[\]\\|\n])++)(?:\|[\dx]++)?\](?=\(|\[[^\]])"),
     re.compile(r"""\bpkn:\w++>?[ \t]++["'(](?P<title>[^"'()\n]++)"""),
@@ -60,8 +60,8 @@ def snapshot_markdown(text: str, media_type: str, title: str, section: str | Non
     """Return a note or one section as Markdown, without hidden comments, front matter and lines of tags."""
     text = without_comments(text, media_type).replace("\r\n", "\n")
     if media_type == MARKDOWN:
-        front = read_front_matter(text)
-        text = front.body[front.content_start :]
+        front_matter = read_front_matter(text)
+        text = front_matter.body[front_matter.content_start :]
         tag_lines = _TAG_LINE.finditer(without_code(text))
         text = _apply_edits(text, [_Edit(line.start(), line.end()) for line in tag_lines])
     if section:
@@ -81,9 +81,9 @@ def find_local_links(text: str) -> list[LocalLink]:
     A peer may have written the text, so it is scanned only a fixed number of times.
     """
     links = [link for link in find_links(text) if item_id_in_link(link.target) or local_hrefs([link.target])]
-    openings = _match_brackets(text) if links else {}
-    picture_labels = {label.casefold() for labels in _PICTURE_LABELS.findall(text) for label in labels}
-    return [_describe_link(text, link, openings, picture_labels) for link in links]
+    opening_brackets = _match_brackets(text) if links else {}
+    picture_labels = {label.casefold() for labels in _PICTURE_LABEL_PATTERN.findall(text) for label in labels}
+    return [_describe_link(text, link, opening_brackets, picture_labels) for link in links]
 
 
 def rewrite_local_links(text: str, pictures: Mapping[str, str]) -> str:
@@ -95,7 +95,7 @@ def rewrite_local_links(text: str, pictures: Mapping[str, str]) -> str:
             address = f"pkn:{pictures[link.target]}"
         if link.form is LinkForm.WIKI:
             edits.append(_rewrite_wiki_link(text, link, address))
-        elif link.form is LinkForm.ID and (fragment := _FRAGMENT.match(text, link.end)):
+        elif link.form is LinkForm.ID and (fragment := _URL_FRAGMENT_PATTERN.match(text, link.end)):
             edits.append(_Edit(link.begin, fragment.end(), OMITTED_LINK_TEXT))
         elif address or link.form is not LinkForm.INLINE:
             edits.append(_Edit(link.begin, link.end, address))
@@ -109,7 +109,7 @@ def without_file_names(text: str, names: Iterable[str]) -> str:
     name_keys = {_alphanumeric_key(part) for name in names for part in (name, PurePosixPath(name).stem)}
     prose = without_code(text, keep_html_code=True)
     edits = []
-    for pattern in _PICTURE_DESCRIPTIONS:
+    for pattern in _PICTURE_ALT_TEXT_PATTERNS:
         for match in pattern.finditer(prose):
             if not match.lastgroup:
                 continue
@@ -214,23 +214,23 @@ def _rewrite_wiki_link(text: str, link: FoundLink, picture_address: str) -> _Edi
         replacement = label
     else:
         replacement = OMITTED_LINK_TEXT
-    return _Edit(_include_picture_mark(text, link.link_start), link.end + len("]]"), replacement)
+    return _Edit(_include_exclamation_mark(text, link.link_start), link.end + len("]]"), replacement)
 
 
 def _reduce_to_label(text: str, link: FoundLink, label_start: int) -> list[_Edit]:
     """Reduce `[label](target)` to its label, or remove the definition `[label]: target`."""
     is_inline = text.startswith("](", link.link_start)
-    rest_pattern = _LINK_END if is_inline else _REST_OF_LINE
+    rest_pattern = _INLINE_LINK_END_PATTERN if is_inline else _REST_OF_LINE
     rest = rest_pattern.match(text, link.end)
     end = rest.end() if rest else link.end
     is_label_empty = label_start + 1 == link.link_start
     edits = [_Edit(link.link_start, end, OMITTED_LINK_TEXT if is_label_empty else "")]
     if label_start < link.link_start:
-        edits.append(_Edit(_include_picture_mark(text, label_start), label_start + 1))
+        edits.append(_Edit(_include_exclamation_mark(text, label_start), label_start + 1))
     return edits
 
 
-def _include_picture_mark(text: str, start: int) -> int:
+def _include_exclamation_mark(text: str, start: int) -> int:
     """Move a link's start back to the "!" that precedes it, if there is one."""
     return start - 1 if text.endswith("!", 0, start) else start
 

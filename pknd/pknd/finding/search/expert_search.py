@@ -54,7 +54,7 @@ _MAX_INDIRECT_QUESTIONS_PER_DAY = 10
 
 All people to whom the same friend connects the user share one such limit.
 """
-_SPARE_FOR_OWN_VERSIONS = 4
+_OWN_VERSION_HIT_ALLOWANCE = 4
 """Extra hits to ask for in a search for similar items, since the item's own versions match too."""
 
 
@@ -71,7 +71,7 @@ class ExpertSearch:
         recent_hits: RecentHits,
         matchers: MatcherFactory,
     ) -> None:
-        self._meaning = meaning
+        self._semantic_search = meaning
         self._env = env
         self._people = people
         self._get_source_devices = holders
@@ -88,10 +88,10 @@ class ExpertSearch:
         """
         if request.question:
             lang = guess_language(request.query, self._config.config.lang)
-            question = await self._meaning.embed_question(request.query, lang)
+            question = await self._semantic_search.embed_question(request.query, lang)
             problem = ""
         else:
-            question, problem = await self._meaning.embed_query(request.query)
+            question, problem = await self._semantic_search.embed_query(request.query)
         view = self._people.view
         holders = self._get_source_devices()
         audience = find_audience(view, request.audience or PUBLIC)
@@ -129,7 +129,7 @@ class ExpertSearch:
             return result.hits, parsed_query.corrections
 
         def rank_experts(db: sqlite3.Connection) -> Experts:
-            hits, corrected = find_hits(db)
+            hits, spelling_corrections = find_hits(db)
             versions = {hit.stored.record.id: hit.stored for hit in hits}
             ranked = [
                 person
@@ -140,7 +140,7 @@ class ExpertSearch:
                 _describe_expert(db, person.author, person.score, person.items, versions, view, holders)
                 for person in ranked[: request.limit]
             )
-            return Experts(request.query, people, corrected if ranked else (), problem)
+            return Experts(request.query, people, spelling_corrections if ranked else (), problem)
 
         return await self._env.store.read(rank_experts)
 
@@ -196,8 +196,8 @@ class ExpertSearch:
         hits = self._search_similar(
             matcher,
             stored,
-            limit + _SPARE_FOR_OWN_VERSIONS,
-            self._meaning.embedding_of_item(db, stored.rowid),
+            limit + _OWN_VERSION_HIT_ALLOWANCE,
+            self._semantic_search.embedding_of_item(db, stored.rowid),
         )
         others: dict[Cid, StoredRecord] = {}
         for hit in hits:
@@ -280,7 +280,9 @@ class ExpertSearch:
         return [version for hit in hits if (version := version_of(hit.stored))]
 
     def _embedded_question(self, db: sqlite3.Connection, question: StoredRecord) -> QueryEmbedding | None:
-        return self._meaning.embedding_of_question(db, question.rowid, analysed_as(body_of(question.record)))
+        return self._semantic_search.embedding_of_question(
+            db, question.rowid, analysed_as(body_of(question.record))
+        )
 
     def _index_reader(self, db: sqlite3.Connection) -> IndexReader:
         return self._matchers.hidden_leads.index_without_leads(db, self._people.view)
@@ -295,9 +297,9 @@ class ExpertSearch:
     ) -> Sequence[LocalHit]:
         """Search for items that share the most distinctive word stems of `stored`."""
         index = matcher.index
-        classes = terms_of(stored.record).classes
-        frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in classes}
-        query = query_of_stems(telling_stems(classes, frequencies, index.totals().documents))
+        class_by_stem = terms_of(stored.record).classes
+        frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in class_by_stem}
+        query = query_of_stems(telling_stems(class_by_stem, frequencies, index.totals().documents))
         if not query.terms and question is None:
             return []
         item_filter = ItemFilter(now=self._env.now())
@@ -352,11 +354,11 @@ def _describe_expert(
     view: PeopleView,
     holders: SourceDevices,
 ) -> Expert:
-    name, claimed = view.name(author)
+    name, is_name_claimed = view.name(author)
     return Expert(
         author=did_key(author),
         author_name=name,
-        author_claimed=claimed,
+        author_claimed=is_name_claimed,
         trust=view.trust(author),
         distance=view.distances.get(author),
         circles=view.circles_with(author),

@@ -22,7 +22,7 @@ from pknd.storage.store.store import Store
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
 
-_Resume = Callable[[], Awaitable[QueryResult]]
+_ResumeQueryCallback = Callable[[], Awaitable[QueryResult]]
 _MAX_PAUSED_QUERIES = 8
 _MAX_PAUSE_SECONDS = 60.0
 
@@ -48,10 +48,10 @@ class PausedQueries:
         self._monotonic = monotonic
         self._queries = Memo(_MAX_PAUSED_QUERIES)
 
-    def add(self, request: QueryRequest, resume: _Resume) -> None:
+    def add(self, request: QueryRequest, resume: _ResumeQueryCallback) -> None:
         self._slot(request).store((self._monotonic(), resume))
 
-    def get(self, request: QueryRequest) -> _Resume | None:
+    def get(self, request: QueryRequest) -> _ResumeQueryCallback | None:
         """Return the function that resumes the query for `request`.
 
         Return None if no such query is cached, or if it was paused too long ago.
@@ -62,7 +62,7 @@ class PausedQueries:
         paused_at, resume = paused
         return resume if self._monotonic() - paused_at < _MAX_PAUSE_SECONDS else None
 
-    def _slot(self, request: QueryRequest) -> Slot[tuple[float, _Resume]]:
+    def _slot(self, request: QueryRequest) -> Slot[tuple[float, _ResumeQueryCallback]]:
         # A retry has only the remaining time, and "this week" begins later with each request.
         day = request.since and request.since // DAY_MS
         return self._queries.slot(replace(request, timeout_ms=DEFAULT_TIMEOUT_MS, since=day))

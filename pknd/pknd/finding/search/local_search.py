@@ -37,9 +37,9 @@ if TYPE_CHECKING:
 
 _MATCHES_PER_SHOWN_HIT = 4
 """Number of matches examined for each hit shown, since several may be copies of one text."""
-_SPARE_MATCHES_FOR_MEANING = 60
+_EXTRA_SEMANTIC_MATCHES = 60
 """Extra matches to collect in the first pass, as many as the ranking by meaning may push down."""
-_MAX_INLINE_MATCHES = 100
+_MAX_DB_THREAD_MATCHES = 100
 """Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
 
 
@@ -78,10 +78,10 @@ class LocalSearch:
         """
         search = await self._begin(request, is_local_only=is_local_only)
         while True:
-            state, shown = await self._env.store.read(lambda db: self._run_pass(db, search))
+            state, displayed_results = await self._env.store.read(lambda db: self._run_pass(db, search))
             groups = await state.get_groups(search.view, request)
             if search.has_enough_hits(state, groups):
-                return state, shown
+                return state, displayed_results
             # Copies of a few texts must not keep all others out.
             search.raise_limit()
 
@@ -102,7 +102,7 @@ class LocalSearch:
             # Cache texts and comparisons of sketches, since both are needed again to show the hits.
             text_of=cached_text_loader(self._texts.read_text),
             variants=Variants(),
-            limit=_first_limit(request, embedding),
+            limit=_first_pass_match_limit(request, embedding),
         )
 
     def _are_items_arriving(self) -> bool:
@@ -144,7 +144,7 @@ class _Search:
         """Match the query, and return a new state that has its hits."""
         db = matcher.db
         # The next keystroke replaces the hits of an unfinished word, so they are not rescored.
-        rescore = not _is_typing(self.request)
+        rescore = not _is_user_still_typing(self.request)
         result = matcher.match(
             parsed_query, filters, self.limit, rescore=rescore, in_comments=True, embedding=self.embedding
         )
@@ -169,7 +169,7 @@ class _Search:
 
     def present_if_cheap(self, db: sqlite3.Connection, state: QueryState) -> DisplayedResults | None:
         """Build the displayed hits, unless there are too many to compare here or another pass will follow."""
-        if len(state.records) > _MAX_INLINE_MATCHES:
+        if len(state.records) > _MAX_DB_THREAD_MATCHES:
             return None
         groups = state.update_groups(self.view, self.request)
         if not self.has_enough_hits(state, groups):
@@ -191,15 +191,15 @@ class _Search:
             self.limit = MAX_MATCHES
 
 
-def _is_typing(request: QueryRequest) -> bool:
+def _is_user_still_typing(request: QueryRequest) -> bool:
     return request.words_only and request.query.endswith("*")
 
 
-def _first_limit(request: QueryRequest, embedding: QueryEmbedding | None) -> int:
+def _first_pass_match_limit(request: QueryRequest, embedding: QueryEmbedding | None) -> int:
     """Return the number of matches to collect in the first pass."""
     if embedding is not None:
-        spare_matches = _SPARE_MATCHES_FOR_MEANING
-    elif _is_typing(request):
+        spare_matches = _EXTRA_SEMANTIC_MATCHES
+    elif _is_user_still_typing(request):
         spare_matches = request.limit // 4
     else:
         spare_matches = max(SPARE_MATCHES, request.limit // 4)

@@ -32,7 +32,7 @@ from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
 
-_MIN_HITS_FOR_PASSER_BY = 5
+_MIN_HITS_BEFORE_STRANGER = 5
 """Minimum length of a result list whose last place may go to a passer-by (an unknown author)."""
 
 
@@ -159,7 +159,7 @@ class QueryState:
             groups = [VariantGroup(hit) for hit in hits[: request.limit]]
         else:
             groups = self.variants.grouped(hits, request.limit)
-        return self._include_passer_by(groups, hits)
+        return self._include_stranger_exact_match(groups, hits)
 
     def _list_current_hits(self, view: PeopleView) -> list[Ranked]:
         """List the hits best first, without outdated versions."""
@@ -184,9 +184,11 @@ class QueryState:
             hits.append(Ranked(record, rank.distance * rank.crowd, is_page))
         return hits
 
-    def _include_passer_by(self, groups: list[VariantGroup], hits: Sequence[Ranked]) -> list[VariantGroup]:
+    def _include_stranger_exact_match(
+        self, groups: list[VariantGroup], hits: Sequence[Ranked]
+    ) -> list[VariantGroup]:
         """Give the last place to a passer-by's exact match, so that weak matches do not hide a newcomer."""
-        if len(groups) < _MIN_HITS_FOR_PASSER_BY:
+        if len(groups) < _MIN_HITS_BEFORE_STRANGER:
             return groups
         last_rank = self.ranks[groups[-1].shown.record.id]
         if last_rank.is_passer_by:

@@ -78,7 +78,7 @@ class Queries:
         recent_hits: RecentHits,
         matchers: MatcherFactory,
     ) -> None:
-        self._meaning = meaning
+        self._semantic_search = meaning
         self._env = env
         self._people = people
         self._network = network
@@ -86,8 +86,8 @@ class Queries:
         self._local_search = LocalSearch(
             env, config, people, sync, fetcher, holders, meaning, recent_hits, matchers
         )
-        self._holders = holders
-        self._peer_answers = PeerHitMerger(env, config, people, fetcher.withheld)
+        self._get_source_devices = holders
+        self._peer_hit_merger = PeerHitMerger(env, config, people, fetcher.withheld)
         self._unresponsive = unresponsive
         self._recent_hits = recent_hits
         self._paused_queries = PausedQueries(env.monotonic)
@@ -122,9 +122,9 @@ class Queries:
     ) -> AsyncGenerator[QueryUpdate, None]:
         """Run a query once, without a retry: search locally, ask the peers, and rerank by meaning."""
         if rerank_timing is RerankTiming.RESUME:
-            resume = self._paused_queries.get(request)
-            if resume:
-                yield QueryUpdate(await resume(), final=True)
+            resume_paused_query = self._paused_queries.get(request)
+            if resume_paused_query:
+                yield QueryUpdate(await resume_paused_query(), final=True)
                 return
         run = await self._start_locally(request, has_default_timeout=has_default_timeout)
         if run.recipients.peers:
@@ -164,12 +164,12 @@ class Queries:
         # The timeout starts here, since loading a model must not use up the peers' time.
         asked_at_ms = self._now_ms()
         candidates = run.recipients.candidates(run.state, run.request.limit, run.fan_out)
-        effects = run.planner.start(candidates, asked_at_ms)
+        planner_effects = run.planner.start(candidates, asked_at_ms)
         is_changed = True
         with closing(run.fan_out):
             while True:
-                _send_requests(run, effects, build_message)
-                if any(isinstance(effect, TopChanged) for effect in effects):
+                _send_requests(run, planner_effects, build_message)
+                if any(isinstance(effect, TopChanged) for effect in planner_effects):
                     is_changed = True
                 if run.planner.finished:
                     return
@@ -177,7 +177,7 @@ class Queries:
                     yield await self._build_result(run, run.local_results)
                     run.local_results = None
                     is_changed = False
-                effects = await self._wait_for_effects(run, asked_at_ms + _max_wait_ms(run))
+                planner_effects = await self._wait_for_planner_effects(run, asked_at_ms + _max_wait_ms(run))
 
     def _message_builder(
         self, run: _QueryRun, query: Query, statistics: Statistics
@@ -204,7 +204,7 @@ class Queries:
 
         return build_message
 
-    async def _wait_for_effects(self, run: _QueryRun, deadline_ms: float) -> list[Effect]:
+    async def _wait_for_planner_effects(self, run: _QueryRun, deadline_ms: float) -> list[Effect]:
         """Wait for a peer's answer, a timer or the deadline, and return the planner's effects."""
         planner = run.planner
         state = run.state
@@ -222,7 +222,7 @@ class Queries:
         if part is None:
             return planner.failed(device, now)
         add_hit_sources(state.hit_sources, part, connection, self._people.view)
-        scores = await self._peer_answers.merge_hits(state, part.hits, connection.peer.author)
+        scores = await self._peer_hit_merger.merge_hits(state, part.hits, connection.peer.author)
         planner.confirm(state.unconfirmed_authors(planner.limit))
         return planner.answered(device, scores, now, more=part.has_more)
 
@@ -241,13 +241,13 @@ class Queries:
         as_typed_state, _ = await self._local_search.search(as_typed_request, is_local_only=False)
         as_typed_state.hit_sources = state.hit_sources
         for connection, part in run.fan_out.parts:
-            await self._peer_answers.merge_hits(as_typed_state, part.hits, connection.peer.author)
+            await self._peer_hit_merger.merge_hits(as_typed_state, part.hits, connection.peer.author)
         if as_typed_state.ranks:
             run.state = as_typed_state
 
     async def _finish(self, run: _QueryRun, rerank_timing: RerankTiming) -> AsyncGenerator[QueryUpdate, None]:
         """Yield the final result. If reranking by meaning is slow, first yield the order by words."""
-        reranker = FarReranker(self._meaning, run.state, self._people.view)
+        reranker = FarReranker(self._semantic_search, run.state, self._people.view)
 
         async def rerank_by_meaning() -> QueryResult:
             await reranker.rerank(self._env.store)
@@ -297,7 +297,7 @@ class Queries:
             corrected=shown.corrections,
             arriving=state.items_arriving,
             meaning_problem=state.meaning_problem,
-            meaning_may_help=final and self._may_meaning_help(run, shown),
+            meaning_may_help=final and self._might_semantic_search_help(run, shown),
         )
 
     async def _present_hits(self, run: _QueryRun, *, final: bool) -> DisplayedResults:
@@ -305,16 +305,16 @@ class Queries:
         state = run.state
         view = self._people.view
         groups = await state.get_groups(view, run.request)
-        presenter = Presenter(run.request, state, view, self._holders(), run.planner.sources)
+        presenter = Presenter(run.request, state, view, self._get_source_devices(), run.planner.sources)
         shown = await self._env.store.read(lambda db: presenter.build_results(db, groups, final=final))
         self._recent_hits.remember(
             {cid: state.hit_sources[cid] for cid in state.summaries if cid in state.hit_sources}
         )
         return shown
 
-    def _may_meaning_help(self, run: _QueryRun, shown: DisplayedResults) -> bool:
+    def _might_semantic_search_help(self, run: _QueryRun, shown: DisplayedResults) -> bool:
         """Tell whether search by meaning is off, and might improve poor results that no typo explains."""
-        if run.request.words_only or not self._meaning.is_off:
+        if run.request.words_only or not self._semantic_search.is_off:
             return False
         has_documents = run.state.statistics.documents > 0
         return has_documents and not shown.suggestions and has_poor_results(run.state.query, shown.hits)

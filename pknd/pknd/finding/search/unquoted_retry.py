@@ -15,7 +15,7 @@ from pknd.base.services import QueryUpdate
 
 Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]
 _RunQuery: TypeAlias = Callable[[QueryRequest], Updates]
-_MIN_OTHER_WORDS = 2
+_MIN_WORDS_OUTSIDE_QUOTES = 2
 """Minimum number of words outside the quotes for a query to count as a question. Stop words count too.
 
 If a query has fewer such words, the user is taken to want exactly the quoted phrase.
@@ -45,10 +45,10 @@ async def _retry_if_empty(request: QueryRequest, first: QueryResult, run_query: 
     if first.hits or '"' not in straighten_quotes(request.query):
         return first
     request = replace(request, timeout_ms=max(1, round(request.timeout_ms - first.elapsed_ms)))
-    second = await _retry_unquoted(request, first, run_query)
-    if second.hits is first.hits:
-        return second
-    return replace(second, query=first.query, elapsed_ms=first.elapsed_ms + second.elapsed_ms)
+    retry_result = await _retry_unquoted(request, first, run_query)
+    if retry_result.hits is first.hits:
+        return retry_result
+    return replace(retry_result, query=first.query, elapsed_ms=first.elapsed_ms + retry_result.elapsed_ms)
 
 
 async def _retry_unquoted(request: QueryRequest, first: QueryResult, run_query: _RunQuery) -> QueryResult:
@@ -61,23 +61,23 @@ async def _retry_unquoted(request: QueryRequest, first: QueryResult, run_query: 
     if not (phrases := parse_query(words, ()).phrases):
         return first
     other_word_count = len(plain_words(wanted_text(words))) - sum(map(len, phrases))
-    is_question = other_word_count >= _MIN_OTHER_WORDS
-    unquoted = without_phrases(request.query)
+    is_question = other_word_count >= _MIN_WORDS_OUTSIDE_QUOTES
+    unquoted_query = without_phrases(request.query)
     if not is_question:
         request = replace(request, scope=Scope.LOCAL, limit=1)
-    second = await final_result(run_query(replace(request, query=unquoted)))
-    first = replace(first, asked=tuple(sorted({*first.asked, *second.asked})))
-    if not second.hits:
+    retry_result = await final_result(run_query(replace(request, query=unquoted_query)))
+    first = replace(first, asked=tuple(sorted({*first.asked, *retry_result.asked})))
+    if not retry_result.hits:
         return first
     if not is_question:
         return replace(
-            first, unquoted=unquoted, hint="no text has the phrase; without quotes there are results"
+            first, unquoted=unquoted_query, hint="no text has the phrase; without quotes there are results"
         )
-    hits = tuple(replace(hit, confirmed=False) for hit in second.hits)
+    hits = tuple(replace(hit, confirmed=False) for hit in retry_result.hits)
     return replace(
-        second,
+        retry_result,
         hits=hits,
         asked=first.asked,
-        unquoted=unquoted,
+        unquoted=unquoted_query,
         hint="no text has the phrase; these results are without it",
     )

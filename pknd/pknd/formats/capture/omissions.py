@@ -23,7 +23,7 @@ class OmissionKind:
     advice: str = ""  # Advice for the user, such as "share each with `pkn edit`".
 
 
-_LOST_WORDS = OmissionKind(
+_LOST_WORDS_OMISSION = OmissionKind(
     "page that lacks some words",
     "pages that lack some words",
     "imported without them",
@@ -51,7 +51,7 @@ class Omissions:
         Do nothing if `words` is empty.
         """
         if words:
-            self.add(_LOST_WORDS, f'{page} ("{" ".join(words)}")')
+            self.add(_LOST_WORDS_OMISSION, f'{page} ("{" ".join(words)}")')
 
     def update(self, other: Omissions) -> None:
         for kind, names in other._counts.items():

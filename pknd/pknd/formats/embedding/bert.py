@@ -16,11 +16,11 @@ import numpy as np
 from pknd.formats.hub.download import ModelError
 from pknd.formats.hub.tensors import Floats, TensorFile
 
-_CACHED_FLOATS = 32 * 1024
+_FLOATS_FITTING_CPU_CACHE = 32 * 1024
 """Size of the pieces in which an array is processed, so that each stays in the CPU's cache."""
-_COLUMN_MULTIPLE = 16
+_COLUMN_PADDING_MULTIPLE = 16
 """Columns are padded to a multiple of this number, since BLAS is much slower otherwise."""
-_SAFE_EXPONENT = 80.0
+_MAX_SAFE_EXPONENT = 80.0
 """Largest magnitude of an exponent `x` for which `2**x` is safe to compute.
 
 Beyond it, the result may overflow or become a denormal float. Arithmetic with denormals is slow.
@@ -43,13 +43,13 @@ class _LayerNorm:
     def __init__(self, tensors: TensorFile, name: str, epsilon: float) -> None:
         self._weight = tensors.read_matrix(f"{name}.weight")
         self._bias = tensors.read_matrix(f"{name}.bias")
-        self._mean_weights = np.full(len(self._weight), 1 / len(self._weight), np.float32)
+        self._averaging_vector = np.full(len(self._weight), 1 / len(self._weight), np.float32)
         self._epsilon = epsilon
 
     def __call__(self, x: Floats, residual: Floats) -> Floats:
         x += residual
-        x -= self._mean_weights @ x
-        x *= 1 / np.sqrt(self._mean_weights @ (x * x) + self._epsilon)
+        x -= self._averaging_vector @ x
+        x *= 1 / np.sqrt(self._averaging_vector @ (x * x) + self._epsilon)
         x *= self._weight
         x += self._bias
         return x
@@ -80,22 +80,22 @@ class _EncoderLayer:
         out = np.zeros_like(value)
         for text_slice in text_slices:
             row_of_ones = np.ones((1, text_slice.stop - text_slice.start), np.float32)
-            step = max(1, 4 * _CACHED_FLOATS // row_of_ones.size**2)
-            for head in range(0, self._head_count, step):
-                part = np.s_[head : head + step, :, text_slice]
-                scores = key[part].transpose(0, 2, 1) @ query[part]
-                if max(scores.max(), -scores.min()) > _SAFE_EXPONENT:
-                    scores = (scores - scores.max(axis=1, keepdims=True)).clip(-_SAFE_EXPONENT, 0)
+            heads_per_step = max(1, 4 * _FLOATS_FITTING_CPU_CACHE // row_of_ones.size**2)
+            for head in range(0, self._head_count, heads_per_step):
+                heads_slice = np.s_[head : head + heads_per_step, :, text_slice]
+                scores = key[heads_slice].transpose(0, 2, 1) @ query[heads_slice]
+                if max(scores.max(), -scores.min()) > _MAX_SAFE_EXPONENT:
+                    scores = (scores - scores.max(axis=1, keepdims=True)).clip(-_MAX_SAFE_EXPONENT, 0)
                 np.exp2(scores, out=scores)
-                np.divide(value[part] @ scores, row_of_ones @ scores, out=out[part])
+                np.divide(value[heads_slice] @ scores, row_of_ones @ scores, out=out[heads_slice])
         return out.reshape(x.shape)
 
 
 def _gelu(x: Floats) -> Floats:
     """Apply the GELU activation in place. The tanh approximation is used, since NumPy has no erf function."""
-    flat = x.reshape(-1)
-    for start in range(0, flat.size, _CACHED_FLOATS):
-        part = flat[start : start + _CACHED_FLOATS]
+    flat_values = x.reshape(-1)
+    for start in range(0, flat_values.size, _FLOATS_FITTING_CPU_CACHE):
+        part = flat_values[start : start + _FLOATS_FITTING_CPU_CACHE]
         gate = part * part
         gate *= 0.044715 * _GELU_SCALE
         gate += _GELU_SCALE
@@ -115,9 +115,9 @@ class Bert:
         if (config.get("model_type"), config.get("hidden_act"), positions) != ("bert", "gelu", "absolute"):
             raise ModelError(f"the model in {weights.parent} is no plain BERT model, such as MiniLM")
         self._tensors = tensors = TensorFile(weights, "bert.")
-        self._positions = tensors.read_matrix("embeddings.position_embeddings.weight")
-        self._positions += tensors.read_matrix("embeddings.token_type_embeddings.weight")[0]
-        self._norm = _LayerNorm(tensors, "embeddings.LayerNorm", config["layer_norm_eps"])
+        self._position_embeddings = tensors.read_matrix("embeddings.position_embeddings.weight")
+        self._position_embeddings += tensors.read_matrix("embeddings.token_type_embeddings.weight")[0]
+        self._embedding_layer_norm = _LayerNorm(tensors, "embeddings.LayerNorm", config["layer_norm_eps"])
         self._layers = [
             _EncoderLayer(tensors, f"encoder.layer.{number}", config)
             for number in range(config["num_hidden_layers"])
@@ -132,10 +132,10 @@ class Bert:
         word_vectors = self._tensors.read_rows(
             "embeddings.word_embeddings.weight", [token_id for ids in batch for token_id in ids]
         )
-        x = self._norm(
-            word_vectors.T.copy(), np.concatenate([self._positions[: len(ids)] for ids in batch]).T
+        x = self._embedding_layer_norm(
+            word_vectors.T.copy(), np.concatenate([self._position_embeddings[: len(ids)] for ids in batch]).T
         )
-        x = np.pad(x, ((0, 0), (0, -x.shape[1] % _COLUMN_MULTIPLE)))
+        x = np.pad(x, ((0, 0), (0, -x.shape[1] % _COLUMN_PADDING_MULTIPLE)))
         for layer in self._layers:
             x = layer(x, text_slices)
         return [x[:, text_slice] for text_slice in text_slices]

@@ -20,7 +20,7 @@ _REQUEST_TIMEOUT_SECONDS = 120.0
 A request usually takes a tenth of a second. The limit is far higher because the process has a low priority.
 """
 _MAX_DIMENSIONS = 4096
-_ENVIRONMENT = {
+_WORKER_ENVIRONMENT = {
     **ONE_THREAD_ENVIRONMENT,
     # Otherwise glibc gives the arrays of each layer back to the system, and the next one faults them in.
     **dict.fromkeys(("MALLOC_MMAP_THRESHOLD_", "MALLOC_TRIM_THRESHOLD_"), str(16 * 1024 * 1024)),
@@ -42,20 +42,20 @@ class Embedder:
     def __init__(self, folder: Path, fingerprint: str) -> None:
         self.vocabulary_size = 0
         """Number of tokens that the model knows. It is 0 until the process has sent its first reply."""
-        self._last_replier_pid: int | None = None
+        self._last_replying_worker_pid: int | None = None
         self.worker = Worker(
             "pknd.formats.embedding.process",
             str(folder),
             fingerprint,
             seconds=_REQUEST_TIMEOUT_SECONDS,
             idle_seconds=IDLE_SECONDS,
-            environment=_ENVIRONMENT,
+            environment=_WORKER_ENVIRONMENT,
         )
 
     @property
     def is_loaded(self) -> bool:
         """Whether the running process has replied before, and so has loaded the model."""
-        return (pid := self.worker.pid) is not None and pid == self._last_replier_pid
+        return (pid := self.worker.pid) is not None and pid == self._last_replying_worker_pid
 
     def embed(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
         """Compute an embedding for each text. Raise `ModelError` on failure.
@@ -65,7 +65,7 @@ class Embedder:
         request = json.dumps(texts, ensure_ascii=False).encode(errors="replace")
         try:
             reply = self.worker.ask(request, raise_failure)
-            self._last_replier_pid = self.worker.pid
+            self._last_replying_worker_pid = self.worker.pid
             return self._decode_reply(reply, texts)
         except WorkerFailed as error:
             raise ModelError(f"the model's process failed ({error})") from error

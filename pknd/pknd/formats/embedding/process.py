@@ -41,8 +41,8 @@ class _Model:
         self._tokenizer = tokenizers.Tokenizer.from_file(folder / TOKENIZER_FILE).compile()
         self._bert = Bert(folder / WEIGHTS_FILE, config)
         self._start_token, self._end_token = self._tokenizer.encode("", padding=None).ids
-        trained_length = _read_config(folder / LENGTH_CONFIG).get("max_seq_length") or _MAX_TOKENS
-        self._max_tokens = min(trained_length, config["max_position_embeddings"], _MAX_TOKENS) - 1
+        trained_max_tokens = _read_config(folder / LENGTH_CONFIG).get("max_seq_length") or _MAX_TOKENS
+        self._max_tokens = min(trained_max_tokens, config["max_position_embeddings"], _MAX_TOKENS) - 1
         self._uses_cls_pooling = _uses_cls_pooling(folder)
         self._reply_header = struct.pack("<II", config["hidden_size"], config["vocab_size"])
 
@@ -62,14 +62,14 @@ class _Model:
         Return the token ids, and the indexes in that list at which the title and each sentence end.
         """
         ids = [self._start_token, *self._token_ids(title)[: self._max_tokens // 3]]
-        ends = [len(ids)]
+        part_end_indexes = [len(ids)]
         for sentence in sentences:
-            extended = ids + self._token_ids(sentence)
-            if len(extended) > self._max_tokens and len(ends) > 1:
+            ids_with_sentence = ids + self._token_ids(sentence)
+            if len(ids_with_sentence) > self._max_tokens and len(part_end_indexes) > 1:
                 break
-            ids = extended[: self._max_tokens]
-            ends.append(len(ids))
-        return [*ids, self._end_token], ends
+            ids = ids_with_sentence[: self._max_tokens]
+            part_end_indexes.append(len(ids))
+        return [*ids, self._end_token], part_end_indexes
 
     def _token_ids(self, text: str) -> list[int]:
         return self._tokenizer.encode(text, add_special_tokens=False, padding=None, truncation=None).ids
@@ -82,10 +82,10 @@ def _uses_cls_pooling(folder: Path) -> bool:
     configuration. Older versions wrote one boolean flag for each mode.
     """
     config = _read_config(folder / POOLING_CONFIG)
-    flagged_modes = [
+    enabled_pooling_modes = [
         key.removeprefix("pooling_mode_") for key, is_on in config.items() if "_mode_" in key and is_on
     ]
-    modes = config.get("pooling_mode") or flagged_modes or "mean"
+    modes = config.get("pooling_mode") or enabled_pooling_modes or "mean"
     mode = modes if isinstance(modes, str) else " and ".join(modes)
     if mode not in ("cls", "cls_token", "mean", "mean_tokens"):
         raise ModelError(f"the model in {folder} pools by {mode}, and pkn knows only mean and cls")

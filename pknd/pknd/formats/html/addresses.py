@@ -26,9 +26,9 @@ _ADDRESS_START = re.compile(
     rf"|(?<![/@])(?<!\w['.+%&-])(?:mailto:)?(?P<name>{_LETTER}(?>{_LETTER}|['.+%&-]){{0,63}}+)@)",
     re.IGNORECASE,
 )
-_STOP_CHARS = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a-\uff1f"
-_ADDRESS_REST = re.compile(
-    rf"(?>(?!(?<=[a-z])[{SPACELESS_SCRIPTS}])[^/{_STOP_CHARS}]){{0,300}}+(?:/[^{_STOP_CHARS}]{{0,8000}})?"
+_ADDRESS_ENDING_CHARS = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a-\uff1f"
+_ADDRESS_AFTER_PREFIX = re.compile(
+    rf"(?>(?!(?<=[a-z])[{SPACELESS_SCRIPTS}])[^/{_ADDRESS_ENDING_CHARS}]){{0,300}}+(?:/[^{_ADDRESS_ENDING_CHARS}]{{0,8000}})?"
 )
 """Pattern for the longest text that may belong to an address after its `https://`, `www.` or `name@`.
 
@@ -42,7 +42,7 @@ _INNER_UNDERSCORE = re.compile(r"(?<=\w)_(?=\w)")
 
 The library linkify-it rejects such host names, but browsers accept them and intranets use them.
 """
-_LINKIFY = LinkifyIt()
+_LINK_DETECTOR = LinkifyIt()
 
 
 def addresses_plugin(markdown: MarkdownIt) -> None:
@@ -83,11 +83,11 @@ def _link_addresses(state: StateCore) -> None:
 def _linkify_text(text: str, markdown: MarkdownIt) -> Iterator[Token]:
     offset = 0
     for match in _ADDRESS_START.finditer(text):
-        if match.start() < offset or (rest := _ADDRESS_REST.match(text, match.end())) is None:
+        if match.start() < offset or (rest := _ADDRESS_AFTER_PREFIX.match(text, match.end())) is None:
             continue
         scheme, prefix = ("mailto:", "a@") if match["name"] else ("http:", f"//{match['www'] or ''}")
         candidate = prefix + (rest[0] if match["name"] else _INNER_UNDERSCORE.sub("x", rest[0]))
-        tail = rest[0][: max(_LINKIFY.test_schema_at(candidate, scheme, 0) - len(prefix), 0)]
+        tail = rest[0][: max(_LINK_DETECTOR.test_schema_at(candidate, scheme, 0) - len(prefix), 0)]
         if not (tail := tail.rstrip(":")) or (match["name"] and not _DOMAIN.search(tail)):
             continue
         if match["name"] and _NOT_A_MAIL_HOST.match(rest[0]):

@@ -23,7 +23,7 @@ _CALLOUT_CLASS = re.compile(
     r"(?:^|\s)\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$"
 )
 _FENCE = re.compile(FENCE)
-_FOLD_STATES = {"???": "-", "???+": "+"}
+_FOLD_MARK_BY_MARKUP = {"???": "-", "???+": "+"}
 
 
 def callouts_plugin(markdown: MarkdownIt) -> None:
@@ -64,7 +64,7 @@ def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) 
         return False
     if (
         state.is_code_block(line)
-        or (last := _find_closing_line(state, line, end, is_hint=bool(gitbook_hint))) is None
+        or (closing_line := _find_closing_line(state, line, end, is_hint=bool(gitbook_hint))) is None
     ):
         return False
     if silent:
@@ -75,14 +75,14 @@ def _parse_fenced_callout(state: StateBlock, line: int, end: int, silent: bool) 
     opening.markup = "???" if kind in ("details", "spoiler") else ""
     if gitbook_hint:
         _add_text_beside_tag(state, gitbook_hint[2])
-    line_max = state.lineMax
-    state.lineMax = last
-    state.md.block.tokenize(state, line + 1, last)
-    if gitbook_hint and last > line:
-        _add_text_beside_tag(state, _line_text(state, last))
+    saved_line_max = state.lineMax
+    state.lineMax = closing_line
+    state.md.block.tokenize(state, line + 1, closing_line)
+    if gitbook_hint and closing_line > line:
+        _add_text_beside_tag(state, _line_text(state, closing_line))
     state.push("admonition_close", "", -1)
-    state.lineMax = line_max
-    state.line = last + 1
+    state.lineMax = saved_line_max
+    state.line = closing_line + 1
     return True
 
 
@@ -128,9 +128,9 @@ def _unify_callouts(state: StateCore) -> None:
         if token.type == "admonition_open":
             open_tokens.append(token)
             old_title_length = 3 if tokens[index].type == "admonition_title_open" else 0
-            fold = _FOLD_STATES.get(token.markup, "")
+            fold_mark = _FOLD_MARK_BY_MARKUP.get(token.markup, "")
             tokens[index : index + old_title_length] = _open_callout(
-                token, token.meta["tag"], token.content.strip('"'), fold
+                token, token.meta["tag"], token.content.strip('"'), fold_mark
             )
         elif token.type == "blockquote_open":
             open_tokens.append(token)

@@ -20,7 +20,9 @@ from pkn_protocol.text.conflicts import (
 EMPTY_WORDING_HTML = "<p><em>(nothing)</em></p>"
 FRAME_START = '<div class="callout-wordings">'
 SIDE_START = '<div class="callout-wording">'
-_BUTTON = Markup('<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>')
+_KEEP_WORDING_BUTTON_HTML = Markup(
+    '<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>'
+)
 
 
 class MergedVersion(NamedTuple):
@@ -68,11 +70,11 @@ def render_with_frames(text: str, render: Callable[[str], str], task_mark: str =
         return render(piece) if piece.strip() else ""
 
     for conflict in find_conflicts(lines):
-        first, *others = conflict_frame(conflict, task_mark)
-        parts += [render_lines(range(next_line, conflict.begin)), first]
+        frame_opening_html, *html_after_wordings = conflict_frame(conflict, task_mark)
+        parts += [render_lines(range(next_line, conflict.begin)), frame_opening_html]
         parts += [
             (render_lines(wording) or EMPTY_WORDING_HTML) + end
-            for wording, end in zip(conflict.wordings, others, strict=True)
+            for wording, end in zip(conflict.wordings, html_after_wordings, strict=True)
         ]
         next_line = conflict.end
     return "".join([*parts, render_lines(range(next_line, len(lines)))]) if parts else render(text)
@@ -113,7 +115,7 @@ def add_choice_buttons(
             label = "both" if len(wordings) == 2 else "all"
         else:
             label = owners.get(int(placeholder[2])) or "this one"
-        return _BUTTON.format(item_id, f"{name}.{placeholder[2]}", f"Keep {label}")
+        return _KEEP_WORDING_BUTTON_HTML.format(item_id, f"{name}.{placeholder[2]}", f"Keep {label}")
 
     return Markup(re.sub(rf'<input value="{task_mark}-keep-(\d+)-(\d+|all)"[^<>]*>', make_button, sanitized))  # noqa: S704
 

@@ -22,7 +22,7 @@ from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, ConflictBlock,
 from pknd.base.prefixes import common_prefix
 from pknd.formats.html.conflict_frames import EMPTY_WORDING_HTML, conflict_frame, render_verbatim
 
-_Line = tuple[str, int]
+_NumberedLine = tuple[str, int]
 """A line to parse, and its line number in the original text.
 
 The number is kept because the checkboxes of tasks are identified by their line number.
@@ -36,7 +36,7 @@ the text.
 """
 _INDENT = re.compile(r"[ \t>]*")
 _BULLET = re.compile(r"[ \t>]*(?:[-*+]|[0-9]+[.)]) +")
-_OPENING_LINE_COUNTS = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
+_BLOCK_OPENING_LINE_COUNTS = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
 """Map from each kind of block that a conflict can interrupt to the number of its opening lines.
 
 Those lines, such as a code fence or a table's header, are repeated to continue the block.
@@ -65,18 +65,18 @@ def _parse_blocks(state: StateCore) -> None:
         block(state)
         return
     task_mark = state.env.get("tasks", "")
-    outer_lines, wordings = _split_at_conflicts(state.md, lines, conflicts)
+    lines_outside_conflicts, wordings = _split_at_conflicts(state.md, lines, conflicts)
     rendered_count = 0
-    for token in _parse_lines(state, outer_lines):
+    for token in _parse_lines(state, lines_outside_conflicts):
         parts = _PLACEHOLDER.split(token.content) if token.type == "html_block" else []
         if len(parts) < 2:
             state.tokens.append(token)
             continue
         state.tokens.append(_html_token(parts[0]))
         for number, trailing_html in zip(map(int, parts[1::2]), parts[2::2], strict=True):
-            first, *others = conflict_frame(conflicts[number], task_mark)
-            state.tokens.append(_html_token(first))
-            for wording, end in zip(wordings[number], others, strict=True):
+            frame_opening_html, *html_after_wordings = conflict_frame(conflicts[number], task_mark)
+            state.tokens.append(_html_token(frame_opening_html))
+            for wording, end in zip(wordings[number], html_after_wordings, strict=True):
                 state.tokens += [*_parse_wording(state, wording), _html_token(end)]
             state.tokens.append(_html_token(trailing_html))
             rendered_count += 1
@@ -87,27 +87,27 @@ def _parse_blocks(state: StateCore) -> None:
 
 def _split_at_conflicts(
     markdown: MarkdownIt, lines: Sequence[str], conflicts: Sequence[ConflictBlock]
-) -> tuple[list[_Line], list[list[list[_Line]]]]:
+) -> tuple[list[_NumberedLine], list[list[list[_NumberedLine]]]]:
     """Separate a text's merge conflicts from the rest of the text.
 
     Return two lists. The first has the lines outside the conflicts, with a placeholder for each conflict. The
     second has, for each conflict, the lines of each wording (side).
     """
-    sample, spans = _sample_text(lines, conflicts)
+    conflict_free_lines, spans = _build_conflict_free_lines(lines, conflicts)
     tokens = list[Token]()
-    markdown.block.parse("".join(sample), markdown, {}, tokens)
+    markdown.block.parse("".join(conflict_free_lines), markdown, {}, tokens)
     block_by_line = {
         index: token
         for token in tokens
-        if token.type in _OPENING_LINE_COUNTS and token.map
+        if token.type in _BLOCK_OPENING_LINE_COUNTS and token.map
         for index in range(*token.map)[1:]
     }
-    outer_lines = list[_Line]()
+    outer_lines = list[_NumberedLine]()
     wordings = []
     next_line = 0
     for number, (conflict, (begin, end)) in enumerate(zip(conflicts, spans, strict=True)):
         start_block, end_block = block_by_line.get(begin), block_by_line.get(end)
-        head = _reopening_lines(sample, start_block, begin)
+        head = _reopening_lines(conflict_free_lines, start_block, begin)
         nonblank_lines = [
             lines[index] for wording in conflict.wordings for index in wording if lines[index].strip()
         ]
@@ -120,13 +120,13 @@ def _split_at_conflicts(
             if start_block and start_block.type in ("fence", "math_block")
             else []
         )
-        added = (
+        inserted_lines = (
             *closing,
             f"{indent}<!--\0{number}-->\n",
-            *_reopen_list_items(sample, tokens, begin, end),
-            *_reopening_lines(sample, end_block, end),
+            *_reopen_list_items(conflict_free_lines, tokens, begin, end),
+            *_reopening_lines(conflict_free_lines, end_block, end),
         )
-        outer_lines += [(line, _NO_LINE_NUMBER) for line in added]
+        outer_lines += [(line, _NO_LINE_NUMBER) for line in inserted_lines]
         wordings.append(
             [
                 [
@@ -146,7 +146,7 @@ def _wording_lines(
     wording: Sequence[int],
     closing: list[str],
     end_block: Token | None,
-) -> list[_Line]:
+) -> list[_NumberedLine]:
     """Return the lines of one wording (side) of a conflict, ready to be parsed on their own.
 
     If the conflict lies inside a block such as code or a table, the lines that open and close that block are
@@ -163,7 +163,7 @@ def _wording_lines(
     ]
 
 
-def _sample_text(
+def _build_conflict_free_lines(
     lines: Sequence[str], conflicts: Sequence[ConflictBlock]
 ) -> tuple[list[str], list[tuple[int, int]]]:
     """Build a text without conflicts, whose blocks can be parsed, by keeping each conflict's longest side.
@@ -189,7 +189,7 @@ def _reopening_lines(sample: Sequence[str], token: Token | None, until: int) -> 
     """
     if token is None or token.map is None:
         return []
-    head = list(sample[token.map[0] : min(token.map[0] + _OPENING_LINE_COUNTS[token.type], until)])
+    head = list(sample[token.map[0] : min(token.map[0] + _BLOCK_OPENING_LINE_COUNTS[token.type], until)])
     if token.type == "fence":
         # Its line may begin an item of a list.
         prefix, fence, rest = head[0].partition(token.markup)
@@ -211,7 +211,7 @@ def _indent_of(line: str) -> str:
     return match[0] if match else ""
 
 
-def _parse_wording(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
+def _parse_wording(state: StateCore, lines: Sequence[_NumberedLine]) -> list[Token]:
     if not lines:
         return [_html_token(EMPTY_WORDING_HTML)]
     tokens = _parse_lines(state, lines)
@@ -221,7 +221,7 @@ def _parse_wording(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
     return tokens
 
 
-def _parse_lines(state: StateCore, lines: Sequence[_Line]) -> list[Token]:
+def _parse_lines(state: StateCore, lines: Sequence[_NumberedLine]) -> list[Token]:
     tokens = list[Token]()
     state.md.block.parse("".join(line for line, _ in lines), state.md, state.env, tokens)
     for token in tokens:

@@ -16,8 +16,8 @@ _SEPARATORS = "\t;,|"
 
 The semicolon comes before the comma, since a file separated by semicolons often has decimal commas.
 """
-_SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\r?\n')
-_SAMPLE_ROWS = 50
+_SEPARATOR_DECLARATION_LINE = re.compile(r'"?sep=(.)"?\r?\n')
+_SAMPLED_ROW_COUNT = 50
 
 
 def csv_table(text: str, *, is_complete: bool = True) -> str | None:
@@ -27,7 +27,7 @@ def csv_table(text: str, *, is_complete: bool = True) -> str | None:
     dropped.
     """
     text = text.removeprefix("\ufeff")
-    separator_line = _SEPARATOR_LINE.match(text)
+    separator_line = _SEPARATOR_DECLARATION_LINE.match(text)
     text = text[separator_line.end() :] if separator_line else text
     try:
         separator = (
@@ -63,7 +63,7 @@ def _score_separator(text: str, separator: str) -> int:
 
     The score is the largest number of rows that get the same number of cells.
     """
-    rows = islice(csv.reader(io.StringIO(text, newline=""), delimiter=separator), _SAMPLE_ROWS)
+    rows = islice(csv.reader(io.StringIO(text, newline=""), delimiter=separator), _SAMPLED_ROW_COUNT)
     try:
         return max(Counter(len(row) for row in rows if len(row) > 1).values(), default=0)
     except csv.Error:

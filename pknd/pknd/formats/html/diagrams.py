@@ -22,15 +22,15 @@ The prefix is random, so that a user's text cannot forge such a URL.
 """
 
 _DIAGRAM_BLOCK = re.compile(f"{DIAGRAM_SOURCE_TAG}<code>([^<]*)</code></pre>")
-_TITLE = re.compile(r"^[ \t]*(?:accTitle|title)[: ]+(.{1,200})", re.MULTILINE)
+_DIAGRAM_TITLE_LINE = re.compile(r"^[ \t]*(?:accTitle|title)[: ]+(.{1,200})", re.MULTILINE)
 _PARSE_ERROR_PREFIX = re.compile(r"^Diagram parse error \([\w-]+\): ")
 _MAX_SOURCE_CHARS = 50_000
 """Limit on the length of a diagram's source. Mermaid itself has the same limit."""
 _MAX_PICTURE_CHARS = 8 * 1024 * 1024
 """Limit on the total size of drawn diagrams, both in the cache and in one text. About 200 diagrams fit."""
 _MAX_REASON_CHARS = 200
-_IDLE_SECONDS = 120.0
-_RETRY_SECONDS = 120.0
+_WORKER_IDLE_TIMEOUT_SECONDS = 120.0
+_REDRAW_DELAY_SECONDS = 120.0
 """Wait before a diagram that timed out is drawn again. The machine may merely have been busy."""
 
 
@@ -45,7 +45,7 @@ class DiagramRenderer:
             "pknd.formats.html.drawing",
             seconds=seconds,
             start_seconds=start_seconds,
-            idle_seconds=_IDLE_SECONDS,
+            idle_seconds=_WORKER_IDLE_TIMEOUT_SECONDS,
         )
         self._timeout_s = seconds
         self._cache = Memo(_MAX_PICTURE_CHARS)
@@ -72,7 +72,7 @@ class DiagramRenderer:
                     expires_at = math.inf
                 except WorkerFailed:
                     diagram_html = _fallback_html(source, "it takes too much time or memory")
-                    expires_at = time.perf_counter() + _RETRY_SECONDS
+                    expires_at = time.perf_counter() + _REDRAW_DELAY_SECONDS
                 slot.store((diagram_html, expires_at), len(diagram_html))
                 seconds_left -= time.perf_counter() - started_at
             chars_left -= len(diagram_html)
@@ -101,7 +101,11 @@ class DiagramRenderer:
             return _fallback_html(
                 source, _PARSE_ERROR_PREFIX.sub("", reply[1:_MAX_REASON_CHARS].decode(errors="replace"))
             )
-        alt_text = f"Diagram: {html.escape(title[1])}" if (title := _TITLE.search(source)) else "Diagram"
+        alt_text = (
+            f"Diagram: {html.escape(title[1])}"
+            if (title := _DIAGRAM_TITLE_LINE.search(source))
+            else "Diagram"
+        )
         picture = f'<img alt="{alt_text}" src="{DIAGRAM_URL_PREFIX}{b64encode(reply).decode()}">'
         return (
             f'<div class="wide diagram" tabindex="0">{picture}</div>'

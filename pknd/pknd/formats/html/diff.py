@@ -13,7 +13,7 @@ from markupsafe import Markup
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.html.conflict_frames import FRAME_START, SIDE_START
 
-_MAX_STEPS = 6_000_000
+_MAX_COMPARED_PAIRS = 6_000_000
 """Limit on the pairs of words or blocks that one diff compares.
 
 Once the limit is reached, changed blocks are shown as replaced in full.
@@ -22,7 +22,7 @@ _MAX_DEPTH = 40
 """Limit on nesting. Deeper elements are compared as a whole."""
 _MIN_SIMILARITY = 0.4
 """Share of words that two blocks must have in common for one to count as an edit of the other."""
-_MIN_FOLDED_BLOCKS = 3
+_MIN_BLOCKS_TO_COLLAPSE = 3
 _AUTOJUNK_THRESHOLD = 200
 """Sequence length above which `SequenceMatcher` does not start matches at very frequent words.
 
@@ -37,14 +37,14 @@ _WORD = lazy_pattern(
 _ID = re.compile(r' id="[^"]*"|("[^"]*")')
 _ATTRIBUTE = re.compile(r' [a-z-]+="[^"]*"')
 _VOID_ELEMENTS = frozenset({"br", "col", "hr", "img", "input", "source", "wbr"})
-_ATOMIC_ELEMENTS = _VOID_ELEMENTS | {"math", "audio", "video"}
+_ELEMENTS_COMPARED_WHOLE = _VOID_ELEMENTS | {"math", "audio", "video"}
 _BLOCK_ELEMENTS = frozenset(
     {"p", "h1", "h2", "h3", "h4", "h5", "h6", "ul", "ol", "li", "dl", "dt", "dd", "blockquote", "pre", "hr"}
     | {"table", "caption", "colgroup", "col", "thead", "tbody", "tfoot", "tr", "th", "td", "figure"}
     | {"figcaption", "div", "section", "details", "summary", "article", "aside", "header", "footer", "nav"}
 )
-_ADDED = "ins"
-_REMOVED = "del"
+_ADDED_TEXT_TAG = "ins"
+_REMOVED_TEXT_TAG = "del"
 
 
 class _Word(NamedTuple):
@@ -82,7 +82,7 @@ def diff_html(before: Markup, after: Markup) -> Markup | None:
         # One block beside each change shows where it is.
         first = int(number > 0)
         last = len(run) - int(number < len(runs) - 1)
-        if not is_changed and last - first >= _MIN_FOLDED_BLOCKS:
+        if not is_changed and last - first >= _MIN_BLOCKS_TO_COLLAPSE:
             folded = "".join(run[first:last])
             run[first:last] = [f'<details class="same"><summary>Unchanged text</summary>{folded}</details>']
         parts += run
@@ -144,9 +144,9 @@ def _parse_nodes(sanitized: Markup) -> list[_Node]:
 
 
 def _normalise_tag(part: re.Match[str]) -> str:
-    if part[2] in (_ADDED, _REMOVED):
+    if part[2] in (_ADDED_TEXT_TAG, _REMOVED_TEXT_TAG):
         # A text's own marks must not pass for changes.
-        return f"<{part[1]}{'u' if part[2] == _ADDED else 's'}>"
+        return f"<{part[1]}{'u' if part[2] == _ADDED_TEXT_TAG else 's'}>"
     if part[2] in ("input", "audio", "video") and not part[1]:
         # The sanitizer adds its attributes in any order.
         return f"<{part[2]}{''.join(sorted(_ATTRIBUTE.findall(part[0])))}>"
@@ -167,7 +167,7 @@ def _group_blocks(nodes: Sequence[_Node]) -> list[_Node]:
 
 def _split_words(nodes: Sequence[_Node], enclosing_tags: tuple[tuple[str, str], ...] = ()) -> Iterator[_Word]:
     for node in nodes:
-        if node.name in _ATOMIC_ELEMENTS or (not node.children and node.html.startswith("<")):
+        if node.name in _ELEMENTS_COMPARED_WHOLE or (not node.children and node.html.startswith("<")):
             yield _Word(node.html, enclosing_tags)
         elif node.children:
             yield from _split_words(
@@ -190,7 +190,7 @@ def _render_words(words: Sequence[_Word], mark: str = "", depth: int = 0) -> str
 def _wrap_in_mark(html: str, mark: str) -> str:
     if not (mark and html):
         return html
-    return f"<{mark}>{_without_ids(html) if mark == _REMOVED else html}</{mark}>"
+    return f"<{mark}>{_without_ids(html) if mark == _REMOVED_TEXT_TAG else html}</{mark}>"
 
 
 def _without_ids(html: str) -> str:
@@ -200,7 +200,7 @@ def _without_ids(html: str) -> str:
     return _TAG_OR_TEXT.sub(strip_ids, html) if ' id="' in html else html
 
 
-def _expanded_start_tag(block: _Node) -> str:
+def _force_details_tag_open(block: _Node) -> str:
     """Return a block's start tag, with `open` added to a collapsed `<details>`.
 
     Otherwise the changes inside that element would not be visible.
@@ -213,7 +213,11 @@ def _mark_whole_block(block: _Node, mark: str) -> str:
     """Return a block's HTML, marked as wholly added or wholly removed. `mark` is "ins" or "del"."""
     if not block.name:
         return _wrap_in_mark(block.html, mark)
-    start = _without_ids(_expanded_start_tag(block)) if mark == _REMOVED else _expanded_start_tag(block)
+    start = (
+        _without_ids(_force_details_tag_open(block))
+        if mark == _REMOVED_TEXT_TAG
+        else _force_details_tag_open(block)
+    )
     inner = "".join(_mark_whole_block(child, mark) for child in _group_blocks(block.children))
     return f'{start[:-1]} data-change="{mark}">{inner}{block.end_tag}'
 
@@ -222,11 +226,15 @@ class _Comparison:
     """One diff of HTML nodes, with a limited budget of comparison steps."""
 
     def __init__(self, *, shows_removals: bool = True) -> None:
-        self._steps_left = _MAX_STEPS
+        self._steps_left = _MAX_COMPARED_PAIRS
         self._shows_removals = shows_removals
 
     def _mark_removed(self, blocks: Sequence[_Node]) -> str:
-        return "".join(_mark_whole_block(block, _REMOVED) for block in blocks) if self._shows_removals else ""
+        return (
+            "".join(_mark_whole_block(block, _REMOVED_TEXT_TAG) for block in blocks)
+            if self._shows_removals
+            else ""
+        )
 
     def diff_blocks(self, old: Sequence[_Node], new: Sequence[_Node]) -> Iterator[tuple[str, bool]]:
         """Yield the HTML of each block, and whether it has changed."""
@@ -242,7 +250,7 @@ class _Comparison:
 
     def _diff_replaced_blocks(self, before: list[_Node], after: list[_Node]) -> Iterator[str]:
         """Pair each new block with a similar old block, if there is one, and yield the marked HTML."""
-        next_old = 0
+        next_old_index = 0
         is_same_count = len(before) == len(after)
         kinds = [_block_kind(block) for block in before]
         old_words = [_word_set(block) for block in before]
@@ -251,8 +259,8 @@ class _Comparison:
             kind = _block_kind(block)
             best_similarity = 0.0
             match = None
-            for index in range(next_old, len(before)):
-                if not self._try_spend(len(words) + 1):
+            for index in range(next_old_index, len(before)):
+                if not self._try_spend_steps(len(words) + 1):
                     break
                 if kinds[index] == kind:
                     similarity = 2 * len(words & old_words[index]) / (len(words) + len(old_words[index]) or 1)
@@ -261,29 +269,29 @@ class _Comparison:
                         match = index
             # A cell keeps its column, and a list its place, whatever they say now.
             is_counterpart = (
-                is_same_count and next_old <= number and before[number].start_tag == block.start_tag
+                is_same_count and next_old_index <= number and before[number].start_tag == block.start_tag
             )
             if is_counterpart and (block.name in ("td", "th") or (match is None and not _is_prose(block))):
                 match = number
             if match is None:
                 if (
                     is_same_count
-                    and next_old == number
-                    and not _has_later_match(old_words[next_old], after[number + 1 :][:3])
+                    and next_old_index == number
+                    and not _has_later_match(old_words[next_old_index], after[number + 1 :][:3])
                 ):
-                    yield self._mark_removed([before[next_old]])
-                    next_old += 1
-                yield _mark_whole_block(block, _ADDED)
+                    yield self._mark_removed([before[next_old_index]])
+                    next_old_index += 1
+                yield _mark_whole_block(block, _ADDED_TEXT_TAG)
                 continue
-            yield self._mark_removed(before[next_old:match])
+            yield self._mark_removed(before[next_old_index:match])
             yield self._diff_edited_block(before[match], block)
-            next_old = match + 1
-        yield self._mark_removed(before[next_old:])
+            next_old_index = match + 1
+        yield self._mark_removed(before[next_old_index:])
 
     def _diff_edited_block(self, old: _Node, new: _Node) -> str:
         if new.name:
             inner = "".join(html for html, _ in self.diff_blocks(old.children, new.children))
-            return f"{_expanded_start_tag(new)}{inner}{new.end_tag}"
+            return f"{_force_details_tag_open(new)}{inner}{new.end_tag}"
         before = list(_split_words(old.children))
         after = list(_split_words(new.children))
         parts = []
@@ -295,8 +303,8 @@ class _Comparison:
             is_gap = 0 < number < len(runs) - 1 and all(word.html.isspace() for word in after[new_range])
             if is_same and not is_gap:
                 parts += [
-                    _render_words(removed, _REMOVED),
-                    _render_words(added, _ADDED),
+                    _render_words(removed, _REMOVED_TEXT_TAG),
+                    _render_words(added, _ADDED_TEXT_TAG),
                     _render_words(after[new_range]),
                 ]
                 removed = []
@@ -304,7 +312,9 @@ class _Comparison:
             else:
                 removed += before[old_range] if self._shows_removals else []
                 added += after[new_range]
-        return "".join([*parts, _render_words(removed, _REMOVED), _render_words(added, _ADDED)])
+        return "".join(
+            [*parts, _render_words(removed, _REMOVED_TEXT_TAG), _render_words(added, _ADDED_TEXT_TAG)]
+        )
 
     def _match_runs(
         self, old: Sequence[object], new: Sequence[object]
@@ -329,7 +339,7 @@ class _Comparison:
         new_middle = new[common_prefix_length : len(new) - common_suffix_length]
         if common_prefix_length:
             yield True, slice(common_prefix_length), slice(common_prefix_length)
-        if old_middle and new_middle and self._try_spend(len(old_middle) * len(new_middle)):
+        if old_middle and new_middle and self._try_spend_steps(len(old_middle) * len(new_middle)):
             matcher = SequenceMatcher(
                 None, old_middle, new_middle, autojunk=len(new_middle) > _AUTOJUNK_THRESHOLD
             )
@@ -352,7 +362,7 @@ class _Comparison:
                 slice(len(new) - common_suffix_length, None),
             )
 
-    def _try_spend(self, steps: int) -> bool:
+    def _try_spend_steps(self, steps: int) -> bool:
         if steps > self._steps_left:
             return False
         self._steps_left -= steps

@@ -22,7 +22,7 @@ from pknd.formats.capture.syntax.entities import unescape
 
 _TAG = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
 _TAG_NAME = re.compile(r"</?([a-zA-Z0-9]*)")
-_FOREIGN_ELEMENT = re.compile(r'<(?:button|form)\b|<\w+ class="(?:embed|missing-picture|diagram-source)"')
+_UNQUOTABLE_ELEMENT = re.compile(r'<(?:button|form)\b|<\w+ class="(?:embed|missing-picture|diagram-source)"')
 """Pattern for elements whose words cannot be quoted, since they are not part of the text itself.
 
 Examples are buttons and embedded notes. An embedded note may have fewer readers than the text around it.
@@ -32,7 +32,7 @@ _INLINE_ELEMENTS = frozenset(
     "a abbr b bdi bdo cite code data del dfn em i ins kbd mark q s samp small span strike strong sub sup"  # noqa: SIM905
     " time tt u var wbr".split()
 )
-_SOFT_BREAK = "\t"
+_SOFT_LINE_BREAK_CHAR = "\t"
 """Substitute for a line feed within a block, which readers see as a space."""
 _LIST_ELEMENTS = frozenset({"ul", "ol", "li"})
 
@@ -82,7 +82,7 @@ def highlight_quotes(sanitized: Markup, quotes: Mapping[str, Quote]) -> Highligh
         end = offset + len(remove_whitespace(part_text))
         while pending_highlights and pending_highlights[-1][0].begin < end:
             active_highlights.append(pending_highlights.pop())
-            threads[_thread_container(ancestors) or _OpenElement("", index, False)].append(
+            threads[_choose_comment_container(ancestors) or _OpenElement("", index, False)].append(
                 active_highlights[-1][1]
             )
         active_highlights = [highlight for highlight in active_highlights if highlight[0].end > offset]
@@ -114,7 +114,11 @@ def _walk_text_parts(
         if index % 2 == 0:
             if part and not is_foreign:
                 is_code = any(element.name == "pre" for element in ancestors)
-                yield index, unescape(part if is_code else part.replace("\n", _SOFT_BREAK)), ancestors
+                yield (
+                    index,
+                    unescape(part if is_code else part.replace("\n", _SOFT_LINE_BREAK_CHAR)),
+                    ancestors,
+                )
             continue
         name = match[1] if (match := _TAG_NAME.match(part)) else ""
         if name not in _INLINE_ELEMENTS:
@@ -126,11 +130,11 @@ def _walk_text_parts(
         elif name and name not in _VOID_ELEMENTS and not part.endswith("/>"):
             ancestors = (
                 *ancestors,
-                _OpenElement(name, index, is_foreign or _FOREIGN_ELEMENT.match(part) is not None),
+                _OpenElement(name, index, is_foreign or _UNQUOTABLE_ELEMENT.match(part) is not None),
             )
 
 
-def _thread_container(ancestors: tuple[_OpenElement, ...]) -> _OpenElement | None:
+def _choose_comment_container(ancestors: tuple[_OpenElement, ...]) -> _OpenElement | None:
     """Choose the element beside which a comment thread is shown: a list item, or else a whole block."""
     container = next(iter(ancestors), None)
     for element in ancestors:
@@ -154,9 +158,9 @@ def _highlight_spans(text: str, start: int, spans: list[tuple[Span, str]]) -> st
         )
         for span, name in spans
     ]
-    cuts = sorted({0, len(text), *(offset for *bounds, _ in ranges for offset in bounds)})
+    split_offsets = sorted({0, len(text), *(offset for *bounds, _ in ranges for offset in bounds)})
     pieces = []
-    for begin, end in pairwise(cuts):
+    for begin, end in pairwise(split_offsets):
         piece = html.escape(text[begin:end], quote=False)
         names = " ".join(f"thread-{name}" for first, last, name in ranges if first <= begin and end <= last)
         pieces.append(f'<mark class="anchor" aria-details="{names}">{piece}</mark>' if names else piece)

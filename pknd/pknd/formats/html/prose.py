@@ -62,14 +62,14 @@ def _parse_east_asian_emphasis(state: StateInline, silent: bool) -> bool:
     used, because it does not cover Korean and patches the parser's classes.
     """
     begin = state.pos
-    old_count = len(state.delimiters)
+    old_delimiter_count = len(state.delimiters)
     if state.src[begin] not in "*~":
         return False
     if not (emphasis.tokenize(state, silent) or strikethrough.tokenize(state, silent)):
         return False
-    before = state.src[max(begin - 1, 0) : begin]
-    after = state.src[state.pos : min(state.pos + 1, state.posMax)]
-    if _EAST_ASIAN_CHAR.search(before + after):
-        for delimiter in state.delimiters[old_count:]:
-            delimiter.open, delimiter.close = bool(after.strip()), bool(before.strip())
+    char_before = state.src[max(begin - 1, 0) : begin]
+    char_after = state.src[state.pos : min(state.pos + 1, state.posMax)]
+    if _EAST_ASIAN_CHAR.search(char_before + char_after):
+        for delimiter in state.delimiters[old_delimiter_count:]:
+            delimiter.open, delimiter.close = bool(char_after.strip()), bool(char_before.strip())
     return True

@@ -27,9 +27,9 @@ most `_MAX_TIMEOUT_FACTOR`.
 """
 _START_TIMEOUT_SECONDS = 30.0
 """Extra time to start the process. A busy machine takes seconds to load the libraries, whatever the text."""
-_UNDRAWN_DIAGRAM = '<div class="diagram-source">'
+_UNDRAWN_DIAGRAM_TAG = '<div class="diagram-source">'
 _RENDERING_LIBRARIES = "emoji latex2mathml linkify_it markdown_it mdit_py_plugins mmdr nh3 pygments"
-_RENDERING_FOLDERS = (
+_RENDERER_SOURCE_FOLDERS = (
     "formats/html",
     "formats/capture/syntax",
     "library/links",
@@ -52,7 +52,9 @@ def renderer_fingerprint() -> tuple[str, int]:
     The first call blocks.
     """
     files = [
-        file for folder in _RENDERING_FOLDERS for file in (Path(__file__).parents[2] / folder).glob("*.py")
+        file
+        for folder in _RENDERER_SOURCE_FOLDERS
+        for file in (Path(__file__).parents[2] / folder).glob("*.py")
     ]
     files += [
         Path(spec.origin) for spec in map(find_spec, _RENDERING_LIBRARIES.split()) if spec and spec.origin
@@ -113,7 +115,7 @@ class Renderer:
         except WorkerFailed as error:
             log.event("text.not_rendered", reason=str(error))
             return FallbackHtml(await asyncio.to_thread(render_verbatim, text, task_mark))
-        if _UNDRAWN_DIAGRAM in markup:
+        if _UNDRAWN_DIAGRAM_TAG in markup:
             return FallbackHtml(markup)
         return markup if slot is None else slot.store(markup, len(text) + len(markup))
 

@@ -63,18 +63,18 @@ _MAX_NESTING = 120
 If a token exceeds the limit, the parser drops all text after it.
 """
 _OBSIDIAN_BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
-_ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
+_BRACED_ATTRIBUTE_LIST = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
 _PICTURE_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
-_HIGHLIGHT = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
+_HIGHLIGHTED_TEXT = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _EMOJI_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
 """Short names of emoji, such as `:tada:`. Nothing in `1:100:2` or `std::link::a` matches."""
 _MKDOCS_ICON = re.compile(
     r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?"
 )
-_TRAILING_SIZE = re.compile(rf"\|{_PICTURE_SIZE.pattern}$")
+_TRAILING_PICTURE_SIZE = re.compile(rf"\|{_PICTURE_SIZE.pattern}$")
 _GENERIC_ALT_TEXTS = ("alt", "image", "img", "logo", "photo", "picture", "screenshot", "untitled")
 _FILE_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
-_MULTILINE_ENVIRONMENT = re.compile(
+_MULTILINE_LATEX_ENVIRONMENT = re.compile(
     r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
 )
 """Pattern for the start or end of a multi-line LaTeX environment, such as `aligned` or `gather`.
@@ -95,7 +95,7 @@ def markdown_html(text: str, title: str = "", task_mark: str = "") -> str:
     """Render a Markdown text as HTML that is not sanitized yet, and whose links are not resolved."""
     source = with_plain_destinations(text.removeprefix("\ufeff"))
     # The plugin for admonitions reads past a last line that has only the mark of a quotation.
-    tokens = _MARKDOWN.parse(
+    tokens = _MARKDOWN_PARSER.parse(
         f"{source}\n" if source.rstrip(" \t").endswith(">") else source, {"tasks": task_mark}
     )
     if any(token.level >= _MAX_NESTING - 1 for token in tokens):
@@ -117,7 +117,7 @@ def markdown_html(text: str, title: str = "", task_mark: str = "") -> str:
             # Links may name it.
             anchor_html = f'<span id="{tokens[first].attrs["id"]}"></span>'
             tokens[first : first + 3] = [Token("html_block", "", 0, content=anchor_html)]
-    return str(_MARKDOWN.renderer.render(tokens, _MARKDOWN.options, {"tasks": task_mark}))
+    return str(_MARKDOWN_PARSER.renderer.render(tokens, _MARKDOWN_PARSER.options, {"tasks": task_mark}))
 
 
 def _answer_request(request: bytes) -> bytes:
@@ -156,8 +156,8 @@ def _render_image(
     token = tokens[index]
     source = html.escape(str(token.attrs.get("src", "")))
     label = html.escape(self.renderInlineAsText(token.children or [], options, env))
-    alt_text, bar, last = label.rpartition("|")
-    if bar and (size := _PICTURE_SIZE.fullmatch(last)):
+    alt_text, pipe_separator, last_label_part = label.rpartition("|")
+    if pipe_separator and (size := _PICTURE_SIZE.fullmatch(last_label_part)):
         return f'<img src="{source}" alt="{alt_text}" width="{size[1]}">'
     return f'<img src="{source}" alt="{label}">'
 
@@ -198,7 +198,7 @@ def _render_wiki_link(
 
 def _parse_highlight(state: StateInline, silent: bool) -> bool:
     """Read `==highlighted words==`. In `a==b==c` the equals signs are comparisons, and stay text."""
-    match = _HIGHLIGHT.match(state.src, state.pos, state.posMax)
+    match = _HIGHLIGHTED_TEXT.match(state.src, state.pos, state.posMax)
     before = state.src[max(state.pos - 1, 0) : state.pos]
     if match is None or (before.isascii() and before.isalnum()):
         return False
@@ -273,12 +273,12 @@ def _apply_explicit_anchors(state: StateCore) -> None:
 
 def _add_heading_anchors(state: StateCore) -> None:
     """Give each heading that lacks an id a new id, made from the heading's text. Duplicates get a number."""
-    seen = Counter[str]()
+    use_count_by_anchor = Counter[str]()
     for start, text in pairwise(state.tokens):
         if start.type == "heading_open" and "id" not in start.attrs:
             name = normalise_anchor(plain_inline(text.content))
-            start.attrs["id"] = f"{name}-{seen[name]}" if seen[name] else name
-            seen[name] += 1
+            start.attrs["id"] = f"{name}-{use_count_by_anchor[name]}" if use_count_by_anchor[name] else name
+            use_count_by_anchor[name] += 1
 
 
 def _parse_attributes(state: StateInline, silent: bool) -> bool:
@@ -287,7 +287,11 @@ def _parse_attributes(state: StateInline, silent: bool) -> bool:
     `{#name}` becomes an anchor. Other attributes, such as `{: .button}`, are dropped.
     """
     follows_markup = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "_", "`") and not state.pending
-    match = _ATTRIBUTES.match(state.src, state.pos, state.posMax) if follows_markup and not silent else None
+    match = (
+        _BRACED_ATTRIBUTE_LIST.match(state.src, state.pos, state.posMax)
+        if follows_markup and not silent
+        else None
+    )
     if match is not None:
         if name := HEADING_ID.match(match[0]):
             state.push("html_inline", "", 0).content = f'<span id="{name[1]}"></span>'
@@ -300,10 +304,10 @@ def _add_captions(state: StateCore) -> None:
     for start, text, end in zip(state.tokens, state.tokens[1:], state.tokens[2:], strict=False):
         if start.type != "paragraph_open" or start.hidden or not text.children:
             continue
-        picture, *others = text.children
-        if others or picture.type != "image" or EXTERNAL_URL.match(str(picture.attrs["src"])):
+        picture, *tokens_after_picture = text.children
+        if tokens_after_picture or picture.type != "image" or EXTERNAL_URL.match(str(picture.attrs["src"])):
             continue
-        alt_text = _TRAILING_SIZE.sub("", picture.content).strip()
+        alt_text = _TRAILING_PICTURE_SIZE.sub("", picture.content).strip()
         if title := picture.attrs.get("title"):
             caption = [Token("text", "", 0, content=str(title))]
         elif _is_meaningful_alt(alt_text, str(picture.attrs["src"])):
@@ -311,7 +315,7 @@ def _add_captions(state: StateCore) -> None:
         elif " " in alt_text and not _FILE_SUFFIX.search(alt_text):
             caption = picture.children or []
             picture.children = []
-            if caption and (size := _TRAILING_SIZE.search(caption[-1].content)):
+            if caption and (size := _TRAILING_PICTURE_SIZE.search(caption[-1].content)):
                 caption[-1].content = caption[-1].content[: size.start()]
                 picture.children = [Token("text", "", 0, content=size[0])]
         else:
@@ -329,8 +333,8 @@ def _is_meaningful_alt(word: str, source: str) -> bool:
 
     The picture's file name, "IMG_0042" and "Untitled" are examples of generated alt texts.
     """
-    is_generated = word.casefold() in _GENERIC_ALT_TEXTS or f"/{word}." in f"/{unquote(source)}"
-    return word.isalpha() and not word[0].islower() and not is_generated
+    is_automatic_alt_text = word.casefold() in _GENERIC_ALT_TEXTS or f"/{word}." in f"/{unquote(source)}"
+    return word.isalpha() and not word[0].islower() and not is_automatic_alt_text
 
 
 def _align_columns(state: StateCore) -> None:
@@ -358,13 +362,13 @@ def _render_formula(content: str, options: dict[str, Any]) -> str:
 
     if len(content) <= _MAX_FORMULA_CHARS:
         try:
-            display = "block" if options["display_mode"] else "inline"
-            latex = _MULTILINE_ENVIRONMENT.sub(
+            display_mode = "block" if options["display_mode"] else "inline"
+            latex = _MULTILINE_LATEX_ENVIRONMENT.sub(
                 lambda end: rf"\{end[1]}{{align*}}", _LATEX_LINE_SPACING.sub("", content)
             )
             for formula in (latex, rf"\begin{{align*}}{latex}\end{{align*}}"):
                 # Browsers ignore a line break outside a table.
-                if 'linebreak="newline"' not in (mathml := str(convert(formula, display=display))):
+                if 'linebreak="newline"' not in (mathml := str(convert(formula, display=display_mode))):
                     return mathml
         except Exception:  # noqa: S110 - the parser raises whatever it stumbles over
             pass
@@ -434,7 +438,7 @@ def _build_parser() -> MarkdownIt:
     return markdown
 
 
-_MARKDOWN = _build_parser()
+_MARKDOWN_PARSER = _build_parser()
 
 
 if __name__ == "__main__":

@@ -57,7 +57,7 @@ _ALLOWED_ATTRIBUTES: dict[str, set[str]] = {
 }
 _PLAYER_ATTRIBUTES = {"controls": "", "preload": "none"}
 """Attributes forced on audio and video elements, so that no media is loaded until the user presses play."""
-_FORCED_ATTRIBUTES = {
+_ALWAYS_SET_ATTRIBUTES = {
     "input": {"disabled": "", "aria-label": "Done"},
     "img": {"loading": "lazy"},
     "pre": {"tabindex": "0"},
@@ -118,7 +118,7 @@ def sanitize_html(
         attributes=_ALLOWED_ATTRIBUTES,
         attribute_filter=filter_attribute,
         url_schemes={"http", "https", "mailto", "pkn"},
-        set_tag_attribute_values=_FORCED_ATTRIBUTES,
+        set_tag_attribute_values=_ALWAYS_SET_ATTRIBUTES,
     )
     return Markup(sanitized)  # noqa: S704 - cleaned just now
 

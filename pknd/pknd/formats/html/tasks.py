@@ -18,7 +18,7 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_inline
 
 _MARKDOWN = "text/markdown"
 _LINE = re.compile(r"([^\r\n]*)(?:\r\n?|\n|$)")
-_TASK = re.compile(r"[\s>:*+.)\d-]+\[([ xX])\](.*)")
+_TASK_LINE_PATTERN = re.compile(r"[\s>:*+.)\d-]+\[([ xX])\](.*)")
 _MAX_LABEL_CHARS = 200
 _BUTTON = Markup(
     '<button class="task" id="task-{0}" form="tasks" name="{1}" value="{0}" role="checkbox"'
@@ -43,12 +43,12 @@ def add_task_buttons(sanitized: Markup, text: str, task_mark: str) -> Markup:
     """
     if task_mark not in sanitized:
         return sanitized
-    by_line = {task.line: (name, task) for name, task in _tasks_by_name(text).items()}
+    named_task_by_line = {task.line: (name, task) for name, task in _tasks_by_name(text).items()}
 
     def make_button(checkbox: re.Match[str]) -> str:
-        if int(checkbox[1]) not in by_line:
+        if int(checkbox[1]) not in named_task_by_line:
             return checkbox[0]
-        name, task = by_line[int(checkbox[1])]
+        name, task = named_task_by_line[int(checkbox[1])]
         action, state = ("done", "false") if text[task.box_offset] == " " else ("open", "true")
         return _BUTTON.format(name, action, state, plain_inline(task.label[:_MAX_LABEL_CHARS]) or "Done")
 
@@ -76,7 +76,7 @@ def set_task_done(text: str, name: str, *, done: bool) -> str | None:
 def _tasks_by_name(text: str) -> dict[str, _TaskLine]:
     tasks_by_digest = defaultdict(list)
     for number, line in enumerate(_LINE.finditer(text)):
-        if match := _TASK.match(line[1]):
+        if match := _TASK_LINE_PATTERN.match(line[1]):
             label = match[2].strip()
             digest = blake2b(label.encode(errors="replace"), digest_size=6).hexdigest()
             tasks_by_digest[digest].append(_TaskLine(number, line.start() + match.start(1), label))

@@ -45,11 +45,11 @@ async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
         raise BadBody(encoding)
     decompressor = None
     body = bytearray()
-    received = 0
+    received_bytes = 0
     async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
-        if not received and encoding in _SUPPORTED_ENCODINGS:
-            decompressor = zlib.decompressobj(_window_bits(encoding, chunk[0]))
-        received += len(chunk)
+        if not received_bytes and encoding in _SUPPORTED_ENCODINGS:
+            decompressor = zlib.decompressobj(_choose_zlib_window_bits(encoding, chunk[0]))
+        received_bytes += len(chunk)
         try:
             # One byte more than there is room for shows that the body is too long.
             body += (
@@ -57,7 +57,7 @@ async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
             )
         except zlib.error as error:
             raise BadBody(encoding) from error
-        if max(received, len(body)) > max_bytes:
+        if max(received_bytes, len(body)) > max_bytes:
             raise TooLong
         if decompressor is not None and decompressor.eof:
             break
@@ -66,7 +66,7 @@ async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
     return bytes(body)
 
 
-def _window_bits(encoding: str, first_byte: int) -> int:
+def _choose_zlib_window_bits(encoding: str, first_byte: int) -> int:
     """Return zlib's `wbits` for a compressed body. Some servers send "deflate" without a header."""
     has_header = encoding != "deflate" or first_byte == 0x1F or first_byte & 0x0F == zlib.DEFLATED
     return 32 + zlib.MAX_WBITS if has_header else -zlib.MAX_WBITS

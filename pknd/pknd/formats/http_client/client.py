@@ -113,7 +113,7 @@ class HttpClient:
         self._proxy = proxy
         self.intranet = intranet
         self._resolver = resolver
-        self._place_of = place_of
+        self._network_scope_of = place_of
 
     async def fetch(
         self,
@@ -142,7 +142,7 @@ class HttpClient:
             FetchError: there is no usable answer.
         """
         url = with_login(parse_web_address(address), login)
-        guard = NetworkGuard(self._place_of, found_in, self.intranet())
+        guard = NetworkGuard(self._network_scope_of, found_in, self.intranet())
         headers = {
             "User-Agent": self._user_agent,
             "Accept": "*/*" if types is None else ", ".join((*types, "*/*;q=0.1")),
@@ -158,7 +158,7 @@ class HttpClient:
                     return await self._follow_redirects(
                         url, headers | resume_headers, guard, types, limits, sink, login
                     )
-                guard = NetworkGuard(self._place_of, found_in, self.intranet())
+                guard = NetworkGuard(self._network_scope_of, found_in, self.intranet())
             return await self._follow_redirects(url, headers, guard, types, limits, sink, login)
         except FetchError as error:
             error.is_private = guard.is_private
@@ -233,15 +233,15 @@ class HttpClient:
             proxy = None
         if proxy is None:
             return await send(None)
-        place = await self._estimate_network_scope(url.raw_host or "")
-        if place is not NetworkScope.INTERNET:
+        network_scope = await self._estimate_network_scope(url.raw_host or "")
+        if network_scope is not NetworkScope.INTERNET:
             try:
                 return await send(None)
             except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
                 # Some offices reach even their own servers only through the proxy.
                 if isinstance(error, aiohttp.ClientSSLError):
                     raise
-        guard.enter_network(place)
+        guard.enter_network(network_scope)
         try:
             return await send(proxy)
         except (aiohttp.ClientProxyConnectionError, aiohttp.ClientConnectorDNSError) as error:
@@ -254,12 +254,12 @@ class HttpClient:
 
         This is needed with a proxy, because a proxy does not reveal the IP address that it connects to.
         """
-        places = [scope_of_host(host, self.intranet())]
+        network_scopes = [scope_of_host(host, self.intranet())]
         with suppress(OSError):  # Only the proxy knows the name.
             async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):
                 addresses = await self._resolver().resolve(host, family=socket.AF_UNSPEC)
-            places += [self._place_of(address["host"]) for address in addresses]
-        return max(places)
+            network_scopes += [self._network_scope_of(address["host"]) for address in addresses]
+        return max(network_scopes)
 
 
 async def _read_response(

@@ -15,7 +15,7 @@ from pknd.base.errors import DomainError
 
 PRIVATE_ADDRESS_CODE = "private-address"
 """Error code for an internet address that leads into a private network."""
-_MAX_RETRY_SECONDS = 30 * 24 * 3600
+_MAX_RETRY_AFTER_SECONDS = 30 * 24 * 3600
 """Limit on the wait that `Retry-After` can ask for. A longer wait means that the server's date is wrong."""
 
 
@@ -88,9 +88,9 @@ def _parse_retry_after(value: str, date: str) -> int | None:
     If the header is a date, the wait is measured from `date`, the response's `Date` header.
     """
     if value.strip().isascii() and value.strip().isdigit():
-        return min(int(value.strip()[:9]), _MAX_RETRY_SECONDS)
+        return min(int(value.strip()[:9]), _MAX_RETRY_AFTER_SECONDS)
     try:
         seconds = (parsedate_to_datetime(value) - parsedate_to_datetime(date)).total_seconds()
     except (TypeError, ValueError, OverflowError):
         return None
-    return min(max(round(seconds), 0), _MAX_RETRY_SECONDS)
+    return min(max(round(seconds), 0), _MAX_RETRY_AFTER_SECONDS)

@@ -26,7 +26,7 @@ class NetworkGuard:
     ) -> None:
         self._place_of = place_of
         self._intranet = intranet
-        self._most_private_allowed = self._source_place = found_in
+        self._most_private_allowed_scope = self._source_place = found_in
         self._host = ""
         self.is_private = False
         self.used_places: list[NetworkScope] = []
@@ -41,11 +41,11 @@ class NetworkGuard:
         """
         self._host = url.host or ""
         self.refusal = None
-        self._most_private_allowed = self._source_place = min([self._source_place, *self.used_places])
+        self._most_private_allowed_scope = self._source_place = min([self._source_place, *self.used_places])
         if scope_of_host(self._host, self._intranet) is NetworkScope.INTERNET:
             # A public name's owner can point it at any machine. Only a certificate proves that it is theirs.
-            limit = NetworkScope.PRIVATE_NETWORK if url.scheme == "https" else NetworkScope.INTERNET
-            self._most_private_allowed = min(self._source_place, limit)
+            scope_limit = NetworkScope.PRIVATE_NETWORK if url.scheme == "https" else NetworkScope.INTERNET
+            self._most_private_allowed_scope = min(self._source_place, scope_limit)
 
     def enter_network(self, place: NetworkScope) -> None:
         """Check that the request may connect to the kind of network `place`, and record that it does.
@@ -54,12 +54,12 @@ class NetworkGuard:
             FetchError: the network is more private than this request is allowed to enter.
         """
         self.is_private |= place is not NetworkScope.INTERNET
-        if place > self._most_private_allowed:
-            where = "this machine" if place is NetworkScope.THIS_MACHINE else "a private network"
+        if place > self._most_private_allowed_scope:
+            scope_description = "this machine" if place is NetworkScope.THIS_MACHINE else "a private network"
             hint = f"if it is a server of your own, add {self._host} to the setting intranet"
             raise FetchError(
                 PRIVATE_ADDRESS_CODE,
-                f"{self._host} leads to an address of {where}, so it is not fetched",
+                f"{self._host} leads to an address of {scope_description}, so it is not fetched",
                 hint if place <= self._source_place else "if you trust that address, give it yourself",
             )
         self.used_places.append(place)

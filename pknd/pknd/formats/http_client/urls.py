@@ -62,16 +62,16 @@ def _resolve_url(base: URL, reference: str) -> URL | None:
     try:
         normalised = URL(reference)
         parts = urlsplit(reference)
-        has_dots = normalised.absolute and not {".", ".."}.isdisjoint(parts.path.split("/"))
-        exact = URL.build(
+        has_dot_segments = normalised.absolute and not {".", ".."}.isdisjoint(parts.path.split("/"))
+        url_as_written = URL.build(
             scheme=normalised.scheme,
             authority=normalised.raw_authority,
-            path=normalised.raw_path if has_dots else _escape_part(parts.path),
+            path=normalised.raw_path if has_dot_segments else _escape_part(parts.path),
             query_string=_escape_part(parts.query),
             fragment=normalised.raw_fragment,
             encoded=True,
         )
-        url = base.join(exact)
+        url = base.join(url_as_written)
         return url if url.scheme in ("http", "https") and url.host else None
     except ValueError:
         return None

@@ -24,7 +24,7 @@ class TensorFile:
 
     def __init__(self, path: Path, prefix: str) -> None:
         self._file = path.open("rb", buffering=0)
-        self._stamp_at_open = self._size_and_mtime()
+        self._initial_size_and_mtime = self._size_and_mtime()
         length = min(int.from_bytes(self._file.read(8), "little"), _MAX_HEADER_BYTES)
         header = json.loads(self._file.read(length))
         self._header = {name.removeprefix(prefix): entry for name, entry in header.items()}
@@ -40,7 +40,7 @@ class TensorFile:
         return tensor.reshape(len(tensor), -1)
 
     def read_rows(self, name: str, indexes: Sequence[int]) -> Floats:
-        if self._size_and_mtime() != self._stamp_at_open:
+        if self._size_and_mtime() != self._initial_size_and_mtime:
             raise ModelError("the model's files have changed")
         width = self._header[name]["shape"][1]
         row_by_index = {index: self._read_floats(name, index * width, width) for index in set(indexes)}

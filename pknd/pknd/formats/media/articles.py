@@ -18,14 +18,14 @@ from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, text_t
 
 _MIN_PROSE_CHARS = 20
 """Minimum length of a piece of text that counts as the article's prose. Shorter pieces occur in menus too."""
-_ARTICLE_PROSE_SHARE = 0.8
+_MIN_ARTICLE_PROSE_FRACTION = 0.8
 """Share of a page's prose that identifies the article.
 
 The article is the innermost element that contains more than this share.
 """
-_TEXT_BLOCKS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
+_TEXT_BLOCK_TAGS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
 _SOURCE_ATTRIBUTES = ("data-src", "data-lazy-src", "data-original", "src", "data-srcset", "srcset")
-_BOILERPLATE = re.compile(
+_BOILERPLATE_NAME = re.compile(
     r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
     r"|newsletter|subscri\w+|comments?|cookies?|banner|editsection|breadcrumbs?|toolbar|noprint|hidden)\b"
 )
@@ -42,15 +42,15 @@ def read_article(data: bytes, address: str) -> bytes:
     base = absolute_url(document.xpath("string(//base/@href)"), address) or address
     # The library finds the prose well, but drops many of the headings, links and blocks of code within it.
     prose = trafilatura.extract(deepcopy(document), include_comments=False) or ""
-    _reveal_media(document)
+    _resolve_lazy_loaded_media(document)
     lxml.etree.strip_elements(document, *INVISIBLE_ELEMENTS, "svg", "select", "textarea", with_tail=False)
-    weights = _count_prose_chars(document, prose_letters := _word_chars(prose))
-    if 2 * weights[document] <= len(prose_letters) and len(_word_chars(document.text_content())) < len(
-        prose_letters
-    ):
+    prose_chars_by_element = _count_prose_chars(document, prose_letters := _word_chars(prose))
+    if 2 * prose_chars_by_element[document] <= len(prose_letters) and len(
+        _word_chars(document.text_content())
+    ) < len(prose_letters):
         # The prose stands in a script's data.
         return encode_facts(Facts(title=title, text=html_to_markdown(text_to_html(prose), base)))
-    _remove_non_article(document, weights)
+    _remove_non_article(document, prose_chars_by_element)
     for heading in document.xpath("//h1"):
         if _word_chars(heading.text_content()) in _word_chars(title):
             heading.drop_tree()
@@ -62,7 +62,7 @@ def read_article(data: bytes, address: str) -> bytes:
     )
 
 
-def _reveal_media(document: Element) -> None:
+def _resolve_lazy_loaded_media(document: Element) -> None:
     """Make lazily loaded pictures and embedded frames survive the conversion to Markdown.
 
     A picture gets the `src` that a script would have set. An `<iframe>` is changed so that it ends up as a
@@ -87,12 +87,12 @@ def _word_chars(text: str | None) -> str:
 
 def _count_prose_chars(document: Element, prose: str) -> Counter[Element]:
     """Count, for each element, how many of its characters belong to `prose`, the article's extracted text."""
-    weights = Counter[Element]()
+    prose_chars_by_element = Counter[Element]()
     for element in reversed(list(document.iter())):
-        runs = map(_word_chars, (element.text, *(child.tail for child in element)))
-        own_chars = sum(len(run) for run in runs if len(run) >= _MIN_PROSE_CHARS and run in prose)
-        weights[element] = own_chars + sum(weights[child] for child in element)
-    return weights
+        text_runs = map(_word_chars, (element.text, *(child.tail for child in element)))
+        own_chars = sum(len(run) for run in text_runs if len(run) >= _MIN_PROSE_CHARS and run in prose)
+        prose_chars_by_element[element] = own_chars + sum(prose_chars_by_element[child] for child in element)
+    return prose_chars_by_element
 
 
 def _remove_non_article(document: Element, weights: Counter[Element]) -> None:
@@ -102,29 +102,31 @@ def _remove_non_article(document: Element, weights: Counter[Element]) -> None:
     menus and similar parts are removed.
     """
     article = document
-    threshold = _ARTICLE_PROSE_SHARE * weights[document]
+    threshold = _MIN_ARTICLE_PROSE_FRACTION * weights[document]
     while article.tag != "article" and (inner := [child for child in article if weights[child] > threshold]):
-        if inner[0].tag in _TEXT_BLOCKS:
+        if inner[0].tag in _TEXT_BLOCK_TAGS:
             break
         article = inner[0]
     ancestors = set(article.iterancestors())
-    pending = [(document, False)]
-    while pending:
-        parent, is_inside = pending.pop()
-        is_inside = is_inside or parent is article or parent.tag in _TEXT_BLOCKS
-        has_prose = weights[parent] > sum(weights[child] for child in parent if child.tag not in _TEXT_BLOCKS)
+    pending_elements = [(document, False)]
+    while pending_elements:
+        parent, is_inside_article = pending_elements.pop()
+        is_inside_article = is_inside_article or parent is article or parent.tag in _TEXT_BLOCK_TAGS
+        has_prose = weights[parent] > sum(
+            weights[child] for child in parent if child.tag not in _TEXT_BLOCK_TAGS
+        )
         for child in list(parent):
             names = " ".join((child.tag, child.get("class", ""), child.get("role", ""), child.get("id", "")))
-            is_boilerplate = child.tag not in HEADINGS and _BOILERPLATE.search(
+            is_boilerplate = child.tag not in HEADINGS and _BOILERPLATE_NAME.search(
                 names.lower().replace("_", " ")
             )
-            is_near_prose = is_inside or (
-                has_prose and (parent not in ancestors or child.tag in _TEXT_BLOCKS)
+            is_near_prose = is_inside_article or (
+                has_prose and (parent not in ancestors or child.tag in _TEXT_BLOCK_TAGS)
             )
             if not weights[child] and (is_boilerplate or not is_near_prose or is_hidden(child)):
                 child.drop_tree()
             elif child.tag not in ("pre", "code"):
-                pending.append((child, is_inside or not weights[child]))
+                pending_elements.append((child, is_inside_article or not weights[child]))
 
 
 # The process opens no file once it has begun. A short input makes the library load all its fallbacks.

@@ -18,7 +18,7 @@ MAX_ENCLOSURES = 16
 MAX_TRANSCRIPTS = 3
 MAX_TAGS = 32
 MAX_LISTED_FEEDS = 5_000
-_NUMBER_LIMIT = 2**48
+_TIME_AND_SIZE_LIMIT = 2**48
 
 
 @value_class
@@ -125,7 +125,7 @@ def decode_feed_list(data: bytes) -> list[ListedFeed]:
 def _decode_entry(value: object) -> FeedEntry:
     fields = _require_fields(value, FeedEntry)
     time = fields["time"]
-    if time is not None and not 0 <= _require_type(time, int) < _NUMBER_LIMIT:
+    if time is not None and not 0 <= _require_type(time, int) < _TIME_AND_SIZE_LIMIT:
         raise ValueError("the time of an entry is out of range")
     return FeedEntry(
         **{name: _require_type(fields[name], str) for name in ("id", "url", "title", "text", "author")},
@@ -141,7 +141,7 @@ def _decode_entry(value: object) -> FeedEntry:
 def _decode_enclosure(value: object) -> Enclosure:
     fields = _require_fields(value, Enclosure)
     size = _require_type(fields["size"], int)
-    if not 0 <= size < _NUMBER_LIMIT:
+    if not 0 <= size < _TIME_AND_SIZE_LIMIT:
         raise ValueError("the size of an enclosure is out of range")
     return Enclosure(_require_type(fields["url"], str), _require_type(fields["media_type"], str), size)
 

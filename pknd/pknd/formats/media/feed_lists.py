@@ -14,7 +14,7 @@ from pknd.formats.media.feed_facts import MAX_LISTED_FEEDS, MAX_TAGS, ListedFeed
 from pknd.formats.media.feed_texts import MAX_URL_CHARS, strip_markup, to_single_line
 
 _COMMENT = re.compile(r"(?<=>)\s*<!--.*?-->", re.DOTALL)
-_OUTLINE = re.compile(r"(?=</?outline[\s/>]|</body>)", re.IGNORECASE)
+_OUTLINE_TAG_BOUNDARY = re.compile(r"(?=</?outline[\s/>]|</body>)", re.IGNORECASE)
 # A value ends at the quote that another attribute, or the end of the tag, follows.
 _ATTRIBUTE_VALUE = r"""\s*=\s*(["'])(.*?)\1(?=\s*[\w:.-]+\s*=|\s*/?>)"""
 # Only whole references: `&copy=1` is a part of an address.
@@ -24,7 +24,7 @@ _FEED_SCHEME = re.compile(r"^(?:feed|itpc|pcast|podcast):(?://)?(https?://)?", r
 
 def parse_opml(data: bytes) -> bytes:
     """Return the encoded list of an OPML file's feeds, or empty bytes if the data is not OPML."""
-    head, *tags = _OUTLINE.split(_COMMENT.sub("", data.decode()))
+    head, *tags = _OUTLINE_TAG_BOUNDARY.split(_COMMENT.sub("", data.decode()))
     if not tags and "<opml" not in head.lower():
         return b""
     feeds: dict[str, ListedFeed] = {}

@@ -18,19 +18,19 @@ from pknd.formats.capture.syntax.html_markdown import (
     parsed_html,
 )
 
-_MEDIA_LABELS = {
+_LABEL_BY_MEDIA_TAG = {
     "img": "Picture",
     "iframe": "Embedded page",
     "audio": "Recording",
     "video": "Film",
     "source": "Recording or film",
 }
-_ALLOWED_TAGS = {*nh3.ALLOWED_TAGS, *_MEDIA_LABELS, "section", "tfoot", "address", "main"}
+_ALLOWED_TAGS = {*nh3.ALLOWED_TAGS, *_LABEL_BY_MEDIA_TAG, "section", "tfoot", "address", "main"}
 _ALLOWED_ATTRIBUTES = {
     "a": {"href"},
     "ol": {"start"},
     **{name: {"colspan", "rowspan"} for name in ("td", "th")},
-    **{name: {"src", "alt"} for name in _MEDIA_LABELS},
+    **{name: {"src", "alt"} for name in _LABEL_BY_MEDIA_TAG},
 }
 _TAG = re.compile(r"</?([a-zA-Z][\w:]*)(\s[^<>]*|/)?>")
 _UNSAFE_URL_CHARS = re.compile(r"[\s()<>\\|`\x00-\x1f]")
@@ -40,17 +40,17 @@ _MAX_LINE_CHARS = 500
 
 def html_to_markdown(source: str, base: str) -> str:
     """Convert untrusted HTML to Markdown. Pictures become links, so that showing the text loads nothing."""
-    clean = nh3.clean(
+    sanitised_html = nh3.clean(
         CONTROL_CHARS.sub(" ", source),
         tags=_ALLOWED_TAGS,
         attributes=_ALLOWED_ATTRIBUTES,
         link_rel=None,
         url_schemes={"http", "https"},
     )
-    root = parsed_html(CONTROL_CHARS.sub(" ", clean))
+    root = parsed_html(CONTROL_CHARS.sub(" ", sanitised_html))
     if root is None:
-        return escape_markdown(strip_markup(clean))
-    for element in list(root.iter(*_MEDIA_LABELS)):
+        return escape_markdown(strip_markup(sanitised_html))
+    for element in list(root.iter(*_LABEL_BY_MEDIA_TAG)):
         _media_to_link(element)
     for link in root.iter("a"):
         target = absolute_url(link.get("href"), base)
@@ -62,7 +62,7 @@ def html_to_markdown(source: str, base: str) -> str:
 
 
 def _media_to_link(element: Element) -> None:
-    label = (element.get("alt") or "").strip() or _MEDIA_LABELS[element.tag]
+    label = (element.get("alt") or "").strip() or _LABEL_BY_MEDIA_TAG[element.tag]
     source = element.get("src")
     element.tag = "span"
     if source:

@@ -40,7 +40,7 @@ from pknd.formats.media.feed_texts import (
 )
 
 _DAY_MS = 86_400_000
-_LATEST_MS = 7_258_118_400_000
+_LATEST_PLAUSIBLE_DATE_MS = 7_258_118_400_000
 """The year 2200, from which dates are ignored. Programs write the years 1, 1970 and 9999 for "no date"."""
 _TIME_OF_DAY = re.compile(
     r"(?<![\d:+-])([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?\s*([ap]m\b)?", re.IGNORECASE
@@ -57,18 +57,18 @@ _FEED_ROOT_TAG = re.compile(rb"<(?:\w+:)?(?:rss|feed|rdf)[\s>]", re.IGNORECASE)
 _HEAD_BYTES = 4096
 # What is in CDATA and comments is no tag; tags of broken feeds are not always closed.
 _TAG = re.compile(rb"<!\[CDATA\[.*?(?:\]\]>|\Z)|<!--.*?(?:-->|\Z)|<(/?)[A-Za-z][^>]*?(/?)>", re.DOTALL)
-_JSON_VERSION = re.compile(r"(?:https?://)?(?:www\.)?jsonfeed\.org/version/")
+_JSON_FEED_VERSION_URL = re.compile(r"(?:https?://)?(?:www\.)?jsonfeed\.org/version/")
 # feedparser would take these tags for the entry's own title and description.
-_MEDIA_TEXT_TAG = re.compile(rb"<(/?)media:(title|description)(?:\s[^<>]*?)?(/?)>")
+_MEDIA_CAPTION_TAG = re.compile(rb"<(/?)media:(title|description)(?:\s[^<>]*?)?(/?)>")
 # feedparser keeps only the last element of a name that it does not know, so each gets a name of its own.
 _TRANSCRIPT_TAG = re.compile(rb"<podcast:transcript(\s[^<>]*?)/?>|</podcast:transcript\s*>")
-_TRANSCRIPT_NAME = "podcasttranscript"
+_TRANSCRIPT_TAG_PREFIX = "podcasttranscript"
 _TRANSCRIPT_FORMAT_RANKS = {"vtt": 0, "srt": 1, "x-subrip": 1}
 """Order of preference of transcript formats, by the ending of the media type or URL.
 
 WebVTT comes first, since it names the speakers.
 """
-_ENTRIES_PER_END = 2 * MAX_ENTRIES
+_ENTRIES_PER_FEED_END = 2 * MAX_ENTRIES
 """How many entries are parsed at the start of a long feed, and at its end. The newest are at one end."""
 _MEDIA_ENCLOSURE = re.compile(rb"""<enclosure\s[^<>]{0,4000}type=["'](?:audio|video)/""")
 _MAX_DEPTH = 5_000
@@ -93,13 +93,13 @@ def _parse_xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
         return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
     entries_xml = data.split(b"</item>")
     max_entries = MAX_EPISODES if 2 * len(_MEDIA_ENCLOSURE.findall(data)) > len(entries_xml) else MAX_ENTRIES
-    per_end = max(_ENTRIES_PER_END, max_entries + 1)
-    if skipped := len(entries_xml[per_end:-per_end]):
+    entries_per_feed_end = max(_ENTRIES_PER_FEED_END, max_entries + 1)
+    if skipped_entry_count := len(entries_xml[entries_per_feed_end:-entries_per_feed_end]):
         # Thousands of entries would take too long, and the newest are at one end.
-        data = b"</item>".join(entries_xml[:per_end] + entries_xml[-per_end:])
+        data = b"</item>".join(entries_xml[:entries_per_feed_end] + entries_xml[-entries_per_feed_end:])
     _check_depth(data)
-    data = _MEDIA_TEXT_TAG.sub(rb"<\1media\2\3>", data)
-    data = _TRANSCRIPT_TAG.sub(_number_transcript_tag, data)
+    data = _MEDIA_CAPTION_TAG.sub(rb"<\1media\2\3>", data)
+    data = _TRANSCRIPT_TAG.sub(_make_transcript_tag_unique, data)
     headers = {"content-location": address, "content-type": "application/xml; charset=utf-8"}
     parsed = feedparser.parse(
         io.BytesIO(data), response_headers=headers, sanitize_html=False, resolve_relative_uris=False
@@ -120,7 +120,7 @@ def _parse_xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
                 entry, transcripts=_transcript_urls(raw_entry, parsed.feed.get("language") or "", address)
             )
         )
-    older = skipped + len(parsed.entries) - len(converted)
+    older = skipped_entry_count + len(parsed.entries) - len(converted)
     moved_to = absolute_url(parsed.feed.get("itunes_new-feed-url"), address)
     return FeedFacts(True, _clean_title(parsed.feed), base, tuple(converted), (), older, moved_to)
 
@@ -130,21 +130,21 @@ def _convert_xml_entry(
 ) -> FeedEntry:
     url = absolute_url(entry.get("link"), base)
     texts = [*entry.get("content", ()), entry.get("summary_detail") or {}]
-    longest = max(texts, key=lambda text: len(text.get("value") or ""))
-    source = longest.get("value") or _media_caption(entry, "description") or entry.get("subtitle") or ""
-    if (not longest.get("value") or longest.get("type") == "text/plain") and not re.search(
+    longest_text = max(texts, key=lambda text: len(text.get("value") or ""))
+    source = longest_text.get("value") or _media_caption(entry, "description") or entry.get("subtitle") or ""
+    if (not longest_text.get("value") or longest_text.get("type") == "text/plain") and not re.search(
         r"</|<br\b", source
     ):
         source = text_to_html(source)
     # Without xml:base, links in a text are meant as on the web page of the entry.
-    text_base = (url or base) if longest.get("base") in (None, "", address) else longest["base"]
+    text_base_url = (url or base) if longest_text.get("base") in (None, "", address) else longest_text["base"]
     links = [link for link in entry.get("links", ()) if link.get("rel") == "enclosure"]
     links += [media for media in entry.get("media_content", ()) if _is_playable(media)]
     return FeedEntry(
         id=str(entry.get("id") or "")[:MAX_URL_CHARS] or url,
         url=url,
         title=_clean_title(entry),
-        text=html_to_markdown(source[:max_chars], text_base),
+        text=html_to_markdown(source[:max_chars], text_base_url),
         author=to_single_line(entry.get("author") or ""),
         time=time,
         tags=_clean_tags(tag.get("label") or tag.get("term") for tag in entry.get("tags", ())),
@@ -162,21 +162,21 @@ def _convert_xml_entry(
     )
 
 
-def _number_transcript_tag(tag: re.Match[bytes]) -> bytes:
-    return b"<%s%d%s/>" % (_TRANSCRIPT_NAME.encode(), tag.start(), tag[1]) if tag[1] else b""
+def _make_transcript_tag_unique(tag: re.Match[bytes]) -> bytes:
+    return b"<%s%d%s/>" % (_TRANSCRIPT_TAG_PREFIX.encode(), tag.start(), tag[1]) if tag[1] else b""
 
 
 def _transcript_urls(entry: Mapping[str, Any], language: str, base: str) -> tuple[str, ...]:
     """List the addresses of an entry's timed transcripts, those in the feed's language first."""
     ranks = {}
     for name, attributes in entry.items():
-        if name.startswith(_TRANSCRIPT_NAME) and isinstance(attributes, dict):
+        if name.startswith(_TRANSCRIPT_TAG_PREFIX) and isinstance(attributes, dict):
             url = absolute_url(attributes.get("url"), base)
             kinds = (attributes.get("type", "").partition(";")[0], url.partition("?")[0])
             rank = [_TRANSCRIPT_FORMAT_RANKS.get(re.split("[/.]", kind.lower())[-1]) for kind in kinds]
-            is_foreign = (attributes.get("language") or language)[:2].lower() != language[:2].lower()
+            is_other_language = (attributes.get("language") or language)[:2].lower() != language[:2].lower()
             if url and rank != [None, None]:
-                ranks[url] = is_foreign, rank[0] if rank[0] is not None else rank[1]
+                ranks[url] = is_other_language, rank[0] if rank[0] is not None else rank[1]
     return tuple(sorted(ranks, key=ranks.__getitem__))[:MAX_TRANSCRIPTS]
 
 
@@ -195,7 +195,9 @@ def _is_playable(media: Mapping[str, Any]) -> bool:
 def _parse_json_feed(data: bytes, address: str) -> FeedFacts | None:
     """Parse a JSON Feed (version 1 or 1.1). Return None if the JSON is not a feed."""
     document = json.loads(data.decode("utf-8", "replace"), strict=False)
-    if not _JSON_VERSION.match(str(document.get("version")).strip()) and not _has_json_entries(document):
+    if not _JSON_FEED_VERSION_URL.match(str(document.get("version")).strip()) and not _has_json_entries(
+        document
+    ):
         return None
     raw_entries = _as_dicts(document.get("items"))
     base = absolute_url(document.get("home_page_url"), address)
@@ -336,7 +338,7 @@ def _build_enclosures(candidates: Any, base: str) -> tuple[Enclosure, ...]:
     return tuple(enclosures.values())[:MAX_ENCLOSURES]
 
 
-def _has_zone(text: str, clock: re.Match[str]) -> bool:
+def _has_time_zone(text: str, clock: re.Match[str]) -> bool:
     """Tell whether `parse_date` understood the time of day in `text`, which needs a time zone.
 
     The test replaces the time of day by another, and checks whether the result changes.
@@ -351,11 +353,11 @@ def _parse_date(text: str, parsed: struct_time | None = None) -> int | None:
     it misreads a date.
     """
     time_ms = parse_date(text)
-    guess = calendar.timegm(parsed) * 1000 if parsed and 1970 <= parsed.tm_year <= 9999 else None
+    guessed_time_ms = calendar.timegm(parsed) * 1000 if parsed and 1970 <= parsed.tm_year <= 9999 else None
     if time_ms is None:
-        time_ms = guess if _UNAMBIGUOUS_DATE.match(text.strip()) else None
-    elif time_ms % _DAY_MS == 0 and (clock := _TIME_OF_DAY.search(text)) and not _has_zone(text, clock):
+        time_ms = guessed_time_ms if _UNAMBIGUOUS_DATE.match(text.strip()) else None
+    elif time_ms % _DAY_MS == 0 and (clock := _TIME_OF_DAY.search(text)) and not _has_time_zone(text, clock):
         # The time of day orders the entries, also without a zone.
         hour = int(clock[1]) % 12 + 12 * (clock[4].lower() == "pm") if clock[4] else int(clock[1])
         time_ms += ((hour * 60 + int(clock[2])) * 60 + int(clock[3] or 0)) * 1000
-    return time_ms if time_ms is not None and _DAY_MS <= time_ms < _LATEST_MS else None
+    return time_ms if time_ms is not None and _DAY_MS <= time_ms < _LATEST_PLAUSIBLE_DATE_MS else None

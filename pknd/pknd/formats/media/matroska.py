@@ -9,17 +9,17 @@ from contextlib import suppress
 from pknd.formats.capture.traces.changes import BadFormat, ReadAt
 from pknd.formats.media.facts import Facts
 
-_SEGMENT = 0x18538067
-_INFO = 0x1549A966
-_TRACKS = 0x1654AE6B
-_TRACK = 0xAE
-_VIDEO = 0xE0
-_TIMESTAMP_SCALE = 0x2AD7B1
-_DURATION = 0x4489
-_TITLE = 0x7BA9
-_WIDTH = 0xB0
-_HEIGHT = 0xBA
-_CLUSTER = 0x1F43B675
+_SEGMENT_ELEMENT_ID = 0x18538067
+_INFO_ELEMENT_ID = 0x1549A966
+_TRACKS_ELEMENT_ID = 0x1654AE6B
+_TRACK_ELEMENT_ID = 0xAE
+_VIDEO_ELEMENT_ID = 0xE0
+_TIMESTAMP_SCALE_ELEMENT_ID = 0x2AD7B1
+_DURATION_ELEMENT_ID = 0x4489
+_TITLE_ELEMENT_ID = 0x7BA9
+_WIDTH_ELEMENT_ID = 0xB0
+_HEIGHT_ELEMENT_ID = 0xBA
+_CLUSTER_ELEMENT_ID = 0x1F43B675
 _MAX_ELEMENTS = 4096
 _MAX_TEXT_BYTES = 4096
 
@@ -29,28 +29,40 @@ def matroska_facts(read: ReadAt, size: int) -> Facts:
     values: dict[int, bytes] = {}
     with suppress(BadFormat):
         _collect_values(read, 0, size, values)
-    scale = int.from_bytes(values.get(_TIMESTAMP_SCALE, b""), "big") or 1_000_000
-    raw_duration = values.get(_DURATION, b"")
+    scale = int.from_bytes(values.get(_TIMESTAMP_SCALE_ELEMENT_ID, b""), "big") or 1_000_000
+    raw_duration = values.get(_DURATION_ELEMENT_ID, b"")
     duration = (
         struct.unpack(">f" if len(raw_duration) == 4 else ">d", raw_duration)[0]
         if len(raw_duration) in (4, 8)
         else None
     )
     return Facts(
-        title=" ".join(values.get(_TITLE, b"").decode("utf-8", "replace").split()),
-        width=int.from_bytes(values.get(_WIDTH, b""), "big") or None,
-        height=int.from_bytes(values.get(_HEIGHT, b""), "big") or None,
+        title=" ".join(values.get(_TITLE_ELEMENT_ID, b"").decode("utf-8", "replace").split()),
+        width=int.from_bytes(values.get(_WIDTH_ELEMENT_ID, b""), "big") or None,
+        height=int.from_bytes(values.get(_HEIGHT_ELEMENT_ID, b""), "big") or None,
         duration_ms=None if duration is None else round(duration * scale / 1_000_000),
     )
 
 
 def _collect_values(read: ReadAt, begin: int, end: int, values: dict[int, bytes]) -> None:
     for element_id, content_start, content_end in _iter_elements(read, begin, end):
-        if element_id == _CLUSTER:
+        if element_id == _CLUSTER_ELEMENT_ID:
             return
-        if element_id in (_SEGMENT, _INFO, _TRACKS, _TRACK, _VIDEO):
+        if element_id in (
+            _SEGMENT_ELEMENT_ID,
+            _INFO_ELEMENT_ID,
+            _TRACKS_ELEMENT_ID,
+            _TRACK_ELEMENT_ID,
+            _VIDEO_ELEMENT_ID,
+        ):
             _collect_values(read, content_start, content_end, values)
-        elif element_id in (_TIMESTAMP_SCALE, _DURATION, _TITLE, _WIDTH, _HEIGHT):
+        elif element_id in (
+            _TIMESTAMP_SCALE_ELEMENT_ID,
+            _DURATION_ELEMENT_ID,
+            _TITLE_ELEMENT_ID,
+            _WIDTH_ELEMENT_ID,
+            _HEIGHT_ELEMENT_ID,
+        ):
             values.setdefault(
                 element_id, read(content_start, min(content_end - content_start, _MAX_TEXT_BYTES))
             )

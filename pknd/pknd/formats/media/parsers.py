@@ -20,7 +20,7 @@ from pknd.formats.media.documents.pdf import count_pages
 from pknd.formats.media.facts import Facts, encode_facts
 from pknd.formats.media.matroska import matroska_facts
 
-_MIN_SIDEWAYS_ORIENTATION = 5
+_FIRST_SIDEWAYS_EXIF_CODE = 5
 """From this EXIF orientation on, width and height are swapped."""
 _JPEG_QUALITY = 80
 
@@ -77,12 +77,12 @@ def orient_and_flatten(picture: Image.Image) -> Image.Image:
 
 def _picture_facts(file: BinaryIO, size: int) -> Facts:
     read = _make_range_reader(file)
-    if is_box_format(read(0, 16)) and (sides := _heif_dimensions(read, size)) is not None:
-        return Facts(width=sides[0], height=sides[1])
+    if is_box_format(read(0, 16)) and (width_and_height := _heif_dimensions(read, size)) is not None:
+        return Facts(width=width_and_height[0], height=width_and_height[1])
     file.seek(0)
     with Image.open(file) as picture:
         width, height = picture.size
-        if picture.getexif().get(0x0112, 1) >= _MIN_SIDEWAYS_ORIENTATION:
+        if picture.getexif().get(0x0112, 1) >= _FIRST_SIDEWAYS_EXIF_CODE:
             width, height = height, width
         return Facts(width=width, height=height)
 
@@ -152,13 +152,13 @@ def _mp4_size_and_duration(read: ReadAt, size: int) -> tuple[int | None, int | N
                     if track.kind == b"tkhd":
                         # After the matrix, of which the first number is 0 where it is turned by a quarter.
                         end = read(track.end - 44, 44)
-                        sides = [side >> 16 for side in struct.unpack_from(">II", end, 36)]
-                        if all(sides):
-                            width, height = sides if any(end[:4]) else sides[::-1]
+                        side_lengths = [side >> 16 for side in struct.unpack_from(">II", end, 36)]
+                        if all(side_lengths):
+                            width, height = side_lengths if any(end[:4]) else side_lengths[::-1]
     return width, height, duration
 
 
 def _mp4_duration_ms(read: ReadAt, box: Box) -> int | None:
     head = read(box.begin, 32)
-    scale, length = struct.unpack_from(">IQ" if head[0] else ">II", head, 20 if head[0] else 12)
-    return round(length * 1000 / scale) if scale else None
+    ticks_per_second, length = struct.unpack_from(">IQ" if head[0] else ">II", head, 20 if head[0] else 12)
+    return round(length * 1000 / ticks_per_second) if ticks_per_second else None

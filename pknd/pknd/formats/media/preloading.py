@@ -15,13 +15,13 @@ from types import CodeType, FunctionType
 
 from pkn_system import system
 
-_IMPORTED_BY_C = ("_strptime", "unicodedata", "copyreg")
+_MODULES_IMPORTED_FROM_C = ("_strptime", "unicodedata", "copyreg")
 _STDLIB_PARSERS = frozenset({"email", "zipfile", "xml", "html", "json", "re", "encodings"})
 """Standard library packages that parse untrusted bytes, and whose lazy imports are preloaded.
 
 The other packages are skipped, since their lazy imports include debuggers and servers.
 """
-_NEVER_PRELOADED = (
+_NEVER_PRELOADED_MODULES = (
     "tkinter",
     "PIL.ImageQt",
     "PIL.ImageTk",
@@ -31,13 +31,13 @@ _NEVER_PRELOADED = (
     "pdb",
     "webbrowser",
 )
-_IMPORT_NAME = dis.opmap["IMPORT_NAME"]
+_IMPORT_NAME_OPCODE = dis.opmap["IMPORT_NAME"]
 
 
 def import_eagerly() -> None:
     """Switch off the lazy imports of Python 3.15. Call this before any library loads."""
-    if (set_filter := getattr(sys, "set_lazy_imports_filter", None)) is not None:
-        set_filter(lambda *_: False)
+    if (set_lazy_import_filter := getattr(sys, "set_lazy_imports_filter", None)) is not None:
+        set_lazy_import_filter(lambda *_: False)
 
 
 def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]) -> None:
@@ -50,7 +50,7 @@ def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]
     the failure.
     """
     codecs = (codec.name for codec in pkgutil.iter_modules(encodings.__path__, "encodings."))
-    pending = {*_IMPORTED_BY_C, *codecs}
+    pending = {*_MODULES_IMPORTED_FROM_C, *codecs}
     absent: set[str] = set()
     seen: set[FunctionType] = set()
     while pending:
@@ -63,7 +63,9 @@ def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]
         functions = {candidate for candidate in gc.get_objects() if type(candidate) is FunctionType} - seen
         seen |= functions
         pending = (
-            {name for function in functions for name in _late_imports(function)} - sys.modules.keys() - absent
+            {name for function in functions for name in _find_imports_in_function(function)}
+            - sys.modules.keys()
+            - absent
         )
     _fill_chardet_caches()
     system.confine(memory_bytes)
@@ -86,18 +88,18 @@ class _ImportBlocker:
     """Import hook that makes every new import fail, and reports the unexpected ones."""
 
     def __init__(self, absent: set[str], on_late_import: Callable[[str], None]) -> None:
-        self._absent = absent
+        self._missing_modules = absent
         self._on_late_import = on_late_import
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> None:
         # A file may name an encoding that does not exist.
-        if name not in self._absent and not name.startswith("encodings."):
-            self._absent.add(name)
+        if name not in self._missing_modules and not name.startswith("encodings."):
+            self._missing_modules.add(name)
             self._on_late_import(name)
         raise ModuleNotFoundError(f"{name} was not loaded before the process was confined", name=name)
 
 
-def _late_imports(function: FunctionType) -> Iterator[str]:
+def _find_imports_in_function(function: FunctionType) -> Iterator[str]:
     """Yield the modules to preload for a function, from the import statements in its body."""
     library = str(function.__globals__.get("__name__")).partition(".")[0]
     if library in ("__main__", "_distutils_hack", "pkn_system") or (
@@ -105,20 +107,20 @@ def _late_imports(function: FunctionType) -> Iterator[str]:
     ):
         return
     for name in _imported_modules(function.__code__, function.__globals__.get("__package__")):
-        top = name.partition(".")[0]
-        is_needed = library == "pknd" or top in sys.stdlib_module_names or top in sys.modules
-        if is_needed and not name.startswith(_NEVER_PRELOADED):
+        top_package = name.partition(".")[0]
+        is_needed = library == "pknd" or top_package in sys.stdlib_module_names or top_package in sys.modules
+        if is_needed and not name.startswith(_NEVER_PRELOADED_MODULES):
             yield name
 
 
 def _imported_modules(code: CodeType, package: str | None) -> Iterator[str]:
     """Yield the names of the modules that a function's import statements may load."""
-    if _IMPORT_NAME in code.co_code[::2]:
+    if _IMPORT_NAME_OPCODE in code.co_code[::2]:
         instructions = [
             instruction for instruction in dis.get_instructions(code) if instruction.opname != "EXTENDED_ARG"
         ]
         for level, names, step in zip(instructions, instructions[1:], instructions[2:], strict=False):
-            if step.opcode == _IMPORT_NAME:
+            if step.opcode == _IMPORT_NAME_OPCODE:
                 module = resolve_name("." * level.argval + step.argval, package)
                 yield module
                 if isinstance(names.argval, tuple):

@@ -96,10 +96,10 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
     pipes.serve(handle_request)
 
 
-_Handlers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
+_RequestHandlers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
 
 
-def _media_handlers() -> _Handlers:
+def _media_handlers() -> _RequestHandlers:
     from pknd.formats.media.documents.layouts import extract_picture
     from pknd.formats.media.parsers import extract_facts, extract_layout, make_thumbnail
     from pknd.formats.media.scans import flag_scanned_pages, render_page
@@ -116,7 +116,7 @@ def _media_handlers() -> _Handlers:
     }
 
 
-def _feed_handlers() -> _Handlers:
+def _feed_handlers() -> _RequestHandlers:
     from pknd.formats.media.feed_lists import parse_opml
     from pknd.formats.media.feeds import parse_feed
 
@@ -126,7 +126,7 @@ def _feed_handlers() -> _Handlers:
     }
 
 
-def _article_handlers() -> _Handlers:
+def _article_handlers() -> _RequestHandlers:
     from pknd.formats.media.articles import read_article
 
     return {"article": lambda file, request: read_article(file.read(), request["address"])}

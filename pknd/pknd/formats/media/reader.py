@@ -22,9 +22,9 @@ IDLE_SECONDS = 30
 
 That is longer than the pauses within an import. The process is not kept for ever, since it takes 60 MB.
 """
-_START_SECONDS = 60
+_START_TIMEOUT_SECONDS = 60
 """Time limit for starting the process. It is long, since a virus scanner reads each library at first use."""
-_GRACE_SECONDS = 5
+_EXTRA_REPLY_WAIT_SECONDS = 5
 """Time that the daemon waits for a reply beyond the process's own time limit.
 
 The process may still be starting, or may have switched off its own timer.
@@ -34,14 +34,14 @@ _MAX_LOGGED_FAILURES = 5
 _MAX_TRIES = 2
 _MAX_PAGES = 100_000
 _MEDIA_TYPE_PREFIXES = ("image/", "audio/", "video/")
-_OTHER_MEDIA_TYPES = frozenset({PDF, "application/ogg"})
+_EXTRA_READABLE_MEDIA_TYPES = frozenset({PDF, "application/ogg"})
 
 
 def has_media_facts(media_type: str) -> bool:
     """Tell whether files of this type have metadata to read: dimensions, a duration or a PDF's page count."""
     return (
         media_type.startswith(_MEDIA_TYPE_PREFIXES) and media_type != "image/svg+xml"
-    ) or media_type in _OTHER_MEDIA_TYPES
+    ) or media_type in _EXTRA_READABLE_MEDIA_TYPES
 
 
 class PageImage(NamedTuple):
@@ -66,12 +66,12 @@ class MediaReader:
     """
 
     def __init__(self, formats: str = "media", *, raises_kills: bool = False) -> None:
-        self._raises_kills = raises_kills
+        self._raises_if_worker_killed = raises_kills
         self._worker = Worker(
             "pknd.formats.media.process",
             formats,
-            seconds=TIMEOUT_SECONDS + _GRACE_SECONDS,
-            start_seconds=_START_SECONDS,
+            seconds=TIMEOUT_SECONDS + _EXTRA_REPLY_WAIT_SECONDS,
+            start_seconds=_START_TIMEOUT_SECONDS,
             idle_seconds=IDLE_SECONDS,
         )
 
@@ -137,8 +137,8 @@ class MediaReader:
         def on_message(pipes: Pipes, message_kind: bytes, data: bytes) -> None:
             if message_kind == FAILED:
                 if next(failures) < _MAX_LOGGED_FAILURES:
-                    why = data[:100].decode("ascii", "replace")
-                    log.event("media.failed", LogLevel.INFO, type=media_type, why=why)
+                    failure_reason = data[:100].decode("ascii", "replace")
+                    log.event("media.failed", LogLevel.INFO, type=media_type, why=failure_reason)
                 return
             if message_kind != READ or len(data) != BYTE_RANGE.size:
                 raise WorkerFailed("the message is of an unknown kind")
@@ -154,7 +154,7 @@ class MediaReader:
                 log.event("media.not_read", LogLevel.INFO, type=media_type, size=size, why=str(error))
                 if not isinstance(error, ProcessKilled):
                     break
-                if self._raises_kills:
+                if self._raises_if_worker_killed:
                     raise
         return None
 

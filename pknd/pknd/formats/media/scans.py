@@ -17,7 +17,7 @@ _MAX_PIXELS = 16_000_000
 """Size limit for a rendered page. An A3 page at 300 dpi nearly fits."""
 _PDF_RENDER_SCALE = 300 / 72
 """Scale that renders a PDF at 300 dpi, the resolution for which tesseract is trained."""
-_TARGET_LETTER_PIXELS = 26
+_TARGET_LETTER_HEIGHT_PIXELS = 26
 _MAX_SIDE_PIXELS = 32_000
 """Limit on a picture's width and height, since tesseract stores coordinates in 16 bits."""
 _NEAREST_RESAMPLING = Image.Resampling.NEAREST
@@ -53,7 +53,7 @@ def render_page(
             angle, _BICUBIC_RESAMPLING, expand=True, fillcolor=255
         )
         scale = min(
-            round(_TARGET_LETTER_PIXELS / letter_height),
+            round(_TARGET_LETTER_HEIGHT_PIXELS / letter_height),
             3,
             math.sqrt(_MAX_PIXELS / math.prod(picture.size)),
             _MAX_SIDE_PIXELS / max(picture.size),

@@ -17,17 +17,17 @@ WORD = re.compile(rf"[{UNSPACED_RANGES}]|\w{{3,}}")
 _LINE_END_HYPHEN = re.compile(r"(?<=[^\W\d_])-\n(?=[a-zß-öø-ÿα-ωа-я])")
 _GAP_IN_UNSPACED_SCRIPT = re.compile(rf"(?<=[{UNSPACED_RANGES}])\s(?=[{UNSPACED_RANGES}])")
 _TSV_COLUMNS = 12
-_LIKELY_CONFIDENCE, _SURE_CONFIDENCE, _CERTAIN_CONFIDENCE = 60, 80, 90
+_MEDIUM_WORD_CONFIDENCE, _SURE_CONFIDENCE, _VERY_HIGH_WORD_CONFIDENCE = 60, 80, 90
 """Thresholds for tesseract's confidence in a word, which runs from 0 to 100.
 
 Even on an upside-down page, about a tenth of the letters reach `_SURE_CONFIDENCE`.
 """
-_MIN_LEGIBLE_FRACTION, _MIN_GOOD_FRACTION = 0.35, 0.75
+_LEGIBLE_SURE_LETTER_FRACTION, _GOOD_SURE_LETTER_FRACTION = 0.35, 0.75
 """The fractions of the letters that must reach `_SURE_CONFIDENCE` for a legible and for a good result."""
 _MIN_LETTER_PIXELS = 16
 _MIN_EDGE_CONTRAST = 40
 """Least difference in grey levels that counts as the edge of a letter. A scanner's noise is weaker."""
-_MAX_SKEW_POINTS = 20_000
+_MAX_SKEW_SAMPLE_POINTS = 20_000
 _SKEW_ANGLES = np.arange(-20, 20.5, 0.5)
 _MIN_SKEW_DEGREES = 1.5
 """tesseract copes with a smaller skew by itself."""
@@ -55,37 +55,37 @@ class OcrResult:
         self.words = words = [word for word in self._all_words if WORD.search(word.text)]
         self.sure_letter_count = sum(len(word.text) for word in words if word.confidence >= _SURE_CONFIDENCE)
         """The number of letters in the words whose confidence reaches `_SURE_CONFIDENCE`."""
-        self._sure_fraction = self.sure_letter_count / max(sum(len(word.text) for word in words), 1)
-        self.is_legible = self._sure_fraction >= _MIN_LEGIBLE_FRACTION
+        self._sure_letter_fraction = self.sure_letter_count / max(sum(len(word.text) for word in words), 1)
+        self.is_legible = self._sure_letter_fraction >= _LEGIBLE_SURE_LETTER_FRACTION
         default_height = max(page.width, page.height, 1200) // 100
         self.letter_height = (
             max(median_low(min(word.box[2:]) for word in words), 1) if words else default_height
         )
         """The median height of the letters, in pixels."""
-        grey = np.frombuffer(page.grey, np.uint8).reshape(page.height, -1)[::2, ::2].astype(np.int16)
+        grey_pixels = np.frombuffer(page.grey, np.uint8).reshape(page.height, -1)[::2, ::2].astype(np.int16)
         # Letters have corners, and the lines of tables and panels have few.
-        self._corners = np.abs(np.diff(np.diff(grey, axis=0))) > _MIN_EDGE_CONTRAST
-        uncovered = self._corners.copy()
+        self._corner_pixel_mask = np.abs(np.diff(np.diff(grey_pixels, axis=0))) > _MIN_EDGE_CONTRAST
+        corners_outside_words = self._corner_pixel_mask.copy()
         for left, top, width, height in (word.box for word in self._all_words):
-            uncovered[
+            corners_outside_words[
                 max(top // 2 - 2, 0) : (top + height) // 2 + 2,
                 max(left // 2 - 2, 0) : (left + width) // 2 + 2,
             ] = False
-        self.coverage = 1 - int(uncovered.sum()) / max(int(self._corners.sum()), 1)
+        self.coverage = 1 - int(corners_outside_words.sum()) / max(int(self._corner_pixel_mask.sum()), 1)
         """The fraction of the page's sharp corners, such as letters have, that lie within found words."""
 
     def is_good(self, min_coverage: float) -> bool:
-        is_blank = not (self.words or self._corners.any())
+        is_blank = not (self.words or self._corner_pixel_mask.any())
         return is_blank or (
-            self._sure_fraction >= _MIN_GOOD_FRACTION
+            self._sure_letter_fraction >= _GOOD_SURE_LETTER_FRACTION
             and self.letter_height >= _MIN_LETTER_PIXELS
             and self.coverage >= min_coverage
         )
 
     def estimate_skew(self) -> float:
         """Estimate by how many degrees the lines of text are tilted from the horizontal or the vertical."""
-        points = np.argwhere(self._corners)
-        if not len(points := points[:: len(points) // _MAX_SKEW_POINTS + 1]):
+        points = np.argwhere(self._corner_pixel_mask)
+        if not len(points := points[:: len(points) // _MAX_SKEW_SAMPLE_POINTS + 1]):
             return 0
 
         def sharpness(degrees: float) -> int:
@@ -104,10 +104,14 @@ class OcrResult:
             words = list(group)
             scores = [word.confidence for word in words if WORD.search(word.text)] or [0]
             if is_strict or not self.is_legible:
-                is_reliable = fmean(scores) >= _CERTAIN_CONFIDENCE and (self.is_legible or len(scores) > 1)
+                is_reliable = fmean(scores) >= _VERY_HIGH_WORD_CONFIDENCE and (
+                    self.is_legible or len(scores) > 1
+                )
             else:
-                is_reliable = fmean(scores) >= _LIKELY_CONFIDENCE or max(scores) >= (
-                    _LIKELY_CONFIDENCE if self._sure_fraction >= _MIN_GOOD_FRACTION else _SURE_CONFIDENCE
+                is_reliable = fmean(scores) >= _MEDIUM_WORD_CONFIDENCE or max(scores) >= (
+                    _MEDIUM_WORD_CONFIDENCE
+                    if self._sure_letter_fraction >= _GOOD_SURE_LETTER_FRACTION
+                    else _SURE_CONFIDENCE
                 )
             if is_reliable:
                 lines = (

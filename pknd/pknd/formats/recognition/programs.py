@@ -29,7 +29,7 @@ _FFMPEG_SIGTERM_STATUS = 255
 """ffmpeg catches SIGTERM, and then ends with this status."""
 UNKNOWN_FORMAT = "it is damaged, or of an unknown format"
 LANGUAGE_PACK = "language"
-_INSTALLERS = {
+_INSTALL_INFO_BY_MANAGER = {
     "apt-get": ("sudo apt install", {"tesseract": "tesseract-ocr", LANGUAGE_PACK: "tesseract-ocr-{dashed}"}),
     "dnf": ("sudo dnf install", {"ffmpeg": "ffmpeg-free", LANGUAGE_PACK: "tesseract-langpack-{code}"}),
     "pacman": ("sudo pacman -S", {LANGUAGE_PACK: "tesseract-data-{code}"}),
@@ -70,12 +70,12 @@ def install_command(program: str | None, languages: Sequence[str] = ()) -> str |
 
     Return None if the package manager has no package to install.
     """
-    command, names = _INSTALLERS[next(filter(find_program, _INSTALLERS), "brew")]
-    packs = (
+    command, names = _INSTALL_INFO_BY_MANAGER[next(filter(find_program, _INSTALL_INFO_BY_MANAGER), "brew")]
+    language_packages = (
         names.get(LANGUAGE_PACK, "").format(code=language, dashed=language.replace("_", "-"))
         for language in languages
     )
-    packages = dict.fromkeys(filter(None, (program and names.get(program, program), *packs)))
+    packages = dict.fromkeys(filter(None, (program and names.get(program, program), *language_packages)))
     return " ".join((command, *packages)) if packages else None
 
 
@@ -86,7 +86,7 @@ class ProgramOutput:
         self, process: Popen[bytes], input_chunks: Iterable[bytes], stopped: threading.Event
     ) -> None:
         self._process = process
-        self._stopped = stopped
+        self._stop_event = stopped
         self._input_error: Exception | None = None
         self._input_thread = threading.Thread(
             target=self._write_input, args=(input_chunks,), name="pkn-feed", daemon=True
@@ -110,7 +110,7 @@ class ProgramOutput:
             raise self._input_error
         if status and is_timed_out:
             raise RecognitionFailed("it takes too long")
-        if status and self._stopped.is_set():
+        if status and self._stop_event.is_set():
             raise RecognitionFailed("its reading was stopped")
         if is_kill_status(status) or status == _FFMPEG_SIGTERM_STATUS:
             raise ProcessKilled
@@ -144,7 +144,7 @@ class ProgramRunner:
 
     def __init__(self) -> None:
         self._process: Popen[bytes] | None = None
-        self._closed = threading.Event()
+        self._closed_event = threading.Event()
 
     @contextmanager
     def start(self, command: Sequence[str], input_chunks: Iterable[bytes] = ()) -> Iterator[ProgramOutput]:
@@ -160,17 +160,17 @@ class ProgramRunner:
         except OSError as error:
             raise MissingDependency(f"{command[0]} does not start: {error.strerror}") from error
         self._process = process
-        if self._closed.is_set():
+        if self._closed_event.is_set():
             process.kill()
         # It has no input yet.
         system.limit_resources(process.pid, NICENESS, _MAX_MEMORY_BYTES)
-        output = ProgramOutput(process, input_chunks, self._closed)
+        output = ProgramOutput(process, input_chunks, self._closed_event)
         try:
             yield output
         finally:
             output.close()
 
     def close(self) -> None:
-        self._closed.set()
+        self._closed_event.set()
         if self._process is not None:
             self._process.kill()

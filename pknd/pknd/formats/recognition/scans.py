@@ -33,13 +33,13 @@ _LANGUAGE_PACKS = dict(
 )
 """tesseract's name for each language tag."""
 _MAX_OUTPUT_BYTES = 8 * 1024 * 1024
-_LOCAL_THRESHOLD_OPTIONS = ("-c", "thresholding_method=2", "-c", "thresholding_kfactor=0.15")
-_GOOD_COVERAGE, _GOOD_PRINT_COVERAGE = 0.95, 0.25
+_ADAPTIVE_BINARISATION_OPTIONS = ("-c", "thresholding_method=2", "-c", "thresholding_kfactor=0.15")
+_GOOD_PICTURE_OCR_COVERAGE, _GOOD_PRINTED_OCR_COVERAGE = 0.95, 0.25
 """The least `OcrResult.coverage` of a good result, for a picture and for a printed page.
 
 The threshold for printed pages is lower, since they also have figures.
 """
-_MIN_WRITING_WORDS, _MIN_WRITING_COVERAGE = 5, 0.5
+_MIN_WORDS_FOR_WRITING, _MIN_WRITING_OCR_COVERAGE = 5, 0.5
 """An illegible picture with fewer words or less coverage counts as a photo without any writing."""
 _ILLEGIBLE_MESSAGE = (
     "is illegible; it may be blurred, handwritten, or in a language that scan_languages lacks"
@@ -72,14 +72,14 @@ class Tesseract:
             )
         self._program = program
         try:
-            installed = self._run("--list-langs").split()
+            installed_packs = self._run("--list-langs").split()
         except RecognitionFailed as error:
             raise MissingDependency(
                 "the program tesseract does not work", install_command("tesseract")
             ) from error
-        self.language_packs = [pack for pack in requested_packs if pack in installed] or ["eng"]
+        self.language_packs = [pack for pack in requested_packs if pack in installed_packs] or ["eng"]
         self.missing_pack_error: MissingDependency | None = None
-        self.missing_packs = missing_packs = [pack for pack in requested_packs if pack not in installed]
+        self.missing_packs = missing_packs = [pack for pack in requested_packs if pack not in installed_packs]
         if missing_packs:
             command = install_command(None, missing_packs)
             problem = (
@@ -89,7 +89,7 @@ class Tesseract:
             self.missing_pack_error = MissingDependency(
                 problem if command else f"{problem}; its installer can add it", command
             )
-            if self.language_packs[0] not in installed:
+            if self.language_packs[0] not in installed_packs:
                 raise self.missing_pack_error
 
     def recognise(
@@ -102,7 +102,9 @@ class Tesseract:
         """
         if (pages := self._reader.find_scanned_pages(media_type, read, size)) is None:
             raise RecognitionFailed("it is damaged, encrypted, or of an unknown format")
-        min_coverage = _GOOD_PRINT_COVERAGE if media_type in (PDF, "image/tiff") else _GOOD_COVERAGE
+        min_coverage = (
+            _GOOD_PRINTED_OCR_COVERAGE if media_type in (PDF, "image/tiff") else _GOOD_PICTURE_OCR_COVERAGE
+        )
         for pages_done, page in enumerate(pages, 1):
             first = page * POSITIONS_PER_PAGE
             end = (page + 1) * POSITIONS_PER_PAGE
@@ -121,7 +123,9 @@ class Tesseract:
             paragraphs = map(
                 Paragraph, range(first, end), _merge_paragraphs(best, others, picture.embedded_text)
             )
-            is_writing = len(best.words) >= _MIN_WRITING_WORDS and best.coverage >= _MIN_WRITING_COVERAGE
+            is_writing = (
+                len(best.words) >= _MIN_WORDS_FOR_WRITING and best.coverage >= _MIN_WRITING_OCR_COVERAGE
+            )
             problem = f"{name} {_ILLEGIBLE_MESSAGE}" if is_writing and not best.is_legible else None
             yield RecognitionStep(
                 [paragraph for paragraph in paragraphs if paragraph.position >= start],
@@ -138,17 +142,21 @@ class Tesseract:
         Up to four rotations are tried.
         """
         yield (first := self._run_ocr(picture))
-        if first.is_good(min_coverage) and (first.coverage >= _GOOD_COVERAGE or not first.estimate_skew()):
+        if first.is_good(min_coverage) and (
+            first.coverage >= _GOOD_PICTURE_OCR_COVERAGE or not first.estimate_skew()
+        ):
             return
         # tesseract itself reads lines that run down the page, so a rotation by 180 degrees fixes most pages.
         skew = first.estimate_skew()
         seems_rotated = bool(first.words) and not first.is_legible
         for rotation in (180, 0, 90, 270) if seems_rotated else (0, 180, 90, 270):
-            if (prepared := render(skew + rotation, first.letter_height)) is None:
+            if (straightened_picture := render(skew + rotation, first.letter_height)) is None:
                 return
-            yield (result := self._run_ocr(prepared, *_LOCAL_THRESHOLD_OPTIONS))
-            is_usable = result.is_legible and (rotation == 0 or len(result.words) >= _MIN_WRITING_WORDS)
-            if is_usable or (rotation == 0 and (not result.words or result.coverage < _MIN_WRITING_COVERAGE)):
+            yield (result := self._run_ocr(straightened_picture, *_ADAPTIVE_BINARISATION_OPTIONS))
+            is_usable = result.is_legible and (rotation == 0 or len(result.words) >= _MIN_WORDS_FOR_WRITING)
+            if is_usable or (
+                rotation == 0 and (not result.words or result.coverage < _MIN_WRITING_OCR_COVERAGE)
+            ):
                 return
 
     def _run_ocr(self, page: PageImage, *extra_options: str) -> OcrResult:
@@ -180,12 +188,12 @@ def _merge_paragraphs(best: OcrResult, others: Sequence[OcrResult], embedded_tex
 
     texts = [text for text in best.paragraphs() if terms(text) - terms(embedded_text)]
     for other in others:
-        known = terms(" ".join((embedded_text, *texts)))
+        known_terms = terms(" ".join((embedded_text, *texts)))
         if other.is_legible:
             texts += [
                 text
                 for text in other.paragraphs(is_strict=True)
-                if len(terms(text) - known) >= len(terms(text) & known)
+                if len(terms(text) - known_terms) >= len(terms(text) & known_terms)
             ]
     for text in texts:
         max_chars = MAX_PARAGRAPH_BYTES * len(text) // len(text.encode()) * 3 // 4

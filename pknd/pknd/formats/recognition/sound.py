@@ -24,7 +24,7 @@ SAMPLE_RATE = 16_000
 SAMPLE_COUNT_BYTES = 4
 """Size of the first field of Whisper's reply, which says how many samples were transcribed."""
 _CHUNK_BYTES = 256 * 1024
-_MAX_INDEX_BYTES = 64 * 1024 * 1024
+_MAX_MP4_INDEX_BYTES = 64 * 1024 * 1024
 _ALLOWED_FORMATS = "aac,aiff,amr,asf,avi,caf,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,wav"
 """The formats that ffmpeg may read. Playlists are excluded, since they point to other files and URLs."""
 _INPUT_OPTIONS = (
@@ -34,7 +34,7 @@ _MAX_TRACKS = 8
 _MAX_SILENT_AMPLITUDE = 32
 """The highest sample value that counts as silence. Full volume is 32,768."""
 _SAMPLE_TABLE_PATH = (b"trak", b"mdia", b"minf", b"stbl")
-_OFFSET_TYPES = {b"stco": ">u4", b"co64": ">u8"}
+_OFFSET_DTYPE_BY_BOX = {b"stco": ">u4", b"co64": ">u8"}
 
 
 def transcribe_windows(
@@ -139,14 +139,14 @@ def _streamable_chunks(read: ReadAt, size: int) -> Iterator[bytes]:
     """Yield a file's bytes so that ffmpeg need not seek. Seeking would need a decrypted copy on the disk."""
     if re.match(MP4_SIGNATURE, read(0, 16), re.DOTALL):
         try:
-            yield _copy_trailing_index(read, size)
+            yield _copy_trailing_mp4_index(read, size)
         except (BadFormat, ValueError) as error:
             raise RecognitionFailed("it is damaged") from error
     for offset in range(0, size, _CHUNK_BYTES):
         yield read(offset, _CHUNK_BYTES)
 
 
-def _copy_trailing_index(read: ReadAt, size: int) -> bytes:
+def _copy_trailing_mp4_index(read: ReadAt, size: int) -> bytes:
     """Return a copy of an MP4 file's index to send before the file, or b"" if none is needed.
 
     A copy is needed if the index is at the end, where cameras write it.
@@ -157,7 +157,7 @@ def _copy_trailing_index(read: ReadAt, size: int) -> bytes:
         if box.kind == b"moov":
             if not is_after_data:
                 break
-            if box.end - box.header_offset > _MAX_INDEX_BYTES:
+            if box.end - box.header_offset > _MAX_MP4_INDEX_BYTES:
                 raise BadFormat
             index = bytearray(read(box.header_offset, box.end - box.header_offset))
             index[:4] = (len(index) if box.begin - box.header_offset == 8 else 1).to_bytes(4, "big")
@@ -174,6 +174,6 @@ def _shift_chunk_offsets(index: bytearray, parent: Box, path: tuple[bytes, ...])
     ):
         if path and box.kind == path[0]:
             _shift_chunk_offsets(index, box, path[1:])
-        elif not path and (kind := _OFFSET_TYPES.get(box.kind)):
+        elif not path and (kind := _OFFSET_DTYPE_BY_BOX.get(box.kind)):
             offsets = np.frombuffer(memoryview(index)[box.begin + 8 : box.end], kind)
             offsets += len(index)

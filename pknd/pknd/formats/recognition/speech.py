@@ -63,7 +63,7 @@ _WINDOW_TIMEOUT_SECONDS = 900.0
 
 The work takes only a few seconds of CPU time, but runs at low priority.
 """
-_IDLE_SECONDS = 60.0
+_WORKER_IDLE_TIMEOUT_SECONDS = 60.0
 
 
 def find_ffmpeg() -> str:
@@ -84,12 +84,12 @@ class Whisper:
     def __init__(self, runner: ProgramRunner, ffmpeg: str, folder: Path) -> None:
         self._runner = runner
         self._ffmpeg = ffmpeg
-        self._has_succeeded = False
+        self._has_ever_transcribed = False
         self.worker = Worker(
             "pknd.formats.recognition.whisper",
             str(folder),
             seconds=_WINDOW_TIMEOUT_SECONDS,
-            idle_seconds=_IDLE_SECONDS,
+            idle_seconds=_WORKER_IDLE_TIMEOUT_SECONDS,
             environment=ONE_THREAD_ENVIRONMENT,
         )
 
@@ -125,10 +125,10 @@ class Whisper:
         try:
             reply = self.worker.ask(samples, raise_failure)
         except WorkerFailed as error:
-            if self._has_succeeded and isinstance(error, ProcessKilled):
+            if self._has_ever_transcribed and isinstance(error, ProcessKilled):
                 raise
             # A model that has worked before must not hold up the other files.
-            failure = RecognitionFailed if self._has_succeeded else ModelError
+            failure = RecognitionFailed if self._has_ever_transcribed else ModelError
             raise failure(f"the model's process failed ({error})") from error
-        self._has_succeeded = True
+        self._has_ever_transcribed = True
         return reply

@@ -9,7 +9,7 @@ from pknd.formats.recognition.steps import WINDOW_SECONDS
 
 MAX_TOKENS = 224
 """Most tokens that Whisper produces for a window. Fast speech and some writing systems reach the limit."""
-_SAMPLES_PER_TICK = SAMPLE_RATE // 50
+_SAMPLES_PER_TIMESTAMP_UNIT = SAMPLE_RATE // 50
 """The number of samples in one unit of Whisper's timestamps, which is 20 ms."""
 
 
@@ -22,7 +22,7 @@ def measure_finished_part(ticks: Sequence[int], sample_count: int) -> tuple[int,
     sentence_ends = [index for index in range(1, len(ticks)) if ticks[index - 1] < 0 <= ticks[index]]
     # The model closes its last sentence and begins no other if it has heard all.
     if sentence_ends and (sentence_ends[-1] + 1 < len(ticks) or len(ticks) >= MAX_TOKENS):
-        end = ticks[sentence_ends[-1]] * _SAMPLES_PER_TICK
+        end = ticks[sentence_ends[-1]] * _SAMPLES_PER_TIMESTAMP_UNIT
         # In the last second of a whole recording, it would only invent words.
         if end <= sample_count - (0 if sample_count == SAMPLE_RATE * WINDOW_SECONDS else SAMPLE_RATE):
             return sentence_ends[-1] + 1, end

@@ -34,12 +34,12 @@ _FRAME_SAMPLES = 400
 _HOP_SAMPLES = 160
 _MAX_SILENT_AMPLITUDE = 1e-3
 """The highest amplitude that counts as silence, where 1 is full volume. Silence is not transcribed."""
-_MAX_NO_SPEECH, _MIN_LIKELIHOOD, _MAX_COMPRESSION = 0.6, -1.0, 2.4
+_MAX_NO_SPEECH_PROBABILITY, _MIN_TRANSCRIPT_LOG_LIKELIHOOD, _MAX_TEXT_COMPRESSION_RATIO = 0.6, -1.0, 2.4
 """Thresholds for detecting the words that Whisper invents or repeats in silence and background noise.
 
 The values are those that Whisper's authors use.
 """
-_MAX_INVENTED_BYTES = 60
+_MAX_HALLUCINATED_TEXT_BYTES = 60
 """Length up to which a transcript is doubted even if Whisper is confident of it.
 
 Whisper can be confident of a short invented phrase, such as "Thanks for watching!".
@@ -49,14 +49,14 @@ _NO_REPEAT_OPTIONS = {"no_repeat_ngram_size": 4, "repetition_penalty": 1.2}
 
 The first try does without them, since they would alter words that the speaker really repeats.
 """
-_MIN_ADVANCE_SAMPLES = 3 * SAMPLE_RATE
+_MIN_WINDOW_ADVANCE_SAMPLES = 3 * SAMPLE_RATE
 """Least distance from the start of a window without speech to the start of the next window.
 
 This limits how often the same sound is transcribed.
 """
-_PRINTABLE = [*range(33, 127), *range(161, 173), *range(174, 256)]
-_BYTE_BY_CHAR = {chr(byte): byte for byte in _PRINTABLE} | {
-    chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE}))
+_PRINTABLE_BYTES = [*range(33, 127), *range(161, 173), *range(174, 256)]
+_BYTE_BY_CHAR = {chr(byte): byte for byte in _PRINTABLE_BYTES} | {
+    chr(256 + number): byte for number, byte in enumerate(sorted({*range(256)} - {*_PRINTABLE_BYTES}))
 }
 """Table for decoding tokens, in which the tokenizer writes each byte as a printable character."""
 
@@ -84,7 +84,7 @@ class WhisperModel:
         with tempfile.TemporaryDirectory(prefix="pkn-whisper-") as converted:
             convert_model(config, tokens, folder / WEIGHTS_FILE, converted)
             self._whisper = ctranslate2.models.Whisper(converted, compute_type="auto", intra_threads=1)
-        self._filters = _mel_filters(config["num_mel_bins"])
+        self._mel_filter_bank = _mel_filters(config["num_mel_bins"])
 
     def handle_request(self, request: bytes) -> bytes:
         samples = decode_samples(request)
@@ -95,9 +95,16 @@ class WhisperModel:
             sentence for sentence, _ in groupby(transcript.sentences) if not _is_repetition(sentence)
         )
         text = b" ".join(sentences)
-        is_doubtful = transcript.likelihood < _MIN_LIKELIHOOD or len(text) <= _MAX_INVENTED_BYTES
-        if (transcript.no_speech_probability > _MAX_NO_SPEECH and is_doubtful) or _is_repetition(text):
-            return max(transcript.samples_done, _MIN_ADVANCE_SAMPLES).to_bytes(SAMPLE_COUNT_BYTES, "big")
+        is_doubtful = (
+            transcript.likelihood < _MIN_TRANSCRIPT_LOG_LIKELIHOOD
+            or len(text) <= _MAX_HALLUCINATED_TEXT_BYTES
+        )
+        if (transcript.no_speech_probability > _MAX_NO_SPEECH_PROBABILITY and is_doubtful) or _is_repetition(
+            text
+        ):
+            return max(transcript.samples_done, _MIN_WINDOW_ADVANCE_SAMPLES).to_bytes(
+                SAMPLE_COUNT_BYTES, "big"
+            )
         return transcript.samples_done.to_bytes(SAMPLE_COUNT_BYTES, "big") + text
 
     def transcribe(self, samples: Floats) -> WindowTranscript:
@@ -120,7 +127,7 @@ class WhisperModel:
                 **options,
             )
             transcript = self._parse_result(result, len(samples))
-            if transcript.no_speech_probability > _MAX_NO_SPEECH or not _is_repetition(
+            if transcript.no_speech_probability > _MAX_NO_SPEECH_PROBABILITY or not _is_repetition(
                 b" ".join(transcript.sentences)
             ):
                 break
@@ -145,7 +152,7 @@ class WhisperModel:
         )
         frames = np.lib.stride_tricks.sliding_window_view(padded, _FRAME_SAMPLES)[::_HOP_SAMPLES][:-1]
         power = np.abs(np.fft.rfft(frames * np.hanning(_FRAME_SAMPLES + 1)[:-1].astype(np.float32))) ** 2
-        levels = np.log10(np.maximum(self._filters @ power.T, 1e-10))
+        levels = np.log10(np.maximum(self._mel_filter_bank @ power.T, 1e-10))
         return np.ascontiguousarray([(np.maximum(levels, levels.max() - 8) + 4) / 4], np.float32)
 
 
@@ -155,7 +162,7 @@ def decode_samples(sound: bytes) -> Floats:
 
 
 def _is_repetition(text: bytes) -> bool:
-    return len(text) > _MAX_COMPRESSION * len(zlib.compress(text))
+    return len(text) > _MAX_TEXT_COMPRESSION_RATIO * len(zlib.compress(text))
 
 
 def _mel_filters(count: int) -> Floats:
@@ -165,9 +172,9 @@ def _mel_filters(count: int) -> Floats:
     """
     step = np.log(6.4) / 27
     mels = np.linspace(0, 15 + np.log(SAMPLE_RATE / 2000) / step, count + 2)
-    corners = np.where(mels < 15, mels * 200 / 3, 1000 * np.exp((mels - 15) * step))
+    corner_frequencies = np.where(mels < 15, mels * 200 / 3, 1000 * np.exp((mels - 15) * step))
     frequencies = np.fft.rfftfreq(_FRAME_SAMPLES, 1 / SAMPLE_RATE)
-    triangles = (corners[index : index + 3] for index in range(count))
+    triangles = (corner_frequencies[index : index + 3] for index in range(count))
     return np.array(
         [np.interp(frequencies, triangle, [0, 2 / (triangle[2] - triangle[0]), 0]) for triangle in triangles],
         np.float32,

@@ -66,7 +66,7 @@ def find_copies(
             state.is_trashed and state.trash.author == view.me and not state.ended
         )
 
-    originals = {source_hash_of_copy(item): item for item in target_paths}
+    original_by_source_hash = {source_hash_of_copy(item): item for item in target_paths}
     copies = dict[Cid, EarlierCopy]()
     rows = db.execute(
         "SELECT record.id, source_hash FROM item_state CROSS JOIN record ON record.item = item_state.item"
@@ -75,9 +75,9 @@ def find_copies(
         (circle,),
     )
     copied_versions = [
-        (originals[source], version)
+        (original_by_source_hash[source], version)
         for cid, source in rows
-        if source in originals
+        if source in original_by_source_hash
         if (version := get_record(db, cid)) and require_item_body(version).copied
     ]
     items_in_folder = {
@@ -93,22 +93,22 @@ def find_copies(
         if item not in copies or (state.path or TOP) == target_paths[item] != (
             copies[item].state.path or TOP
         ):
-            drops_query = "SELECT 1 FROM record WHERE item = ? AND +kind = 'drop' AND +rowid > ?"
+            later_erasure_query = "SELECT 1 FROM record WHERE item = ? AND +kind = 'drop' AND +rowid > ?"
             copies[item] = EarlierCopy(
-                state, version, bool(db.execute(drops_query, (state.item, version.rowid)).fetchone())
+                state, version, bool(db.execute(later_erasure_query, (state.item, version.rowid)).fetchone())
             )
     matched_items = {version.record.item_id for _, version in copied_versions}
     query = "SELECT item FROM item_state WHERE circle = ? AND NOT attached"
-    by_name = defaultdict[bytes, list[ItemState]](list)
+    states_by_name_hash = defaultdict[bytes, list[ItemState]](list)
     for (cid,) in db.execute(query, (circle,)).fetchall() if len(copies) < len(target_paths) else ():
         if cid not in matched_items and (state := state_of(db, cid)).owner == view.me and is_candidate(state):
             for name in state.name_hashes if _is_within(state.path, folder) else ():
-                by_name[name].append(state)
+                states_by_name_hash[name].append(state)
     for original in [state_of(db, item) for item in target_paths if item not in copies]:
         same_title_items = [
             candidate
             for name in original.name_hashes
-            for candidate in by_name[name]
+            for candidate in states_by_name_hash[name]
             if candidate.item not in matched_items
         ]
         if copy := _find_copy_by_title(db, original, target_paths[original.item], same_title_items):

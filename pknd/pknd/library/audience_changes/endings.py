@@ -37,15 +37,15 @@ from pknd.storage.store.records.states import state_of
 
 def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Precondition]:
     """List the checks to run at commit, which ensure that the items that a plan touches are unchanged."""
-    carried_annexes = [annex.record.item_id for annex in plan.annexes.to_copy] if plan.annexes else []
-    deleted = {*plan.retracted, *plan.erased, *carried_annexes}
+    copied_annex_ids = [annex.record.item_id for annex in plan.annexes.to_copy] if plan.annexes else []
+    deleted = {*plan.retracted, *plan.erased, *copied_annex_ids}
     read_items = {plan.item.id, *(attachment.id for attachment in plan.attachments), *deleted}
     copies = filter(
         None,
         (
             plan.base,
             plan.item.outdated_copy,
-            *(replaced.existing_copy for replaced in (plan.item, *plan.attachments)),
+            *(replaced_item.existing_copy for replaced_item in (plan.item, *plan.attachments)),
         ),
     )
     return [

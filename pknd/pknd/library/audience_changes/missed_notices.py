@@ -39,12 +39,12 @@ from pknd.storage.store.records.kept_copies import register_copy
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 
-_ARRIVAL_SECONDS = 10.0
+_NEW_COPY_WAIT_SECONDS = 10.0
 """Longest wait for the new copy of a moved item.
 
 The copy may never come: a mailbox (a team's files on a shared drive) does not deliver public items.
 """
-_CATCH_UP_SECONDS = 60.0
+_MAX_SYNC_WAIT_SECONDS = 60.0
 """Longest wait for the sync with peers to catch up. Until then, the old item still appears in lists."""
 
 
@@ -57,19 +57,19 @@ class MissedNotices:
     def __init__(self, env: Environment, publisher: Publisher, erasing: ErasureService) -> None:
         self._env = env
         self._publisher = publisher
-        self._erasing = erasing
+        self._erasure_service = erasing
 
     async def run(self, caught_up: Callable[[float], Awaitable[object]]) -> None:
         store = self._env.store
-        changed = store.changes.wakeup(Topic.NOTICES)
+        notices_wakeup = store.changes.wakeup(Topic.NOTICES)
         while True:
             if notices := await store.read(unchecked_notices):
                 # The new items may be on their way, or a version that undoes the move.
-                have_arrived = partial(store.read, partial(_have_successors, notices=notices))
+                have_arrived = partial(store.read, partial(_do_notices_have_successors, notices=notices))
                 await store.changes.wait_until(
-                    have_arrived, Topic.STATES, seconds=_ARRIVAL_SECONDS, gather=0.2
+                    have_arrived, Topic.STATES, seconds=_NEW_COPY_WAIT_SECONDS, gather=0.2
                 )
-                await caught_up(_CATCH_UP_SECONDS)
+                await caught_up(_MAX_SYNC_WAIT_SECONDS)
             for notice in notices:
                 try:
                     await retry_on_conflict(partial(self._withdraw_missed_edits, notice))
@@ -79,22 +79,23 @@ class MissedNotices:
                     # The user may no longer write there. The edit stays where it is.
                     log.failure("items.edit_not_taken_back", error)
                 await store.write(partial(mark_notice_checked, notice=notice))
-            await changed.wait()
+            await notices_wakeup.wait()
 
     async def _withdraw_missed_edits(self, notice: Cid) -> None:
         if (plan := await self._env.store.read(partial(self._plan_withdrawal, cid=notice))) is None:
             return
         erasure, drafts, copies = plan
         signed_copies = await self._publisher.sign(copies)
-        mover = erasure.state.owner or self._env.keys.author
+        moving_author = erasure.state.owner or self._env.keys.author
 
         def save_drafts(db: sqlite3.Connection) -> None:
             put_missed_drafts(db, drafts)
             for copy in signed_copies:
-                register_copy(db, copy.record.id, b"", copy.draft.parsed.title, mover, has_moved=True)
+                register_copy(db, copy.record.id, b"", copy.draft.parsed.title, moving_author, has_moved=True)
 
         await self._publisher.commit(
-            [*signed_copies, *await self._erasing.build_records([erasure])], in_transaction=save_drafts
+            [*signed_copies, *await self._erasure_service.build_records([erasure])],
+            in_transaction=save_drafts,
         )
 
     def _plan_withdrawal(
@@ -107,20 +108,20 @@ class MissedNotices:
         if not (state.heads and notice.shown and notice.record.author == state.owner):
             return None
         history = load_full_history(db, state.item)
-        seen_by_mover = history.upto([cid])
+        history_up_to_notice = history.upto([cid])
         current_history = history.upto(state.heads)
         own_versions = {
             version.record.id: version
-            for version in load_versions(db, current_history - seen_by_mover)
+            for version in load_versions(db, current_history - history_up_to_notice)
             if version.record.by == keys.device
         }
-        is_undone = cid in history.ancestors_of(history.versions)
-        if is_undone or not own_versions:
+        is_move_undone = cid in history.ancestors_of(history.versions)
+        if is_move_undone or not own_versions:
             return None
         edits = MissedEdits(db, self._env, state.item, ())
         drafts = []
         copies = []
-        for edit in find_missed_edits(history, own_versions, seen_by_mover, keys.author, keys.device):
+        for edit in find_missed_edits(history, own_versions, history_up_to_notice, keys.author, keys.device):
             if successor_items(db, state.item) and (draft := edits.draft_of(edit)):
                 drafts.append(draft)
             else:
@@ -143,5 +144,5 @@ class MissedNotices:
         return replace(copy, parsed=parsed).with_fields(was=(), handle=None)
 
 
-def _have_successors(db: sqlite3.Connection, notices: list[Cid]) -> bool:
+def _do_notices_have_successors(db: sqlite3.Connection, notices: list[Cid]) -> bool:
     return all(successor_items(db, notice.record.item_id) for notice in load_versions(db, notices))

@@ -37,8 +37,8 @@ class TrustedNotes:
         versions = await self._env.store.read(lambda db: list_items(db, trusted_filter, limit=total))
         # A note takes its pictures along. The oldest goes first, so that lists keep their order.
         versions.sort(key=lambda version: (version.record.kind == "file", version.record.time))
-        for done, version in enumerate(versions):
-            yield Progress(done, total)
+        for done_count, version in enumerate(versions):
+            yield Progress(done_count, total)
             try:
                 await self._audience_changer.change(
                     cid_text(version.record.item_id), ReadersRequest(PRIVATE, confirmed=True)

@@ -148,7 +148,7 @@ def plan_audience_change(
     new_audience = find_audience(people, request.audience)
     check_writer(people, new_audience)
     kind = ItemKind(request.kind or version.record.kind)
-    is_wider = widens_audience(old_audience, new_audience, people)
+    is_audience_wider = widens_audience(old_audience, new_audience, people)
     if kind != version.record.kind and not {kind, ItemKind(version.record.kind)} <= _TEXT_KINDS:
         raise DomainError(
             ErrorCode.CONFLICT, f"a {version.record.kind} cannot become a {kind} here", "edit it"
@@ -161,14 +161,14 @@ def plan_audience_change(
             ErrorCode.CONFLICT, "its newest text has not arrived", "try again when its writer is connected"
         )
     if len(state.heads) > 1 and (merged is None or merged.conflicts or len(merged.ids) < len(state.heads)):
-        step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item_id)})
-        raise DomainError(ErrorCode.CONFLICT, "it has several current versions", step)
-    if is_wider:
-        _check_origin(db, version, new_audience, people)
-    fate = OriginalFate.ERASED if by_admin else _decide_fate(db, version, new_audience, people)
+        next_step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item_id)})
+        raise DomainError(ErrorCode.CONFLICT, "it has several current versions", next_step)
+    if is_audience_wider:
+        _check_excerpt_origin(db, version, new_audience, people)
+    fate = OriginalFate.ERASED if by_admin else _decide_fate_of_original(db, version, new_audience, people)
     item = _plan_replacement(db, version, new_audience, OriginalFate.STAYS if request.keep else fate)
     if item.fate is not OriginalFate.STAYS:
-        _check_file_audience(db, item_id, new_audience, people, is_wider=is_wider)
+        _check_file_audience(db, item_id, new_audience, people, is_wider=is_audience_wider)
         if (new_audience, kind) != (old_audience, version.record.kind) and protected_versions(
             db, state, people
         ):
@@ -178,7 +178,7 @@ def plan_audience_change(
     linked = {
         href: cid for head in reversed(item.heads) for href, cid in targets_in(db, head.record, text).items()
     }
-    erased = _list_erased_ids(db, item)
+    erased_ids = _list_erased_ids(db, item)
     attachments = [] if by_admin else _plan_attachments(db, item, set(linked.values()), new_audience, people)
     if by_admin or folder is not None:
         other_links = [
@@ -186,7 +186,7 @@ def plan_audience_change(
             for cid in linked.values()
             if cid not in {item_id, *(attachment.id for attachment in attachments)}
         ]
-        attachments += _plan_circle_attachments(db, state, other_links, new_audience, erased)
+        attachments += _plan_circle_attachments(db, state, other_links, new_audience, erased_ids)
     moving_items = (
         {folder_item.item for folder_item in folder.items}
         if folder is not None and not request.keep
@@ -196,11 +196,11 @@ def plan_audience_change(
     # Other links were resolved by name among the user's items, perhaps for a link that a colleague wrote.
     explicit_links = {cid for head in item.heads for cid in linked_ids(db, head.record)}
     targets: dict[str, bytes] = {}
-    unreadable: dict[Cid, StoredRecord] = {}
+    unreadable_link_targets: dict[Cid, StoredRecord] = {}
     team = followed_team(people.circles.get(new_audience))  # A section's people are in its team too.
     for href, cid in linked.items():
         targets[href] = ITSELF if cid == item_id else cid
-        if cid == item_id or cid in attachment_ids or (cid in explicit_links and not is_wider):
+        if cid == item_id or cid in attachment_ids or (cid in explicit_links and not is_audience_wider):
             continue
         if cid in moving_items:
             targets[href] = short_id(cid)
@@ -209,7 +209,7 @@ def plan_audience_change(
         elif (readers := target.record.audience or PUBLIC) != team and loses_readers(
             new_audience, readers, people
         ):
-            unreadable[cid] = target
+            unreadable_link_targets[cid] = target
             # The user's own draft may be shared later. The new readers get not even the id of a circle's
             # item.
             is_draft = is_own(target_state := state_of(db, cid), people.me) and target_state.circle is None
@@ -217,17 +217,17 @@ def plan_audience_change(
                 short_id(cid) if is_draft and cid in explicit_links else _link_target_by_name(href)
             )
     # A circle's folder names are not revealed to a wider audience.
-    path = None if is_wider and name_in(old_audience) is not None else state.path
+    path = None if is_audience_wider and name_in(old_audience) is not None else state.path
     path = (
         (checked_optional_folder(request.folder) or path)
         if folder is None
         else checked_folder(folder.target_path(state.path))
     )
     rank = state.position.rank if folder is not None or path == state.path else None
-    retracted = [
+    retracted_ids = [
         cid
-        for replaced in (item, *attachments)
-        for cid in _list_retracted_ids(db, replaced, new_audience, people)
+        for replaced_item in (item, *attachments)
+        for cid in _list_retracted_ids(db, replaced_item, new_audience, people)
     ]
     is_deleted = item.fate in (OriginalFate.RETRACTED, OriginalFate.ERASED)
     annexes = (
@@ -241,10 +241,10 @@ def plan_audience_change(
         path,
         attachments,
         targets,
-        list(unreadable.values()),
-        retracted,
+        list(unreadable_link_targets.values()),
+        retracted_ids,
         rank,
-        erased,
+        erased_ids,
         annexes,
         source_hash_of_copy(item_id) if folder is not None and request.keep else None,
         None if copy is None else copy.base,
@@ -289,8 +289,8 @@ def _list_erased_ids(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, .
         return ()
     orphans = orphaned_attachments(db, [version.record for version in stored_versions(db, item.id)])
     # An interrupted move may have erased some.
-    remaining = (orphan for orphan in orphans if not orphan.ended)
-    return (*(orphan.item for orphan in remaining if is_only_attached(db, orphan)), item.id)
+    live_orphans = (orphan for orphan in orphans if not orphan.ended)
+    return (*(orphan.item for orphan in live_orphans if is_only_attached(db, orphan)), item.id)
 
 
 def _plan_circle_attachments(
@@ -347,7 +347,7 @@ def _plan_replacement(
     return ReplacedItem(heads, fate, None)
 
 
-def _decide_fate(
+def _decide_fate_of_original(
     db: sqlite3.Connection, version: StoredRecord, new_audience: str, people: PeopleView
 ) -> OriginalFate:
     old_audience = version.record.audience or PUBLIC
@@ -376,7 +376,7 @@ def _list_retracted_ids(
         version.record.item_id
         for version in candidates[replaced.fate is OriginalFate.ERASED :]
         if is_own(state_of(db, version.record.item_id), people.me)
-        and _decide_fate(db, version, new_audience, people) is OriginalFate.RETRACTED
+        and _decide_fate_of_original(db, version, new_audience, people) is OriginalFate.RETRACTED
         and not protected_versions(db, state_of(db, version.record.item_id), people)
     ]
 
@@ -397,19 +397,23 @@ def _plan_attachments(
         ):
             continue
         # Private notes can embed the shared copy, and only that copy can follow its source file.
-        is_needed = attachment.new_audience is not None and (
+        is_needed_elsewhere = attachment.new_audience is not None and (
             attachment.is_standalone or attachment.audience != PRIVATE
         )
-        stays = note.fate is OriginalFate.STAYS or is_needed
+        stays = note.fate is OriginalFate.STAYS or is_needed_elsewhere
         if not stays or widens_audience(attachment.audience, new_audience, people):
-            fate = OriginalFate.STAYS if stays else _decide_fate(db, attachment.stored, new_audience, people)
+            fate = (
+                OriginalFate.STAYS
+                if stays
+                else _decide_fate_of_original(db, attachment.stored, new_audience, people)
+            )
             attachments.append(
                 _plan_replacement(db, attachment.stored, new_audience, fate, is_attachment=True)
             )
     return attachments
 
 
-def _check_origin(
+def _check_excerpt_origin(
     db: sqlite3.Connection, version: StoredRecord, new_audience: str, people: PeopleView
 ) -> None:
     """Refuse a wider audience for an excerpt that may come from another person's non-public text."""

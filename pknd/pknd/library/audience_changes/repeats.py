@@ -26,7 +26,7 @@ from pknd.storage.store.records.ingest import apply_withheld
 from pknd.storage.store.records.lost_audience_changes import lacks_successor, waiting_retractions
 from pknd.storage.store.records.states import current_version
 
-_CATCH_UP_SECONDS = 60.0
+_MAX_SYNC_WAIT_SECONDS = 60.0
 """Longest wait for the sync with peers to catch up. Until then, the item stays shared."""
 
 
@@ -48,16 +48,16 @@ class RepeatedAudienceChanges:
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
         """Run the loop that recreates private items which were lost by restoring an older backup."""
         store = self._env.store
-        read_waiting = partial(waiting_retractions, me=self._env.keys.author)
-        changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
+        read_waiting_retractions = partial(waiting_retractions, me=self._env.keys.author)
+        changes_wakeup = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:
-            if await store.read(read_waiting):
+            if await store.read(read_waiting_retractions):
                 # The private item may be on its way, or a newer item that shares the text again.
-                await caught_up(_CATCH_UP_SECONDS)
-                for retraction in await store.read(read_waiting):
+                await caught_up(_MAX_SYNC_WAIT_SECONDS)
+                for retraction in await store.read(read_waiting_retractions):
                     await self._recreate_private_copy(retraction.record.item_id)
                     await store.write(partial(apply_withheld, stored=retraction))
-            await changed.wait()
+            await changes_wakeup.wait()
 
     async def _recreate_private_copy(self, item: Cid) -> None:
         def title_if_lost(db: sqlite3.Connection) -> str | None:

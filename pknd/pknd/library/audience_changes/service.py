@@ -83,7 +83,7 @@ class AudienceChanger:
         self._env = env
         self._publisher = publisher
         self._items = items
-        self._deleting = deleting
+        self._deletion_service = deleting
         self._change_lock = asyncio.Lock()
         """Lock that serialises changes, so that a double click does not change the audience twice."""
 
@@ -99,7 +99,7 @@ class AudienceChanger:
         people = self._publisher.people
         now = self._env.now()
         plan, parsed = await self._prepare_plan(ref, request)
-        _check_scope(plan, scopes)
+        _check_affected_items_unchanged(plan, scopes)
         if plan.audience == plan.item.audience and plan.kind == plan.item.version.record.kind:
             plan_lines = (
                 f"it is for {describe_audience(people, plan.audience)} already, so nothing changes",
@@ -124,13 +124,13 @@ class AudienceChanger:
         now = self._env.now()
         folder = await store.read(lambda db: plan_folder_move(db, path, request, people))
         plans = []
-        moved = []
+        moved_items = []
         unmoved = []
         up_to_date_count = 0
 
         async def move(item: Cid, scopes: set[object]) -> Published:
             plan, parsed = await self._prepare_plan(cid_text(item), request, folder)
-            _check_scope(plan, scopes)
+            _check_affected_items_unchanged(plan, scopes)
             return await self._publish_plan(plan, parsed)
 
         @contextmanager
@@ -169,8 +169,8 @@ class AudienceChanger:
             for item in (plan.item for plan in plans):
                 # Each move changes the links and attachments of the next.
                 with skip_on_error(item.id, require_item_body(item.version).title):
-                    moved.append(await retry_on_conflict(partial(move, item.id, set())))
-        return replace(reply, plan=lines, moved=tuple(moved), left=tuple(unmoved))
+                    moved_items.append(await retry_on_conflict(partial(move, item.id, set())))
+        return replace(reply, plan=lines, moved=tuple(moved_items), left=tuple(unmoved))
 
     def _is_copy_current(self, plan: AudienceChangePlan) -> bool:
         """Tell whether an earlier copy already has everything that the plan would copy. Blocking."""
@@ -254,10 +254,10 @@ class AudienceChanger:
         store = self._env.store
         publisher = self._publisher
         people = self._publisher.people
-        erasing = self._deleting.eraser
-        retracting = self._deleting.retractor
-        leftovers = await store.read(lambda db: plan_leftover_attachments(db, plan, people))
-        records, new_ids, staying_attachments = await retracting.draft_withdrawals(leftovers)
+        eraser = self._deletion_service.eraser
+        retractor = self._deletion_service.retractor
+        leftover_attachments = await store.read(lambda db: plan_leftover_attachments(db, plan, people))
+        records, new_ids, staying_attachments = await retractor.draft_withdrawals(leftover_attachments)
         notes = [f"{outcome.title!r} {outcome.note}" for outcome in staying_attachments.values()]
         copies = dict[Cid, Record]()
 
@@ -272,20 +272,20 @@ class AudienceChanger:
                 check(db)  # An outdated plan may lack the records that are read here.
             notes.extend(warn_of_former_readers(db, people, plan))
             drafts = draft_closing_versions(db, self._env, people, plan, copies)
-            return drafts, list(plan_deletions(db, retracting, people, plan))
+            return drafts, list(plan_deletions(db, retractor, people, plan))
 
-        for replaced in (*plan.attachments, plan.item):
-            copies[replaced.id] = (
-                replaced.existing_copy.record
-                if replaced.existing_copy
-                else await asyncio.to_thread(sign_copy, replaced)
+        for replaced_item in (*plan.attachments, plan.item):
+            copies[replaced_item.id] = (
+                replaced_item.existing_copy.record
+                if replaced_item.existing_copy
+                else await asyncio.to_thread(sign_copy, replaced_item)
             )
-            new_ids[replaced.id] = copies[replaced.id].item_id
-        drafts, deleted = await store.read(close_originals)
+            new_ids[replaced_item.id] = copies[replaced_item.id].item_id
+        drafts, planned_deletions = await store.read(close_originals)
         records += await publisher.sign(drafts)
-        records += await erasing.build_records(deleted)
+        records += await eraser.build_records(planned_deletions)
         await publisher.commit(records, *plan.preconditions)
-        if deleted:
+        if planned_deletions:
             await store.erase_traces()
         return copies[plan.item.id], notes
 
@@ -358,7 +358,7 @@ class AudienceChanger:
             await self._items.contents.require(version, _FETCH_SECONDS)
 
 
-def _check_scope(plan: AudienceChangePlan, scopes: set[object]) -> None:
+def _check_affected_items_unchanged(plan: AudienceChangePlan, scopes: set[object]) -> None:
     """Raise DomainError if a retry's plan affects other items than the first plan, which the user confirmed.
 
     `scopes` is shared by all tries of one change. Each call adds the items of `plan` and their fates to it.

@@ -55,15 +55,15 @@ def plan_annexes(
     new_readers = people.readers(new_audience) - members_with_history if is_section else frozenset()
     audience = new_audience if is_section and (is_agreed or not new_readers) else PRIVATE
     # Annexes contain the signed text, so they must not stay with people who lose the page.
-    must_move = audience != PRIVATE or not members <= people.readers(new_audience)
-    to_copy = [
+    must_move_annexes = audience != PRIVATE or not members <= people.readers(new_audience)
+    annexes_to_copy = [
         annex
         for annex in earlier_annexes
-        if must_move and (annex.record.author == people.me or is_admin(state, people))
+        if must_move_annexes and (annex.record.author == people.me or is_admin(state, people))
     ]
     return AnnexPlan(
         audience,
         new_readers,
-        tuple(to_copy),
-        tuple(annex for annex in earlier_annexes if annex not in to_copy),
+        tuple(annexes_to_copy),
+        tuple(annex for annex in earlier_annexes if annex not in annexes_to_copy),
     )

@@ -48,7 +48,7 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.sources.source_files import is_published_from_file
 
 _MAX_LISTED_NAMES = 10
-_REFERENCE_CHARS = 10
+_SHORT_ID_CHARS = 10
 
 
 def describe_item_change(
@@ -129,8 +129,8 @@ def describe_folder_move(
     kinds = [
         replaced.version.record.kind for replaced in new_items if not is_blank_front_page(db, replaced.id)
     ]
-    amount = pages_and_files(len(kinds) - kinds.count("file"), kinds.count("file"))
-    items = f'{amount or "the front page"} of the folder "{folder.path}"'
+    item_count_text = pages_and_files(len(kinds) - kinds.count("file"), kinds.count("file"))
+    items = f'{item_count_text or "the front page"} of the folder "{folder.path}"'
     yield from _describe_updates(folder, plans, up_to_date_count, people)
     if not plans:
         yield f"nothing is left to {'copy' if folder.copies else 'move'}"
@@ -148,15 +148,15 @@ def describe_folder_move(
     if files := {attachment.id: attachment.version for plan in plans for attachment in plan.attachments}:
         yield f"attachments that the new readers get: {_format_titles(files.values())}"
     yield from _describe_erasure(db, plans, people, now)
-    if trashed := count_trashed_items(db, folder):
-        yield f"the trash of {old_readers} keeps {count(trashed, 'page')} of this folder"
+    if trashed_count := count_trashed_items(db, folder):
+        yield f"the trash of {old_readers} keeps {count(trashed_count, 'page')} of this folder"
     if retracted := [plan.item.version for plan in plans if plan.item.fate is OriginalFate.RETRACTED]:
         yield (
             f"pages that you wrote alone are deleted for {old_readers}, history too: "
             f"{_format_titles(retracted)}"
         )
     if history_text := describe_history(
-        db, [cid for plan in plans for cid in plan.retracted], now, _annexed_remarks(db, plans, now)
+        db, [cid for plan in plans for cid in plan.retracted], now, _iter_copied_remarks(db, plans, now)
     ):
         yield f"{history_text} of your pages will not go along; you keep the wording privately"
     if left_as_notices := [plan.item.version for plan in plans if plan.item.fate is OriginalFate.NOTICE]:
@@ -179,9 +179,9 @@ def describe_folder_move(
     ]:
         yield f"copy their edits into the files, whose next change replaces them: {_format_titles(edited)}"
     moving_ids = {plan.item.id for plan in plans}
-    linked = (target for plan in plans for target in plan.unreadable_links)
+    link_targets = (target for plan in plans for target in plan.unreadable_links)
     if unreadable := {
-        target.record.item_id: target for target in linked if target.record.item_id not in moving_ids
+        target.record.item_id: target for target in link_targets if target.record.item_id not in moving_ids
     }:
         yield f"the new readers see links to {_format_titles(unreadable.values())}, but cannot open them"
 
@@ -225,12 +225,12 @@ def summarise_change(
     The reply adds warnings, counts of what is deleted, and what happens to signatures and comments.
     """
     pages = {plan.item.id for plan in plans}
-    deleted = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
-    files = {cid for cid in deleted - pages if state_of(db, cid).is_attached}
-    records = [version.record for cid in deleted - files for version in stored_versions(db, cid)]
-    records += (remark for cid in deleted - files for remark in all_remarks(db, cid))
+    deleted_ids = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
+    files = {cid for cid in deleted_ids - pages if state_of(db, cid).is_attached}
+    records = [version.record for cid in deleted_ids - files for version in stored_versions(db, cid)]
+    records += (remark for cid in deleted_ids - files for remark in all_remarks(db, cid))
     new_readers = {reader for plan in plans if plan.annexes for reader in plan.annexes.new_readers}
-    for circle in sorted({state_of(db, cid).circle or "" for cid in deleted} & people.circles.keys()):
+    for circle in sorted({state_of(db, cid).circle or "" for cid in deleted_ids} & people.circles.keys()):
         lines = (*lines, *erasure_undo_warnings(db, people, circle))
     return ReadersChanged(
         (
@@ -322,23 +322,23 @@ def _describe_erasure(
         yield f"this computer lacks earlier versions of {_format_titles(incomplete)}; {NOT_ERASED_WARNING}"
     copied_ids = {attachment.id for plan in erasing_plans for attachment in plan.attachments}
     files = [file for plan in erasing_plans for cid in plan.erased[:-1] if (file := current_version(db, cid))]
-    if copied := [file for file in files if file.record.item_id in copied_ids]:
-        yield f"attachments that are erased there after they are copied: {_format_titles(copied)}"
-    if lost := [file for file in files if file.record.item_id not in copied_ids]:
-        yield f"attachments of old versions that are erased without a copy: {_format_titles(lost)}"
+    if copied_files := [file for file in files if file.record.item_id in copied_ids]:
+        yield f"attachments that are erased there after they are copied: {_format_titles(copied_files)}"
+    if uncopied_files := [file for file in files if file.record.item_id not in copied_ids]:
+        yield f"attachments of old versions that are erased without a copy: {_format_titles(uncopied_files)}"
     if copied_ids and len(plans) > 1:
         yield "attachments that only the erased pages show are erased with them"
     saved_history = [
-        stored.record
+        stored_record.record
         for plan in erasing_plans
         for part in old_versions_and_comments(db, plan.item.id, now)
-        for stored in part
+        for stored_record in part
     ]
     if history_text := count_losses(db, saved_history).words("old version"):
         yield f"you keep the wording of {history_text} privately"
     yield "writers keep a private copy of their own erased words"
-    if losing_members := people.readers(circle) - people.readers(erasing_plans[0].audience):
-        yield f"these members can no longer read it: {_format_names(people, losing_members)}"
+    if members_losing_access := people.readers(circle) - people.readers(erasing_plans[0].audience):
+        yield f"these members can no longer read it: {_format_names(people, members_losing_access)}"
     if outdated_members := older_members(db, people, circle):
         yield (
             f'members with a pkn older than 0.4 see "{PLACEHOLDER_TITLE}" in place of a page,'
@@ -362,7 +362,7 @@ def _describe_suggestions(
     deleted = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
     labels_by_deleted: dict[bool, list[str]] = {True: [], False: []}
     for record in (suggestion.record for suggestion in find_open_suggestions(db, items, now)):
-        reference = cid_text(record.id).removeprefix("bafyrei")[:_REFERENCE_CHARS]
+        reference = cid_text(record.id).removeprefix("bafyrei")[:_SHORT_ID_CHARS]
         labels_by_deleted[record.item_id in deleted].append(f"{reference} by {people.name(record.author)[0]}")
     if labels_by_deleted[False]:
         yield (
@@ -400,7 +400,7 @@ def describe_history(
     )
 
 
-def _annexed_remarks(
+def _iter_copied_remarks(
     db: sqlite3.Connection, plans: Iterable[AudienceChangePlan], now: int
 ) -> Iterator[Record]:
     """Yield the signatures and comments that are copied along when pages move to a section of a team.
@@ -420,7 +420,7 @@ def _describe_history_fate(
         old_readers = describe_audience(people, item.audience)
         yield f"it is deleted for {old_readers}, with its history and ratings; copies saved elsewhere stay"
     lines = []
-    if history_text := describe_history(db, plan.retracted, now, _annexed_remarks(db, [plan], now)):
+    if history_text := describe_history(db, plan.retracted, now, _iter_copied_remarks(db, [plan], now)):
         fate = "not go along" if item.fate is OriginalFate.RETRACTED else "be deleted for all readers"
         lines.append(f"{history_text} will {fate}; you keep the wording in a private note")
     for version in (item.version, *earlier_notices(db, item.id)):
@@ -442,19 +442,19 @@ def _describe_attachments(
         if attachment.fate in (OriginalFate.NOTICE, OriginalFate.RETRACTED)
     ]:
         yield f"attachments that go along: {_format_titles(moved_files)}"
-    if copied := [
+    if copied_files := [
         attachment.version for attachment in plan.attachments if attachment.fate is OriginalFate.STAYS
     ]:
         yield (
             "attachments that are copied, since they are still needed where they are: "
-            f"{_format_titles(copied)}"
+            f"{_format_titles(copied_files)}"
         )
-        if any(find_source_path(db, file.record.item_id) for file in copied):
+        if any(find_source_path(db, file.record.item_id) for file in copied_files):
             yield "changes of their files will not reach the copies"
     moving_versions = [
-        replaced.version
-        for replaced in (plan.item, *plan.attachments)
-        if replaced.fate is not OriginalFate.STAYS
+        replaced_item.version
+        for replaced_item in (plan.item, *plan.attachments)
+        if replaced_item.fate is not OriginalFate.STAYS
     ]
     if separated_files := companions_left_behind(db, moving_versions):
         old_readers = describe_audience(people, separated_files[0].record.audience or PUBLIC)
@@ -463,14 +463,14 @@ def _describe_attachments(
             f"{_format_titles(separated_files)}"
         )
     replaced_ids = {attachment.id for attachment in plan.attachments}
-    leftovers = [
+    leftover_attachments = [
         attachment
         for attachment in plan_attachments(db, plan.retracted, people)
         if attachment.stored.record.item_id not in replaced_ids
     ]
     if staying_files := [
         attachment.stored
-        for attachment in leftovers
+        for attachment in leftover_attachments
         if attachment.new_audience == attachment.audience
         and attachment.new_audience not in (PRIVATE, plan.audience)
     ]:
@@ -479,7 +479,7 @@ def _describe_attachments(
         )
     if deleted_files := [
         attachment.stored
-        for attachment in leftovers
+        for attachment in leftover_attachments
         if attachment.new_audience is None and attachment.stored.record.item_id not in plan.targets.values()
     ]:
         yield f"attachments that are deleted with the old versions: {_format_titles(deleted_files)}"

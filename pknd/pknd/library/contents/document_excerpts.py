@@ -17,7 +17,7 @@ from pknd.formats.missing_text import ExtractionProblem
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import StoredRecord
 
-_READ_BYTES = 8192
+_EXCERPT_SOURCE_BYTES = 8192
 
 
 def local_excerpt(db: sqlite3.Connection, version: StoredRecord) -> str:
@@ -28,7 +28,7 @@ def local_excerpt(db: sqlite3.Connection, version: StoredRecord) -> str:
     if not isinstance(item := version.record.body, Item):
         return ""
     if (kind := document_of(version.record)) is not None and kind.suffixes[0] in STRUCTURED_SUFFIXES:
-        extracted = document_text(db, version.rowid, max_bytes=_READ_BYTES)
+        extracted = document_text(db, version.rowid, max_bytes=_EXCERPT_SOURCE_BYTES)
         if extracted is not None and (extracted.text or extracted.problem is ExtractionProblem.EMPTY):
             return truncate_utf8(excerpt_of(extracted.text, item.title), limits.EXCERPT_BYTES)
     return strip_transcript_markup(item.excerpt, item.payload.type) if item.payload else item.excerpt

@@ -12,23 +12,23 @@ from typing import Generic, TypeVar
 
 _T = TypeVar("_T")
 _WORD = re.compile(r"\w+")
-_PHRASE_WORDS = 3
+_WORDS_PER_PHRASE = 3
 """Default number of words in a phrase. Unrelated texts have many words in common, but few phrases."""
-_HASHED_PHRASE_WORDS = 4
+_WORDS_PER_HASHED_PHRASE = 4
 """Number of words in a hashed phrase. A three-word phrase could be guessed from its hash."""
 _MAX_HASHED_CHARS = 20_000
-_SAMPLE_SIZE = 32
+_HASHES_PER_FINGERPRINT = 32
 _HASH_MASK = (1 << 20) - 1
 """Mask that cuts hashes to 20 bits, so that a hash does not identify its phrase."""
 _MIN_MATCH_RATIO = 0.65
-_MAX_EXTRA_PHRASES = 20
+_LENGTH_MARGIN_PHRASES = 20
 """Margin in the length limit for a match, which is twice the indexed text's phrases plus this number.
 
 A longer text is no copy of the indexed text. At most it used the indexed text as a template.
 """
 
 
-def phrases(text: str, length: int = _PHRASE_WORDS) -> list[str]:
+def phrases(text: str, length: int = _WORDS_PER_PHRASE) -> list[str]:
     """List all sequences of `length` consecutive words in a text."""
     words = _WORD.findall(text.casefold())
     return [" ".join(words[start : start + length]) for start in range(len(words) - length + 1)]
@@ -38,14 +38,14 @@ def fingerprint(text: str) -> bytes:
     """Compute a MinHash fingerprint of a text, by which a slightly changed copy can be recognised."""
     hashes = _phrase_hashes(text)
     # Phrases that overlap would give a short text back word by word, with a dictionary.
-    sample = heapq.nsmallest(_SAMPLE_SIZE, set(hashes[::_HASHED_PHRASE_WORDS]))
+    sample = heapq.nsmallest(_HASHES_PER_FINGERPRINT, set(hashes[::_WORDS_PER_HASHED_PHRASE]))
     return struct.pack(f">{len(sample) + 1}I", len(set(hashes)), *sample)
 
 
 def _phrase_hashes(text: str) -> list[int]:
     return [
         zlib.crc32(phrase.encode()) & _HASH_MASK
-        for phrase in phrases(text[:_MAX_HASHED_CHARS], _HASHED_PHRASE_WORDS)
+        for phrase in phrases(text[:_MAX_HASHED_CHARS], _WORDS_PER_HASHED_PHRASE)
     ]
 
 
@@ -71,6 +71,6 @@ class FingerprintIndex(Generic[_T]):
             text_number for phrase_hash in hashes for text_number in self._texts_by_hash.get(phrase_hash, ())
         ).items():
             size, samples, value = self._texts[number]
-            if hits >= _MIN_MATCH_RATIO * samples and len(hashes) <= 2 * size + _MAX_EXTRA_PHRASES:
+            if hits >= _MIN_MATCH_RATIO * samples and len(hashes) <= 2 * size + _LENGTH_MARGIN_PHRASES:
                 matches.append(value)
         return matches

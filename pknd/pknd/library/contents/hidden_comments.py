@@ -38,7 +38,7 @@ from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import latest_versions_by
 
-_READ_BYTES = 1024 * 1024
+_READ_CHUNK_BYTES = 1024 * 1024
 
 
 def split_hidden_comments(
@@ -49,16 +49,16 @@ def split_hidden_comments(
     `legacy_rules` also removes everything that pkn 0.4.0 treated as a comment.
     """
     text = data.decode("utf-8", "surrogateescape")
-    shared = bytearray()
+    visible_bytes = bytearray()
     comments = []
     position = 0
     legacy_spans = legacy_comment_spans(text) if legacy_rules else []
     for begin, end in merge_spans([*comment_spans(text, media_type), *legacy_spans]):
-        shared += text[position:begin].encode("utf-8", "surrogateescape")
-        comments.append((len(shared), text[begin:end].encode("utf-8", "surrogateescape")))
+        visible_bytes += text[position:begin].encode("utf-8", "surrogateescape")
+        comments.append((len(visible_bytes), text[begin:end].encode("utf-8", "surrogateescape")))
         position = end
     return (
-        bytes(shared) + text[position:].encode("utf-8", "surrogateescape") if comments else data
+        bytes(visible_bytes) + text[position:].encode("utf-8", "surrogateescape") if comments else data
     ), comments
 
 
@@ -87,8 +87,8 @@ def strip_hidden_comments(
     for _, comment in comments:
         title = title.replace(comment.decode("utf-8", "replace").strip(), "")
     if excerpt and media_type == MARKDOWN:
-        excerpt = None if legacy_rules else _shared_excerpt(parsed.text or "", excerpt)
-    shared = replace(
+        excerpt = None if legacy_rules else _excerpt_without_comments(parsed.text or "", excerpt)
+    stripped_content = replace(
         parsed,
         title=title,
         text=None if parsed.text is None else data.decode("utf-8-sig", "replace"),
@@ -98,10 +98,10 @@ def strip_hidden_comments(
         is_copied=False,
         size=len(data),
     )
-    return shared, comments
+    return stripped_content, comments
 
 
-def _shared_excerpt(text: str, excerpt: str) -> str:
+def _excerpt_without_comments(text: str, excerpt: str) -> str:
     if not text.endswith(excerpt):
         return without_comments(excerpt)
     # It may begin within a comment.
@@ -135,14 +135,14 @@ def was_hidden_by_user(
     Only the first few characters of a passage are compared. Otherwise changing one word of a passage would
     reveal its other words.
     """
-    beginnings = tuple({passage[: len("%%i in (")] for passage in passages})
+    passage_prefixes = tuple({passage[: len("%%i in (")] for passage in passages})
     own_versions = (
         version for item in items for version in latest_versions_by(db, item, me, state_of(db, item).heads)
     )
     return any(
-        hidden.strip().startswith(beginnings)
+        hidden_comment.strip().startswith(passage_prefixes)
         for version in own_versions
-        for _, hidden in insertions_of(db, version.record)
+        for _, hidden_comment in insertions_of(db, version.record)
     )
 
 
@@ -176,14 +176,14 @@ def with_earlier_comments(
     shared, typed_comments = split_hidden_comments(text.encode("utf-8", "replace"), media_type)
     comments = list(typed_comments)
     for own_version in last_own_versions:
-        known = {comment.strip() for _, comment in comments}
-        if missing := [
+        known_comments = {comment.strip() for _, comment in comments}
+        if missing_comments := [
             insertion
             for insertion in insertions_of(db, own_version.record)
-            if insertion[1].strip() not in known
+            if insertion[1].strip() not in known_comments
         ]:
             old_text = read_text(db, files, own_version, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
-            comments += _relocate_comments(missing, old_text.encode(), shared)
+            comments += _relocate_comments(missing_comments, old_text.encode(), shared)
     return text if comments == typed_comments else _insert_comments(shared, comments, media_type) or text
 
 
@@ -256,8 +256,8 @@ def _relocate_comments(insertions: Sequence[Insertion], before: bytes, after: by
 
 def _comment_as_line(comment: bytes) -> bytes:
     comment = comment.strip()
-    closing = b"%%" if comment.startswith(b"%%") else b"-->"
-    return comment + (b"" if comment.endswith(closing) else b"\n" + closing) + b"\n"
+    closing_delimiter = b"%%" if comment.startswith(b"%%") else b"-->"
+    return comment + (b"" if comment.endswith(closing_delimiter) else b"\n" + closing_delimiter) + b"\n"
 
 
 def _read_if_has_comments(path: Path) -> bytes:
@@ -265,8 +265,8 @@ def _read_if_has_comments(path: Path) -> bytes:
     try:
         with open_regular(path) as file:
             window = b""
-            while not any(mark.encode() in window for mark in COMMENT_OPENERS):
-                if not (part := file.read(_READ_BYTES)):
+            while not any(comment_opener.encode() in window for comment_opener in COMMENT_OPENERS):
+                if not (part := file.read(_READ_CHUNK_BYTES)):
                     return b""
                 window = window[-3:] + part
             file.seek(0)

@@ -39,19 +39,19 @@ def add_media_metadata(parsed: ParsedContent, reader: MediaReader) -> ParsedCont
     if parsed.text is not None or (parsed.data is None and parsed.path is None):
         return parsed
     # This blocks for up to 25 seconds.
-    facts = _read_metadata(parsed, reader)
-    if facts is None:
+    media_metadata = _read_metadata(parsed, reader)
+    if media_metadata is None:
         return parsed
     return replace(
         parsed,
-        title=facts.choose_title(parsed.title)
-        if facts.title and parsed.title == parsed.name
+        title=media_metadata.choose_title(parsed.title)
+        if media_metadata.title and parsed.title == parsed.name
         else parsed.title,
-        dated=facts.dated if parsed.dated is None else parsed.dated,
-        duration_ms=facts.duration_ms,
-        text=facts.text or None,
-        problem=facts.problem,
-        warnings=tuple(dict.fromkeys((*parsed.warnings, *facts.warnings))),
+        dated=media_metadata.dated if parsed.dated is None else parsed.dated,
+        duration_ms=media_metadata.duration_ms,
+        text=media_metadata.text or None,
+        problem=media_metadata.problem,
+        warnings=tuple(dict.fromkeys((*parsed.warnings, *media_metadata.warnings))),
     )
 
 
@@ -79,11 +79,11 @@ def _read_metadata(parsed: ParsedContent, reader: MediaReader) -> Facts | None:
     if kind is None and (not has_media_facts(media_type) or media_type.startswith("image/")):
         return None
     try:
-        with open_content(parsed) as (read, size):
+        with open_content(parsed) as (read_range, size):
             return (
-                reader.read_facts(media_type, read, size)
+                reader.read_facts(media_type, read_range, size)
                 if kind is None
-                else reader.read_document(kind, read, size)
+                else reader.read_document(kind, read_range, size)
             )
     except OSError:
         # Signing reads the file next, and reports the error.

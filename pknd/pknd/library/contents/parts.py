@@ -33,8 +33,8 @@ def make_range_reader(store: Store, payload: Payload) -> Callable[[int, int], by
         end = min(offset + count, payload.size)
         parts = []
         while offset < end:
-            number, skipped = divmod(offset, chunk_size)
-            parts.append(get_chunk(number)[skipped : skipped + end - offset])
+            number, offset_in_chunk = divmod(offset, chunk_size)
+            parts.append(get_chunk(number)[offset_in_chunk : offset_in_chunk + end - offset])
             if not parts[-1]:
                 raise LookupError("the payload is shorter than it says")
             offset += len(parts[-1])

@@ -74,8 +74,8 @@ def plan_payload(
     """
     key = random_bytes(PAYLOAD_KEY_BYTES) if sealed else None
     if parsed.path is not None:
-        planned = _plan_file(parsed.path, parsed.media_type, key, keep_metadata=keep_metadata)
-        return replace(planned, needs_copy=parsed.is_copied)
+        file_plan = _plan_file(parsed.path, parsed.media_type, key, keep_metadata=keep_metadata)
+        return replace(file_plan, needs_copy=parsed.is_copied)
     if parsed.data is None:
         return None
     data = parsed.data if keep_metadata else strip_camera_metadata(parsed.data)
@@ -111,11 +111,11 @@ def possible_sizes(parsed: ParsedContent) -> set[int]:
     These are its full size, its size without camera metadata, and its size without hidden comments.
     """
     try:
-        with open_content(parsed) as (read, size):
+        with open_content(parsed) as (read_range, size):
             # Whole, without camera metadata, and without hidden comments.
             return {
                 size,
-                content_length(plan_cleaning(read, size).pieces, size),
+                content_length(plan_cleaning(read_range, size).pieces, size),
                 strip_hidden_comments(parsed)[0].size,
             }
     except (OSError, CaptureError):
@@ -127,8 +127,8 @@ def retains_location(parsed: ParsedContent) -> bool:
     if parsed.text is not None:
         return False
     try:
-        with open_content(parsed) as (read, size):
-            return may_reveal_location(read, size)
+        with open_content(parsed) as (read_range, size):
+            return may_reveal_location(read_range, size)
     except OSError:
         return False
 

@@ -35,11 +35,11 @@ from pknd.storage.store.store import Store
 THUMBNAIL_PIXELS = 480
 MAX_DOCUMENT_CHARS = 1024 * 1024
 """Maximum length of the text shown for a document, about 400 printed pages."""
-_PARTLY_RECOGNISED = "only a part of its words has been recognised"
+_PARTLY_RECOGNISED_MESSAGE = "only a part of its words has been recognised"
 _MAX_LISTED_DOCUMENTS = 10
 _MAX_CACHE_ENTRIES = 256
 """Number of entries in each cache. A thumbnail takes some 20 KB."""
-_MAX_LAYOUTS = 4
+_MAX_CACHED_LAYOUTS = 4
 """Number of cached HTML renderings of documents. Each may take megabytes.
 
 They are cached because the browser requests a rendering's pictures right after the rendering.
@@ -56,7 +56,7 @@ class Media:
         self._thread = background_threads(1, "pkn-media")
         self._metadata_cache = Memo(_MAX_CACHE_ENTRIES)
         self._thumbnail_cache = Memo(_MAX_CACHE_ENTRIES)
-        self._layout_cache = Memo(_MAX_LAYOUTS)
+        self._layout_cache = Memo(_MAX_CACHED_LAYOUTS)
 
     async def render_document(self, version: StoredRecord, *, retry_if_busy: bool = True) -> Facts | None:
         """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
@@ -108,8 +108,8 @@ class Media:
 
         # It is an earlier version, or the background reader has not reached it.
         def read(payload: Payload, read_range: RangeReader) -> DocumentText:
-            facts = self.reader.read_document(kind, read_range, payload.size)
-            return DocumentText(facts.text, facts.problem)
+            parsed_document = self.reader.read_document(kind, read_range, payload.size)
+            return DocumentText(parsed_document.text, parsed_document.problem)
 
         # None if the document is not downloaded.
         return await self._read_in_thread(version, read)
@@ -167,11 +167,11 @@ class Media:
         if payload is None or not has_media_facts(payload.type):
             return None
         # The key is the record's id, since encrypted content gets a different id each time anyway.
-        slot: Slot[tuple[_Result | None]] = cache.slot(version.record.id)
-        if (cached := slot.value) is None:
+        cache_slot: Slot[tuple[_Result | None]] = cache.slot(version.record.id)
+        if (cached := cache_slot.value) is None:
             if not await self._store.read(lambda db: is_complete(db, version.rowid)):
                 return None
-            cached = slot.store((await self._read_in_thread(version, read),))
+            cached = cache_slot.store((await self._read_in_thread(version, read),))
         return cached[0]
 
     async def _read_in_thread(
@@ -213,20 +213,20 @@ def _with_recognised_words(
         return detail
     words = stored_words(db, version.record)
     kind = recognition_kind_of(version.record)
-    missing = document.missing_text
+    missing_text_reason = document.missing_text
     if not detail.spoken:
         detail = replace(detail, recognition=_recognition_outcome(read_job(db, version), words))
     if not words.parts:
         return detail
-    spoken = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
+    spoken_paragraphs = tuple(starmap(TimedParagraph, words.paragraphs)) if kind == SPEECH else ()
     if detail.spoken:
         # The transcript came later, and is better. Search still finds the recording by these words.
-        return replace(detail, recognised=bool(spoken), heard=spoken)
+        return replace(detail, recognised=bool(spoken_paragraphs), heard=spoken_paragraphs)
     if document.problem is None or document.problem in SCAN_PROBLEMS:
-        missing = None if words.is_complete and not words.has_gaps else _PARTLY_RECOGNISED
+        missing_text_reason = None if words.is_complete and not words.has_gaps else _PARTLY_RECOGNISED_MESSAGE
     if detail.kind == "file":
-        detail = _with_text(detail, words.to_text(kind, document.text), missing)
-    return replace(detail, recognised=bool(words.paragraphs), spoken=spoken)
+        detail = _with_text(detail, words.to_text(kind, document.text), missing_text_reason)
+    return replace(detail, recognised=bool(words.paragraphs), spoken=spoken_paragraphs)
 
 
 def _recognition_outcome(job: RecognitionJob, words: RecognisedText) -> RecognitionOutcome | None:

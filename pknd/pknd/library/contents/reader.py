@@ -31,7 +31,7 @@ from pknd.storage.store.records.lookup import StoredRecord, get_record
 _RESTORE_FILE_HINT = "put the file back, or import it as it is now"
 _PROGRESS_INTERVAL_SECONDS = 0.1
 """Seconds between two progress reports."""
-_MIN_COUNTED_WAIT_SECONDS = 0.01
+_NEGLIGIBLE_TIMEOUT_SECONDS = 0.01
 """A timeout up to this length only starts a download, and does not count as a wait.
 
 `download_optional` waits only once for each version, and such a call does not use that wait up.
@@ -50,7 +50,7 @@ class ContentReader:
     ) -> None:
         self._env = env
         self._fetcher = fetcher
-        self._online = online  # Lists the connected people.
+        self._list_online_people = online  # Lists the connected people.
         self._timed_out_ids: deque[Cid] = deque(maxlen=_MAX_TIMED_OUT_IDS)
 
     async def download(self, version: StoredRecord, timeout_s: float) -> bool:
@@ -72,12 +72,12 @@ class ContentReader:
         """
         if version.record.id in self._timed_out_ids:
             timeout_s = 0
-        elif version.record.author not in self._online():
+        elif version.record.author not in self._list_online_people():
             timeout_s = min(timeout_s, _OFFLINE_WAIT_SECONDS)
         has_arrived = await self.download(version, timeout_s)
         if (
             not has_arrived
-            and timeout_s > _MIN_COUNTED_WAIT_SECONDS
+            and timeout_s > _NEGLIGIBLE_TIMEOUT_SECONDS
             and version.record.id not in self._timed_out_ids
         ):
             self._timed_out_ids.append(version.record.id)
@@ -164,7 +164,7 @@ class ContentReader:
             await readopt_own_files(self._env.store, (version.rowid,))
             source_error = await self._env.store.read(lambda db: lost_original_error(db, version.rowid))
         # A connected peer may have a copy, so the error is then only returned.
-        if source_error is not None and not self._online():
+        if source_error is not None and not self._list_online_people():
             raise _unreachable_error(source_error)
         return source_error
 
@@ -198,7 +198,7 @@ class ContentReader:
         begin = first // chunk_size
         end = max(first // chunk_size + 1, -(-last // chunk_size))
         read_ahead = ReadAhead(self._env.store)
-        author_lacks = False
+        author_lacks_content = False
         refetched_blocks = set[Cid]()
         try:
             walk = PayloadWalk(payload, first=begin * BLOCK_BYTES, last=end * BLOCK_BYTES)
@@ -211,17 +211,17 @@ class ContentReader:
                         yield plaintext[max(0, first - number * chunk_size) : last - number * chunk_size]
                     if walk.wanted is not None and shared_download is not None and shared_download.is_done:
                         shared_download.result()
-                        author_lacks = (
+                        author_lacks_content = (
                             shared_download.download.is_missing_at_author
-                            and version.record.author in self._online()
+                            and version.record.author in self._list_online_people()
                         )
                 if walk.wanted is not None:
                     # Fetch each block again only once, since a failing disk may damage whatever is written to
                     # it.
                     if walk.wanted.cid in refetched_blocks or not await self._delete_damaged_blocks(version):
                         is_damaged = walk.wanted.cid in files.damaged_cids
-                        if author_lacks and source_error is None and not is_damaged:
-                            raise await self._author_changed_error(version)
+                        if author_lacks_content and source_error is None and not is_damaged:
+                            raise await self._file_changed_by_author_error(version)
                         raise _unreachable_error(
                             source_error, self.failure_reason(version), is_damaged=is_damaged
                         )
@@ -235,14 +235,14 @@ class ContentReader:
         finally:
             read_ahead.close()
 
-    async def _author_changed_error(self, version: StoredRecord) -> DomainError:
+    async def _file_changed_by_author_error(self, version: StoredRecord) -> DomainError:
         """Build the error that says that an item's author has changed or removed its file."""
-        refreshed = await self._env.store.read(lambda db: get_record(db, version.record.id))
+        reloaded_version = await self._env.store.read(lambda db: get_record(db, version.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,
             "its author has changed or removed the file, and no connected computer has the original",
             "ask the author to publish it again"
-            if refreshed is None or refreshed.head
+            if reloaded_version is None or reloaded_version.head
             else Notice(
                 "there is a newer version",
                 NextStep(Step.GET_CONTENT, {"item": cid_text(version.record.item_id)}),

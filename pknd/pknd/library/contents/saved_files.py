@@ -30,7 +30,7 @@ from pknd.storage.store.settings import SAVED_CONTENT, SAVED_VERSIONS
 from pknd.storage.store.sources.source_files import Source, audience_of_source
 from pknd.storage.store.store import Store
 
-_HEAD_BYTES = 4096
+_DIGESTED_PREFIX_BYTES = 4096
 _CAR_HEADER = b"\xa2\x65roots"
 """The bytes that identify a CAR (content-addressable archive) file. They follow one length byte."""
 
@@ -97,10 +97,10 @@ class SavedFiles:
         self._origins_by_digest: dict[str, list[tuple[str, Cid]]] = {}
         texts = []
         for key, value in SAVED_CONTENT.members(db).items():
-            audience, item, packed = value
+            audience, item, fingerprint_hex = value
             origin = audience, Cid(bytes.fromhex(item))
             self._origins_by_digest.setdefault(key.removesuffix(item), []).append(origin)
-            texts.append((bytes.fromhex(packed), origin))
+            texts.append((bytes.fromhex(fingerprint_hex), origin))
         self._fingerprints = FingerprintIndex(texts)
 
     def audience_limit(
@@ -114,25 +114,25 @@ class SavedFiles:
         if parsed.text is not None and not self._origins_by_digest:
             return None
         try:
-            with open_content(parsed) as (read, size):
-                head = read(0, _HEAD_BYTES)
+            with open_content(parsed) as (read_range, size):
+                first_bytes = read_range(0, _DIGESTED_PREFIX_BYTES)
         except OSError:
             return PRIVATE
-        origins = self._origins_by_digest.get(_digest(head, size)) or self._fingerprints.find_matches(
+        origins = self._origins_by_digest.get(_digest(first_bytes, size)) or self._fingerprints.find_matches(
             parsed.text
         )
-        if not origins and not head.startswith(MAGIC) and not head.startswith(_CAR_HEADER, 1):
+        if not origins and not first_bytes.startswith(MAGIC) and not first_bytes.startswith(_CAR_HEADER, 1):
             return None
-        widest = clamp_audience(PUBLIC, [audience for audience, _ in origins])
+        widest_audience = clamp_audience(PUBLIC, [audience for audience, _ in origins])
         if source is None:
-            return widest
+            return widest_audience
         is_original = any(item == source.item for _, item in origins)
         return (
             None
-            if is_original or widens_audience(widest, audience_of_source(db, source) or PRIVATE)
-            else widest
+            if is_original or widens_audience(widest_audience, audience_of_source(db, source) or PRIVATE)
+            else widest_audience
         )
 
 
 def _digest(first_bytes: bytes, size: int) -> str:
-    return blake2b(b"%d " % size + first_bytes[:_HEAD_BYTES], digest_size=16).hexdigest()
+    return blake2b(b"%d " % size + first_bytes[:_DIGESTED_PREFIX_BYTES], digest_size=16).hexdigest()

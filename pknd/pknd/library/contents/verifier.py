@@ -38,17 +38,17 @@ class Verifier:
         """Check one item's versions, or the whole store. List the problems without repairing them."""
         rows = await self._env.store.read(lambda db: _rows_to_verify(db, request.item))
         payload_count = 0
-        lost_count = 0
+        lost_file_count = 0
         problems: list[BadThing] = []
         for start in range(0, len(rows), BATCH_SIZE):
             batch = rows[start : start + BATCH_SIZE]
             await readopt_own_files(self._env.store, batch)
             checked, missing, batch_problems = await asyncio.to_thread(self._check_batch, batch)
             payload_count += checked
-            lost_count += missing
+            lost_file_count += missing
             problems += batch_problems
             yield Progress(start + len(batch), len(rows), "records")
-        yield VerifySummary(len(rows), payload_count, tuple(problems), lost_count)
+        yield VerifySummary(len(rows), payload_count, tuple(problems), lost_file_count)
 
     def _check_batch(self, rows: list[int]) -> tuple[int, int, list[BadThing]]:
         """Check a batch of stored records for damage."""
@@ -63,8 +63,8 @@ class Verifier:
                     continue
                 cid = Cid(columns[0])
                 source_error = lost_original_error(db, row)
-                problem, title, checked = self._check_record(db, row, cid, columns[1])
-                payload_count += checked
+                problem, title, checked_payload_count = self._check_record(db, row, cid, columns[1])
+                payload_count += checked_payload_count
                 if problem is None and source_error is not None:
                     if not columns[2]:
                         gone += 1
@@ -104,12 +104,12 @@ class Verifier:
             is_damaged = any(get_block(db, files, cid) is None for cid in list_record_blocks(db, row))
             return DAMAGED_CONTENT if is_damaged else None, item.title, 0
         try:
-            walk = PayloadWalk(item.payload)
-            while (block_ref := walk.wanted) is not None:
+            block_walker = PayloadWalk(item.payload)
+            while (block_ref := block_walker.wanted) is not None:
                 stored_block = get_block(db, files, block_ref.cid)
                 if stored_block is None:
                     return DAMAGED_CONTENT, item.title, 1
-                walk.receive(stored_block)
+                block_walker.receive(stored_block)
         except (OriginalChanged, BadManifest, ValueError) as error:
             return str(error), item.title, 1
         return None, item.title, 1

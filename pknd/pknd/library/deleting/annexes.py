@@ -42,7 +42,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import version_number
 
 _SIGN_OFF_VERBS = {READ: "read", APPROVED: "approved"}
-_UNSIGNED_WARNING = (
+_UNSIGNED_COPY_WARNING = (
     "This copy is not signed. For proof, download the file of signatures, and verify it with pkn.\n"
 )
 
@@ -113,9 +113,11 @@ def annex_drafts(
     if remarks and (audience != PRIVATE or any(map(parse_sign_off, remarks))):
         page_text = current_text(db, env.store.files, old_id)
         drafts.append(
-            _draft_listing(view, remarks, labels, state.text_merge.title, page_text.text if page_text else "")
+            _draft_signers_and_comments(
+                view, remarks, labels, state.text_merge.title, page_text.text if page_text else ""
+            )
         )
-    existing_handles = {
+    existing_dedup_keys = {
         body_of(annex.record).handle
         for annex in annexes_of(db, new_id)
         if audience in (PRIVATE, annex.record.audience)
@@ -123,7 +125,7 @@ def annex_drafts(
     return [
         replace(draft, audience=audience, is_attached=True).with_fields(annex=new_id)
         for draft in drafts
-        if draft.fields.handle not in existing_handles
+        if draft.fields.handle not in existing_dedup_keys
     ]
 
 
@@ -144,7 +146,9 @@ def draft_signature_copies(
             proof = _draft_proof_file(
                 db, env, view, [versions_by_id[cid] for cid in base], sign_offs, f"Signatures on {title}"
             )
-            drafts += proof or [_draft_listing(view, [sign_off.record for sign_off in sign_offs], {}, title)]
+            drafts += proof or [
+                _draft_signers_and_comments(view, [sign_off.record for sign_off in sign_offs], {}, title)
+            ]
     return drafts
 
 
@@ -188,7 +192,7 @@ def _draft_proof_file(
     ]
 
 
-def _draft_listing(
+def _draft_signers_and_comments(
     view: PeopleView,
     remarks: Sequence[Record],
     labels: dict[frozenset[Cid], str],
@@ -221,7 +225,7 @@ def _draft_listing(
     heading = "Signers and comments" if signers and comments else "Signers" if signers else "Comments"
     title = truncate_utf8(f"{heading} of {title}", TITLE_BYTES)
     text = "".join(
-        (f"{_UNSIGNED_WARNING}\n" if signers else "This copy is not signed.\n", *signers, *comments)
+        (f"{_UNSIGNED_COPY_WARNING}\n" if signers else "This copy is not signed.\n", *signers, *comments)
     )
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(

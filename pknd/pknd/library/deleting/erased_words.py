@@ -33,7 +33,7 @@ from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.seen_versions import read_seen
 from pknd.storage.store.records.states import state_of
 
-_METADATA_LINES = 2
+_METADATA_LINE_COUNT = 2
 """Number of entries at the start of the result of `_lines` that hold the title and the file name."""
 
 
@@ -62,7 +62,9 @@ class ErasedWorkFinder:
         self.item = records[0].item_id
         drops = [read_drop(record) for record in records if record.kind == DROP]
         self._history = VersionHistory([record for record in records if record.is_item], drops)
-        self._has_all_survivors = all(drop.about is None or get_record(db, drop.about) for drop in drops)
+        self._has_all_surviving_versions = all(
+            drop.about is None or get_record(db, drop.about) for drop in drops
+        )
         self.lost_records = [
             backup.record for backup in backups if self._is_lost(backup) and backup.record.id not in safe_ids
         ]
@@ -78,8 +80,8 @@ class ErasedWorkFinder:
             version
             for version in self._lost_versions
             if self.deletion_of(version).kind != DROP
-            and not self._is_heir(version)
-            and not self._has_moved_away(version)
+            and not self._contains_my_erased_lines(version)
+            and not self._was_moved_out_by_other(version)
         ]
         item_ids = [self.item, *successor_items(db, self.item)]
         self._states = [state for item in item_ids if (state := state_of(db, item)).heads]
@@ -113,8 +115,8 @@ class ErasedWorkFinder:
         if len(heads) > 1:
             wording = history.merge_heads(heads, heads[0], lambda version: self._text(version.id) is not None)
             with suppress(TooDifferent):
-                merged = run_merge(wording.plan, self._text).merged.text
-                texts = {heads[0]: merged} | {cid: texts[cid] for cid in wording.unmerged}
+                merged_text = run_merge(wording.plan, self._text).merged.text
+                texts = {heads[0]: merged_text} | {cid: texts[cid] for cid in wording.unmerged}
         return [
             (text, mergeable_type(history.versions[cid]) or "")
             for cid, text in texts.items()
@@ -123,19 +125,22 @@ class ErasedWorkFinder:
 
     def own_lines(self) -> str:
         """Collect the lines that the user wrote in erased versions and that the item no longer contains."""
-        known = set(self._remaining_lines)
+        known_lines = set(self._remaining_lines)
         own_lines = [""]
         for version in reversed(self._lost_versions):
-            if version in self._retracted_versions or (foreign := self._foreign_lines(version)) is None:
+            if (
+                version in self._retracted_versions
+                or (foreign := self._lines_by_other_authors(version)) is None
+            ):
                 continue
-            lines = self._lines(version)[_METADATA_LINES:]
+            lines = self._lines(version)[_METADATA_LINE_COUNT:]
             for line in (*lines, ""):
-                if line.strip() and line.strip() not in known and line.strip() not in foreign:
+                if line.strip() and line.strip() not in known_lines and line.strip() not in foreign:
                     own_lines.append(line)
                 elif own_lines[-1]:
                     own_lines.append("")
             # A line that came back through a colleague's version may be the user's in an earlier one.
-            known |= _stripped_lines(lines) - foreign
+            known_lines |= _stripped_lines(lines) - foreign
         return "\n".join(own_lines).strip("\n")
 
     def comments(self) -> list[str]:
@@ -150,11 +155,11 @@ class ErasedWorkFinder:
 
     def hidden_comments(self) -> list[str]:
         """List the user's `<!-- -->` comments that only the deleted versions contain."""
-        newest = self._history.newest(version.id for version in self._retracted_versions)
+        newest_retracted_ids = self._history.newest(version.id for version in self._retracted_versions)
         lost_ids = [
             version.id
             for version in self._lost_versions
-            if version not in self._retracted_versions or version.id in newest
+            if version not in self._retracted_versions or version.id in newest_retracted_ids
         ]
         remaining = self._hidden_comments_in(
             cid for cid in self._history.versions if get_record(self._db, cid)
@@ -164,7 +169,7 @@ class ErasedWorkFinder:
     def files(self) -> list[Record]:
         """List the deleted versions in which the user uploaded a file, one for each distinct content."""
         heads = (get_record(self._db, cid) for state in self._states for cid in state.heads)
-        known = {body_of(head.record).payload for head in heads if head}
+        known_payloads = {body_of(head.record).payload for head in heads if head}
         uploads = []
         for version in reversed(self._lost_versions):
             payload, ancestors = body_of(version).payload, self._ancestors(version)
@@ -172,15 +177,15 @@ class ErasedWorkFinder:
                 ancestor.author == self._me or body_of(ancestor).payload != payload for ancestor in ancestors
             )
             is_file = self._backups[version.id].has_content and not mergeable_type(version)
-            if is_file and is_own and payload not in known:
+            if is_file and is_own and payload not in known_payloads:
                 uploads.append(version)
-                known.add(payload)
+                known_payloads.add(payload)
         return uploads
 
     def own_field(self, version: Record, value: str | None) -> str | None:
         """Return `value`, a version's title or file name, if the user certainly wrote it, or else None."""
-        foreign = self._foreign_lines(version)
-        return value if value and foreign is not None and value.strip() not in foreign else None
+        others_lines = self._lines_by_other_authors(version)
+        return value if value and others_lines is not None and value.strip() not in others_lines else None
 
     def choose_title(self, kept_text: str) -> str | None:
         """Choose a title for the private note that keeps the user's erased text, `kept_text`.
@@ -188,7 +193,9 @@ class ErasedWorkFinder:
         The title must not reveal other people's erased words. Return None if no title is safe.
         """
         current_titles = [
-            state.text_merge.title for state in self._states if self._has_all_survivors and not state.ended
+            state.text_merge.title
+            for state in self._states
+            if self._has_all_surviving_versions and not state.ended
         ]
         own_titles = [
             self.own_field(version, body_of(version).title) for version in reversed(self._lost_versions)
@@ -206,16 +213,16 @@ class ErasedWorkFinder:
         user's after a later erasure.
         """
         deleted_ids = {cid for cid in self._history.versions if get_record(self._db, cid) is None}
-        return self._find_heirs() | {
-            cid: [number for number, line in enumerate(self._lines(version)) if line.strip() in foreign]
+        return self._find_versions_with_my_lines() | {
+            cid: [number for number, line in enumerate(self._lines(version)) if line.strip() in others_lines]
             for cid, version in self._history.versions.items()
             if self._me in authors_of(version)
             and cid not in deleted_ids
             and not deleted_ids.isdisjoint(version.replaces)
-            if (foreign := self._foreign_lines(version)) is not None
+            if (others_lines := self._lines_by_other_authors(version)) is not None
         }
 
-    def _find_heirs(self) -> dict[Cid, list[int]]:
+    def _find_versions_with_my_lines(self) -> dict[Cid, list[int]]:
         """Find other people's current versions that contain lines from the user's erased versions.
 
         Such a version is called an heir. Map each heir's id to the numbers of its lines that the user did not
@@ -223,27 +230,29 @@ class ErasedWorkFinder:
         """
         heads = [head for head in self._heads.values() if self._me not in authors_of(head)]
         own_lines = set[str]()
-        for version in (*self._deleted_versions, *filter(self._is_heir, heads)) if heads else ():
+        for version in (
+            (*self._deleted_versions, *filter(self._contains_my_erased_lines, heads)) if heads else ()
+        ):
             surviving_lines = (
-                _stripped_lines(self._lines(version)[_METADATA_LINES:]) & self._remaining_lines
+                _stripped_lines(self._lines(version)[_METADATA_LINE_COUNT:]) & self._remaining_lines
             ) - own_lines
-            if surviving_lines and (foreign := self._foreign_lines(version)) is not None:
-                own_lines |= surviving_lines - foreign
+            if surviving_lines and (others_lines := self._lines_by_other_authors(version)) is not None:
+                own_lines |= surviving_lines - others_lines
         return {
             head.id: [number for number, line in enumerate(lines) if line.strip() not in own_lines]
             for head in heads
             if own_lines & _stripped_lines(lines := self._lines(head))
         }
 
-    def _has_moved_away(self, version: Record) -> bool:
+    def _was_moved_out_by_other(self, version: Record) -> bool:
         """Tell whether another person deleted a version by moving its item out of the circle.
 
         In that case only the user's own lines are kept, and not the whole text.
         """
-        cause = self.deletion_of(version)
-        return cause.author != self._me and "ended" in cause.extra
+        deleting_record = self.deletion_of(version)
+        return deleting_record.author != self._me and "ended" in deleting_record.extra
 
-    def _is_heir(self, version: Record) -> bool:
+    def _contains_my_erased_lines(self, version: Record) -> bool:
         """Tell whether another person's version is known to contain lines of the user's erased versions."""
         backup = self._backups.get(version.id)
         return (
@@ -253,7 +262,7 @@ class ErasedWorkFinder:
     def _is_lost(self, backup: SavedRecord) -> bool:
         record = backup.record
         is_automatic = record.is_item and (body_of(record).joined or is_move_notice(record))
-        if backup.cause not in self._backups or (is_automatic and not self._is_heir(record)):
+        if backup.cause not in self._backups or (is_automatic and not self._contains_my_erased_lines(record)):
             return False
         if (cause := self.deletion_of(record)).author != self._me:
             return True
@@ -274,7 +283,7 @@ class ErasedWorkFinder:
             and self._hidden_comments_in([first.id]) == self._hidden_comments_in([second.id])
         )
 
-    def _foreign_lines(self, version: Record) -> set[str] | None:
+    def _lines_by_other_authors(self, version: Record) -> set[str] | None:
         """Collect the lines that people other than the user wrote in `version` or its ancestors.
 
         Return None if another device wrote `version`, and this machine lacks the earlier texts that show who
@@ -284,8 +293,10 @@ class ErasedWorkFinder:
             return None
         foreign_lines = set[str]()
         # An heir's ancestors may have inherited the same lines.
-        for source in (version,) if self._is_heir(version) else (version, *self._ancestors(version)):
-            if self._me not in authors_of(source) and not self._is_heir(source):
+        for source in (
+            (version,) if self._contains_my_erased_lines(version) else (version, *self._ancestors(version))
+        ):
+            if self._me not in authors_of(source) and not self._contains_my_erased_lines(source):
                 foreign_lines |= _stripped_lines(self._lines(source))
             elif numbers := set(self._backups[source.id].borrowed_lines or ()):
                 foreign_lines |= _stripped_lines(
@@ -295,16 +306,16 @@ class ErasedWorkFinder:
 
     def _can_attribute_lines(self, version: Record) -> bool:
         """Tell whether this machine has enough earlier texts to tell who wrote each line of `version`."""
-        pending = [version.id]
+        ids_to_visit = [version.id]
         visited = set[Cid]()
-        while pending:
-            if (cid := pending.pop()) in visited:
+        while ids_to_visit:
+            if (cid := ids_to_visit.pop()) in visited:
                 continue
             visited.add(cid)
             if (backup := self._backups.get(cid)) is None:
                 return False
             if self._me in authors_of(backup.record) and backup.borrowed_lines is None:
-                pending += backup.record.replaces
+                ids_to_visit += backup.record.replaces
             elif backup.record.is_item and mergeable_type(backup.record) and self._text(cid) is None:
                 return False
         return True
@@ -352,13 +363,13 @@ class ErasedWorkFinder:
         ).strip()
 
     def _with_hidden_comments(self, record: Record, text: str) -> str:
-        return inserted(text.encode(), self._insertions(record.id)).decode("utf-8", "replace")
+        return inserted(text.encode(), self._read_hidden_comments(record.id)).decode("utf-8", "replace")
 
     def _hidden_comments_in(self, versions: Iterable[Cid]) -> Collection[str]:
-        comments = (text for cid in versions for _, text in self._insertions(cid))
+        comments = (text for cid in versions for _, text in self._read_hidden_comments(cid))
         return list(dict.fromkeys(comment.decode("utf-8", "replace").strip() for comment in comments))
 
-    def _insertions(self, about: Cid) -> list[Insertion]:
+    def _read_hidden_comments(self, about: Cid) -> list[Insertion]:
         records = (backup.record for backup in self._backups.values() if backup.record.kind == HIDDEN)
         return read_insertions(record for record in records if about_of(record) == about)
 

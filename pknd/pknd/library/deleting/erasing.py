@@ -88,7 +88,7 @@ class ErasureService:
         if plan.draft_survivor is not None:
             # An outdated plan may lack its versions, so check it in the snapshot that reads them.
             draft = await self._store.read(
-                partial(self._draft_survivor, state=state, make_draft=plan.draft_survivor)
+                partial(self._draft_surviving_version, state=state, make_draft=plan.draft_survivor)
             )
             signed_drafts = await self._publisher.sign(
                 [replace(draft, preconditions=preconditions).with_fields(cleaned=new_level, ended=plan.ended)]
@@ -105,7 +105,7 @@ class ErasureService:
             )
         return [*signed_drafts, *drafts]
 
-    def _draft_survivor(
+    def _draft_surviving_version(
         self, db: sqlite3.Connection, state: ItemState, make_draft: Callable[[Store], UnsignedVersion]
     ) -> UnsignedVersion:
         same_heads(state)(db)
@@ -121,9 +121,9 @@ def _draft_drops(
     # The cleaned words go first, since a drop copies the valid recognised words to the surviving version.
     drafts = [*plan.redacted_words] + [
         UnsignedRecord(
-            DROP, state.audience, state.item, dropped_ids, extra, use_older_keys=True, preconditions=()
+            DROP, state.audience, state.item, dropped_ids, extra_fields, use_older_keys=True, preconditions=()
         )
-        for dropped_ids, extra in fields
+        for dropped_ids, extra_fields in fields
     ]
     # A new version would take the item out of the trash.
     if plan.moves_to_trash or (state.is_trashed and new_version is not None):

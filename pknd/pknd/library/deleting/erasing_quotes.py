@@ -15,7 +15,7 @@ _MIN_FRAGMENT_CHARS = 3
 """Shortest fragment of the erased words that counts. A shorter one reveals nothing."""
 _QUOTE_END_CHARS = 20
 """Number of characters at each end of a quote that are compared with the text around the erased words."""
-_MAX_OCCURRENCES = 1000
+_MAX_HITS_PER_TEXT = 1000
 _CONTEXT_CHARS = 500
 
 
@@ -60,7 +60,7 @@ def _snippets_around(text: str, words: WordMatcher, forms: Iterable[str]) -> Ite
     """
     margin = _QUOTE_END_CHARS - _MIN_FRAGMENT_CHARS
     if words.whole_words_only:
-        for hit in islice((hit for hit in words.find_hits(text) if not hit.is_spared), _MAX_OCCURRENCES):
+        for hit in islice((hit for hit in words.find_hits(text) if not hit.is_spared), _MAX_HITS_PER_TEXT):
             begin = hit.source_spans[0][0]
             end = hit.source_spans[-1][1]
             before = text[max(begin - _CONTEXT_CHARS, 0) : begin]
@@ -74,7 +74,7 @@ def _snippets_around(text: str, words: WordMatcher, forms: Iterable[str]) -> Ite
     text = _normalise_text(text)
     for form in forms:
         position = -1
-        for _ in range(_MAX_OCCURRENCES):
+        for _ in range(_MAX_HITS_PER_TEXT):
             if (position := text.find(form, position + 1)) < 0:
                 break
             yield text[max(position - margin, 0) : position + len(form) + margin]

@@ -53,7 +53,7 @@ from pknd.storage.store.records.versions import state_records_of
 from pknd.storage.store.store import Store
 
 _MAX_LISTED_NAMES = 20
-_QUOTED_CHARS = 120
+_MAX_SHOWN_QUOTE_CHARS = 120
 _MAX_SEARCHED_BYTES = 64 * 1024 * 1024
 _WORDS_IN_FILE_WARNING = (
     f"its recognised words get {GAP}, but the file itself still has the words; erase it as a whole"
@@ -84,8 +84,8 @@ class WordSearchResult:
 def search_texts(words: WordMatcher, texts: Iterable[tuple[str, str | None]]) -> WordSearchResult:
     """Search some texts for the words. Each text comes with a label for its hits, such as "title"."""
     spared_by_hit = {
-        WordHit(place, hit.before, hit.words, hit.after): hit.is_spared
-        for place, text in texts
+        WordHit(field_label, hit.before, hit.words, hit.after): hit.is_spared
+        for field_label, text in texts
         if text
         for hit in words.find_hits(text)
     }
@@ -155,18 +155,18 @@ def plan_word_erasure(
         other_remarks, words, (texts[version.id] or "" for version in versions)
     ):
         matching_remarks.append(comment)
-        hits.append(WordHit("comment on", " ".join(quote.exact.split())[:_QUOTED_CHARS], "", ""))
-    spared = _distinct_hits(hit for _, result in results for hit in result.spared_hits)
-    planned = _plan_erasure(db, files, state, words, view, texts, versions, matching_remarks)
+        hits.append(WordHit("comment on", " ".join(quote.exact.split())[:_MAX_SHOWN_QUOTE_CHARS], "", ""))
+    spared_hits = _distinct_hits(hit for _, result in results for hit in result.spared_hits)
+    erasure_result = _plan_erasure(db, files, state, words, view, texts, versions, matching_remarks)
     is_partly_searched = any(_is_partly_searched(db, version) for version in stored_versions)
     may_have_pictures = any(
         document_of(version.record) or "data:image/" in (texts[version.record.id] or "")
         for version in stored_versions
     )
     return replace(
-        planned,
+        erasure_result,
         hits=_distinct_hits(hits),
-        spared_hits=spared,
+        spared_hits=spared_hits,
         is_partly_searched=is_partly_searched,
         may_have_pictures=may_have_pictures,
     )
@@ -184,18 +184,18 @@ def _plan_erasure(
 ) -> WordSearchResult:
     """Plan to erase the `versions` and `remarks` that have the words."""
     # Erasing an edit whose text has not arrived would also lose its other changes.
-    awaiting_text = [
+    versions_awaiting_text = [
         version for version in _unmerged_versions(db, state, versions) if texts[version.id] is None
     ]
-    versions = [version for version in versions if version not in awaiting_text]
-    dropped = (*versions, *remarks)
+    versions = [version for version in versions if version not in versions_awaiting_text]
+    records_to_erase = (*versions, *remarks)
     problem = None
-    if awaiting_text:
+    if versions_awaiting_text:
         problem = (
-            f"an edit by {format_authors(awaiting_text, view)} has the words, and stays until its "
+            f"an edit by {format_authors(versions_awaiting_text, view)} has the words, and stays until its "
             "text has arrived;"
             " try again then, or erase that edit whole: "
-            f"{' '.join(map(exact_ref, awaiting_text[:_MAX_LISTED_NAMES]))}"
+            f"{' '.join(map(exact_ref, versions_awaiting_text[:_MAX_LISTED_NAMES]))}"
         )
     elif None in texts.values():
         problem = "some of its versions have not arrived, and were not searched; try again later"
@@ -207,15 +207,15 @@ def _plan_erasure(
         return WordSearchResult(
             problem="the words are in its content, which pkn cannot edit; erase it as a whole"
         )
-    if not dropped:
+    if not records_to_erase:
         return WordSearchResult(problem=problem)
-    typed_records = [record for record in dropped if not is_recognised_part(record)]
+    typed_records = [record for record in records_to_erase if not is_recognised_part(record)]
     messages = [f"erases {describe_losses(db, typed_records, view)}"] if typed_records else []
-    messages += [_WORDS_IN_FILE_WARNING] if len(typed_records) < len(dropped) else []
+    messages += [_WORDS_IN_FILE_WARNING] if len(typed_records) < len(records_to_erase) else []
     plan = Erasure(
         state,
         DeletionOutcome.CLEANED,
-        dropped,
+        records_to_erase,
         notes=tuple(messages),
         redacted_words=_redact_recognised_words(db, state, words, remarks),
         preconditions=(same_remarks(db, state.item),),
@@ -281,20 +281,20 @@ def _is_partly_searched(db: sqlite3.Connection, version: StoredRecord) -> bool:
         return False
     if is_text(payload) or payload.type == SIGNATURES_TYPE:
         return payload.size > (_MAX_SEARCHED_BYTES if is_text(payload) else MAX_FILE_BYTES)
-    extracted = document_text(db, version.rowid, max_bytes=1)
+    extracted_text = document_text(db, version.rowid, max_bytes=1)
     # Only the current version's text is kept. An earlier one with the same content needs no other.
-    if extracted is None and (head := current_version(db, version.record.item_id)):
-        is_same = body_of(head.record).payload == payload
-        extracted = document_text(db, head.rowid, max_bytes=1) if is_same else None
-    return extracted is None or extracted.problem is not None
+    if extracted_text is None and (head := current_version(db, version.record.item_id)):
+        has_same_payload = body_of(head.record).payload == payload
+        extracted_text = document_text(db, head.rowid, max_bytes=1) if has_same_payload else None
+    return extracted_text is None or extracted_text.problem is not None
 
 
 def _unmerged_versions(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:
     """Select the versions whose changes are not yet in the text that readers see."""
     if not versions or not (state.text_merge.awaited or state.late_versions):
         return []
-    past = history_of(db, state).upto(state.readable_versions)
-    return [version for version in versions if version.id not in past]
+    merged_history_ids = history_of(db, state).upto(state.readable_versions)
+    return [version for version in versions if version.id not in merged_history_ids]
 
 
 def _prepare_redacted_version(
@@ -336,8 +336,8 @@ def _prepare_redacted_version(
         parsed = new_draft.parsed
         name = parsed.name and words.erase_from(parsed.name)
         url = None if words.matches_any(parsed.url) else parsed.url
-        merged = new_draft.replaces[: len(state.text_merge.merged)]
-        replaces = tuple(dict.fromkeys((*merged, *unmerged_texts, *new_draft.replaces)))
+        merged_version_ids = new_draft.replaces[: len(state.text_merge.merged)]
+        replaces = tuple(dict.fromkeys((*merged_version_ids, *unmerged_texts, *new_draft.replaces)))
         return replace(new_draft, parsed=replace(parsed, name=name, url=url), replaces=replaces[:REPLACES])
 
     return draft
@@ -358,14 +358,14 @@ def _find_affected_links(
 def _append_missing_lines(
     text: str, other_texts: Sequence[str], earlier_texts: Sequence[str], words: WordMatcher
 ) -> str:
-    known = {line for known_text in (text, *earlier_texts) for line in known_text.split("\n")}
-    missing = list[str]()
+    known_lines = {line for known_text in (text, *earlier_texts) for line in known_text.split("\n")}
+    missing_lines = list[str]()
     for other_text in other_texts:
         lines = filter(str.strip, other_text.split("\n"))
         # An earlier erasure of the same words has left the line with a gap.
-        missing += [line for line in lines if known.isdisjoint((line, words.erase_from(line)))]
-        known.update(missing)
-    return text.rstrip("\n") + "\n\n" + "\n".join(missing) + "\n" if missing else text
+        missing_lines += [line for line in lines if known_lines.isdisjoint((line, words.erase_from(line)))]
+        known_lines.update(missing_lines)
+    return text.rstrip("\n") + "\n\n" + "\n".join(missing_lines) + "\n" if missing_lines else text
 
 
 def _read_searchable_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> str | None:
@@ -375,8 +375,8 @@ def _read_searchable_text(db: sqlite3.Connection, files: BlockFiles, version: St
         return read_text(db, files, version, max_bytes=_MAX_SEARCHED_BYTES)
     if payload is not None and payload.type == SIGNATURES_TYPE and payload.size <= MAX_FILE_BYTES:
         return _read_proof_text(db, files, payload) if is_complete(db, version.rowid) else None
-    extracted = document_text(db, version.rowid)
-    return "" if extracted is None else extracted.text
+    extracted_text = document_text(db, version.rowid)
+    return "" if extracted_text is None else extracted_text.text
 
 
 def _read_proof_text(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> str:

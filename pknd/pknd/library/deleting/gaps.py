@@ -16,8 +16,8 @@ from pknd.formats.capture.syntax.extensions import is_in_url
 from pknd.formats.capture.syntax.links import LinkForm, find_links
 
 _CONTEXT_CHARS = 1000
-_BEFORE_EMPHASIS = re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)")
-_AFTER_EMPHASIS = re.compile(r"(?:\*{1,3}|~~|==)([^\W_])")
+_LETTER_BEFORE_EMPHASIS = re.compile(r"[^\W_](?=(?:\*{1,3}|~~|==)\Z)")
+_LETTER_AFTER_EMPHASIS = re.compile(r"(?:\*{1,3}|~~|==)([^\W_])")
 
 
 def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple[int, int, str]]:
@@ -35,33 +35,37 @@ def markdown_gaps(text: str, spans: Sequence[tuple[int, int]]) -> Iterator[tuple
     starts = {begin for begin, _ in spans}
     position = 0
     for begin, end in spans:
-        gap = _gap_at(front_matter, begin) or _gap_at(links, begin) or _gap_at(verbatim, begin)
+        gap = (
+            _erased_marker_at(front_matter, begin)
+            or _erased_marker_at(links, begin)
+            or _erased_marker_at(verbatim, begin)
+        )
         if gap or is_in_url(text, begin):
             yield begin, (position := end), gap or URL_ENCODED_GAP
             continue
         # Between a letter and a bracket, a star is no emphasis. Beside an entity it is.
-        if letter := _BEFORE_EMPHASIS.search(text, max(begin - 4, position), begin):
+        if letter := _LETTER_BEFORE_EMPHASIS.search(text, max(begin - 4, position), begin):
             yield *letter.span(), f"&#{ord(letter[0])};"
         yield (
             begin,
             (position := end),
-            _gap_for_prose(text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + 1]),
+            _erased_marker_for_prose(text[max(begin - _CONTEXT_CHARS, 0) : begin], text[end : end + 1]),
         )
-        if (letter := _AFTER_EMPHASIS.match(text, end)) and starts.isdisjoint(range(*letter.span())):
+        if (letter := _LETTER_AFTER_EMPHASIS.match(text, end)) and starts.isdisjoint(range(*letter.span())):
             yield letter.start(1), (position := letter.end()), f"&#{ord(letter[1])};"
 
 
-def _gap_at(regions: Sequence[tuple[int, int, str]], offset: int) -> str | None:
+def _erased_marker_at(regions: Sequence[tuple[int, int, str]], offset: int) -> str | None:
     number = bisect_right(regions, offset, key=lambda region: region[0])
     return regions[number - 1][2] if number and offset < regions[number - 1][1] else None
 
 
-def _gap_for_prose(before: str, next_char: str) -> str:
-    opening = before.rfind("[")
-    if opening > before.rfind("]"):
-        return PARENTHESISED_GAP if before.startswith("[^", opening) else ESCAPED_GAP
+def _erased_marker_for_prose(before: str, next_char: str) -> str:
+    open_bracket_offset = before.rfind("[")
+    if open_bracket_offset > before.rfind("]"):
+        return PARENTHESISED_GAP if before.startswith("[^", open_bracket_offset) else ESCAPED_GAP
     is_first = not any(map(str.isalpha, before.rpartition("\n")[2]))
     is_link = before.endswith("]") or next_char in ("(", "[") or (next_char == ":" and is_first)
     # A backslash, as in a path, would escape the bracket and vanish.
-    is_escaping = (len(before) - len(before.rstrip("\\"))) % 2
-    return "\\" * is_escaping + (ESCAPED_GAP if is_link else GAP)
+    follows_lone_backslash = (len(before) - len(before.rstrip("\\"))) % 2
+    return "\\" * follows_lone_backslash + (ESCAPED_GAP if is_link else GAP)

@@ -22,7 +22,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 
-_TITLE_SUFFIX = " (kept)"
+_KEPT_COPY_TITLE_SUFFIX = " (kept)"
 """Title suffix of each private copy, so that links to the original title do not resolve to the copy."""
 
 
@@ -32,11 +32,13 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     The user's texts and comments go into one note. Each of the user's files becomes a separate item.
     """
     files = [_draft_file_copy(finder, version) for version in finder.files()]
-    texts = [text if kind == MARKDOWN else _code_fenced(text) for text, kind in finder.retracted_texts()]
+    texts = [
+        text if kind == MARKDOWN else _wrap_in_code_fence(text) for text, kind in finder.retracted_texts()
+    ]
     comments = finder.comments()
     sections = [*texts[:1], *(f"## Another version\n\n{text}" for text in texts[1:])]
     if lines := finder.own_lines():
-        sections.append(f"## Your lines\n\n{_code_fenced(lines)}")
+        sections.append(f"## Your lines\n\n{_wrap_in_code_fence(lines)}")
     sections += [f"## Your comment\n\n{text}" for text in comments]
     if hidden := [
         comment for comment in finder.hidden_comments() if not any(comment in text for text in texts)
@@ -47,22 +49,22 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     text = (
         "\n\n".join(
             section.rstrip("\n")
-            for section in (_origin_line(finder.lost_records[-1], finder, people), *sections)
+            for section in (_format_erased_by_line(finder.lost_records[-1], finder, people), *sections)
         )
         + "\n"
     )
     title = private_copy_title(finder.choose_title("\n".join((*texts, lines))), finder.item)
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
-    section_flags = bytes([bool(texts), bool(lines), bool(hidden)])
-    handle = _copy_dedup_key([section_flags, *(record.id for record in finder.lost_records)])
-    return [UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(handle=handle), *files]
+    section_presence_flags = bytes([bool(texts), bool(lines), bool(hidden)])
+    dedup_key = _copy_dedup_key([section_presence_flags, *(record.id for record in finder.lost_records)])
+    return [UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(handle=dedup_key), *files]
 
 
 def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> UnsignedVersion:
     """Draft a private note that saves the user's unpublished typing when a page is moved or erased."""
     origin = "> You had not published these words when their page was moved or had text erased."
-    text = "\n\n".join((f"{origin} This copy is private.", *map(_code_fenced, passages))) + "\n"
+    text = "\n\n".join((f"{origin} This copy is private.", *map(_wrap_in_code_fence, passages))) + "\n"
     title = private_copy_title(title, item)
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(
@@ -70,7 +72,7 @@ def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> 
     )
 
 
-def _origin_line(lost_record: Record, finder: ErasedWorkFinder, people: PeopleView) -> str:
+def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people: PeopleView) -> str:
     eraser = finder.deletion_of(lost_record).author
     if eraser == people.me:
         return "> You deleted this on another machine, which did not have your last edit."
@@ -96,9 +98,10 @@ def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersi
 def private_copy_title(title: str | None, item: Cid) -> str:
     return (
         truncate_utf8(
-            title or f"Your words from erased item {cid_text(item)[-6:]}", TITLE_BYTES - len(_TITLE_SUFFIX)
+            title or f"Your words from erased item {cid_text(item)[-6:]}",
+            TITLE_BYTES - len(_KEPT_COPY_TITLE_SUFFIX),
         )
-        + _TITLE_SUFFIX
+        + _KEPT_COPY_TITLE_SUFFIX
     )
 
 
@@ -106,7 +109,7 @@ def _copy_dedup_key(parts: Iterable[bytes]) -> bytes:
     return blake2b(b"".join(parts), digest_size=HANDLE_BYTES, person=b"pkn kept words").digest()
 
 
-def _code_fenced(text: str) -> str:
+def _wrap_in_code_fence(text: str) -> str:
     """Wrap text in a Markdown code fence, so that an unclosed `<!--` in it cannot hide what follows."""
-    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
+    fence = "`" * max([3, *(len(backtick_run) + 1 for backtick_run in re.findall("`+", text))])
     return f"{fence}\n{text.rstrip()}\n{fence}"

@@ -52,14 +52,14 @@ def history_drafts(
         if isinstance(comment.record.body, Comment)
     ]
     all_versions = stored_versions(db, item)
-    numbers = version_numbers(all_versions, item, state_of(db, item).late_versions)
+    numbers_by_version = version_numbers(all_versions, item, state_of(db, item).late_versions)
     for version in all_versions:
         if version.shown and not is_move_notice(version.record):
             parsed = parse_stored_text(db, files, version.record)
             text = "(no text on this machine)" if parsed is None else parsed.text or ""
             sections.append(
                 _format_section(
-                    f"Version {numbers[version.record.id]}",
+                    f"Version {numbers_by_version[version.record.id]}",
                     version.record,
                     text,
                     people.name(version.record.author)[0],
@@ -98,5 +98,5 @@ def _format_section(heading: str, record: Record, text: str, name: str) -> str:
     day = datetime.fromtimestamp(record.time / 1000, UTC).date()
     name = re.sub(r"[^\w .-]", "", name)
     # Quoted as code, so that its links and tags do not count as the user's.
-    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
+    fence = "`" * max([3, *(len(backtick_run) + 1 for backtick_run in re.findall("`+", text))])
     return f"\n## {heading} by {name}, {day}\n\n{fence}\n{text.rstrip()}\n{fence}\n"

@@ -85,10 +85,10 @@ class ErasedWorkSaver:
     """Service that saves the user's text and files as private items when other people erase them."""
 
     def __init__(self, env: Environment, publisher: Publisher, retracting: Retractor) -> None:
-        self._retracting = retracting
+        self._retractor = retracting
         self._env = env
         self._publisher = publisher
-        self._is_waiting = False
+        self._awaits_surviving_version = False
         """Whether some item is still waiting for the arrival of the version that survives its erasure."""
 
     async def run(self, sync: Sync) -> None:
@@ -97,23 +97,23 @@ class ErasedWorkSaver:
         If several of the user's devices saved the same work, the loop deletes the duplicates.
         """
         store = self._env.store
-        changed = store.changes.wakeup(Topic.KEPT)
-        arrived = store.changes.wakeup(Topic.KEPT, Topic.STATES)
+        backup_wakeup = store.changes.wakeup(Topic.KEPT)
+        backup_or_state_wakeup = store.changes.wakeup(Topic.KEPT, Topic.STATES)
         while True:
             if await store.read(lambda db: has_lost_records(db) or bool(self._items_with_late_edits(db))):
                 await sync.wait_until_caught_up(_TEXT_TIMEOUT_SECONDS)
                 await store.changes.wait_until(
-                    lambda: store.read(_has_remaining_texts),
+                    lambda: store.read(_have_surviving_texts_arrived),
                     Topic.COMMITS,
                     seconds=_TEXT_TIMEOUT_SECONDS,
                     gather=_BATCH_DELAY_SECONDS,
                 )
             items = await store.read(lambda db: sorted({*saved_items(db), *self._items_with_late_edits(db)}))
-            self._is_waiting = False
+            self._awaits_surviving_version = False
             is_done = all([await self._try_to_save(item) for item in items])
-            for duplicate, first in await store.read(duplicate_copies):
-                await self._delete_duplicate(duplicate, first)
-            wakeup = arrived if self._is_waiting else changed
+            for duplicate, first_copy in await store.read(duplicate_copies):
+                await self._delete_duplicate(duplicate, first_copy)
+            wakeup = backup_or_state_wakeup if self._awaits_surviving_version else backup_wakeup
             await wakeup.wait(None if is_done else _RETRY_SECONDS, debounce=_BATCH_DELAY_SECONDS)
 
     def _items_with_late_edits(self, db: sqlite3.Connection) -> set[Cid]:
@@ -134,7 +134,7 @@ class ErasedWorkSaver:
     async def _save_erased_work(self, item: Cid) -> None:
         plan = await self._env.store.read(partial(self._plan_saving, item=item))
         if plan is None:
-            self._is_waiting = True
+            self._awaits_surviving_version = True
             return
         signed_drafts = await self._publisher.sign(plan.drafts)
 
@@ -155,10 +155,10 @@ class ErasedWorkSaver:
 
         await self._publisher.commit(signed_drafts, plan.precondition, in_transaction=finish)
         for file in plan.stranded_files:
-            await self._retracting.withdraw_attachment(file)
+            await self._retractor.withdraw_attachment(file)
 
     def _plan_saving(self, db: sqlite3.Connection, item: Cid) -> _SavePlan | None:
-        keys = self._env.keys
+        own_keys = self._env.keys
         backups = saved_records(db, item)
         edits = MissedEdits(db, self._env, item, backups)
         if edits.is_undecided:
@@ -166,8 +166,8 @@ class ErasedWorkSaver:
         missed_drafts = edits.plan_drafts()
         if not backups:
             return _SavePlan(
-                _no_further_erasure(db, item, ()),
-                keys.author,
+                _require_no_further_erasure(db, item, ()),
+                own_keys.author,
                 [],
                 [],
                 {},
@@ -178,8 +178,8 @@ class ErasedWorkSaver:
             db,
             self._env.store.files,
             backups,
-            keys.author,
-            keys.device,
+            own_keys.author,
+            own_keys.device,
             edits.find_safe_records(missed_drafts),
         )
         drafts = draft_private_copies(finder, self._publisher.people)
@@ -188,15 +188,15 @@ class ErasedWorkSaver:
         drafts_with_copies = [
             (draft, canonical_copy(db, draft.fields.handle or b"", draft.parsed.title)) for draft in drafts
         ]
-        borrowed = finder.find_borrowed_lines()
+        others_lines_by_version = finder.find_borrowed_lines()
         return _SavePlan(
-            _no_further_erasure(db, item, borrowed),
+            _require_no_further_erasure(db, item, others_lines_by_version),
             finder.deletion_of(finder.lost_records[-1]).author
             if finder.lost_records
             else next(causes, backups[0].record).author,
             [draft for draft, copy in drafts_with_copies if copy is None],
             [(draft, copy) for draft, copy in drafts_with_copies if copy is not None],
-            borrowed,
+            others_lines_by_version,
             missed_drafts,
             edits.state.late_versions,
             edits.has_moved,
@@ -222,21 +222,21 @@ class ErasedWorkSaver:
             await self._publisher.commit([draft])
 
 
-def _no_further_erasure(db: sqlite3.Connection, item: Cid, borrowed: Collection[Cid]) -> Precondition:
+def _require_no_further_erasure(db: sqlite3.Connection, item: Cid, borrowed: Collection[Cid]) -> Precondition:
     return same_result(
         db, lambda db: (saved_records(db, item), [bool(get_record(db, cid)) for cid in borrowed])
     )
 
 
-def _has_remaining_texts(db: sqlite3.Connection) -> bool:
+def _have_surviving_texts_arrived(db: sqlite3.Connection) -> bool:
     """Tell whether the current text of every partly erased item has arrived on this machine."""
     for item in saved_items(db):
         backups = saved_records(db, item)
-        causes = {backup.cause for backup in backups}
+        deleting_record_ids = {backup.cause for backup in backups}
         drops = [
             read_drop(backup.record)
             for backup in backups
-            if backup.record.kind == DROP and backup.record.id in causes
+            if backup.record.kind == DROP and backup.record.id in deleting_record_ids
         ]
         if any(drop.about and get_record(db, drop.about) is None for drop in drops):
             return False

@@ -30,7 +30,7 @@ from pknd.storage.store.records.sign_offs import sign_offs_on
 SIGNED_VERSIONS_WARNING = (
     "versions that others have signed, approved or asked to read stay; an admin can erase them"
 )
-_LOSS_KIND_BY_MARK = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "requests"}
+_LOSS_KIND_BY_SIGN_OFF_MARK = {READ: "signatures", APPROVED: "approvals", PLEASE_READ: "requests"}
 
 
 def count_losses(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
@@ -44,8 +44,8 @@ def count_losses(db: sqlite3.Connection, records: Collection[Record]) -> Losses:
             losses.add(("versions", record.id))
         elif (sign_off := parse_sign_off(record)) is None:
             losses.add(("comments" if record.kind == "comment" else "remarks", first_version_id(record)))
-        elif sign_off.mark in _LOSS_KIND_BY_MARK:
-            losses.add((_LOSS_KIND_BY_MARK[sign_off.mark], sign_off.request))
+        elif sign_off.mark in _LOSS_KIND_BY_SIGN_OFF_MARK:
+            losses.add((_LOSS_KIND_BY_SIGN_OFF_MARK[sign_off.mark], sign_off.request))
     for item in {record.item_id for record in records if record.is_item and name_in(record.audience or "")}:
         for sign_off in sign_offs_on(db, item):
             if (
@@ -95,9 +95,9 @@ def deletable_versions(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, versions: Collection[Record]
 ) -> tuple[tuple[Record, ...], tuple[str, ...]]:
     """Return a pair: those of `versions` that the user may delete, and warnings about signatures."""
-    protected = protected_versions(db, state, view)
-    deletable = tuple(version for version in versions if version.id not in protected)
-    warnings = [SIGNED_VERSIONS_WARNING] if len(deletable) < len(versions) else []
-    if unproven := count_losses(db, deletable).unproven:
+    protected_ids = protected_versions(db, state, view)
+    unprotected_versions = tuple(version for version in versions if version.id not in protected_ids)
+    warnings = [SIGNED_VERSIONS_WARNING] if len(unprotected_versions) < len(versions) else []
+    if unproven := count_losses(db, unprotected_versions).unproven:
         warnings.append(f"{count(unproven, 'signature')} on these versions can no longer be proven")
-    return deletable, tuple(warnings)
+    return unprotected_versions, tuple(warnings)

@@ -77,22 +77,22 @@ class MissedEdits:
         self._history = VersionHistory(
             [*(record for record in copies if record.is_item), *self._stored_versions], self._drops
         )
-        causes = {copy.cause for copy in backups}
+        deleting_record_ids = {copy.cause for copy in backups}
         self.has_moved = any(
-            record.id in causes and record.extra.get("ended") == ENDED_MOVED for record in copies
+            record.id in deleting_record_ids and record.extra.get("ended") == ENDED_MOVED for record in copies
         )
         """Whether the backed-up records were deleted because the item moved to another audience."""
-        self._successor = replacement_of(db, item) if self.has_moved else None
+        self._new_item_after_move = replacement_of(db, item) if self.has_moved else None
         self._deleted_records = {copy.record.id: copy.record for copy in backups if copy.cause is not None}
         if self.state.ended:
             dropped_ids = (cid for drop in self._drops if drop.ended for cid in drop.record.replaces)
             self._seen_ids = self._history.upto([*self.state.heads, *dropped_ids])
         elif self.has_moved:
             # A retraction: its author knew of no other writer.
-            retractors = {record.author for record in copies if record.id in causes}
+            deleting_authors = {record.author for record in copies if record.id in deleting_record_ids}
             versions = self._history.versions.values()
             self._seen_ids = {
-                version.id for version in versions if version.author in retractors
+                version.id for version in versions if version.author in deleting_authors
             } - self._deleted_records.keys()
         else:
             self._seen_ids = self._history.upto(self.state.heads)
@@ -117,7 +117,7 @@ class MissedEdits:
         db = self._db
         keys = self._env.keys
         history = self._history
-        if self._successor is not None:
+        if self._new_item_after_move is not None:
             missed = undrafted = (self._deleted_records.keys() & history.versions.keys()) - self._seen_ids
         else:
             missed = set(self.state.late_versions)
@@ -141,10 +141,10 @@ class MissedEdits:
         for link in find_links(edited_content.text):
             file = None if link.target in known or item_id_in_link(link.target) else targets.get(link.target)
             if file and state_of(db, file).is_attached:
-                _, mark, fragment = file_name(link).partition("#")
-                files[file_name(link)] = cid_text(file) + mark + quote(fragment, safe="%&,:=")
-        level = level_of(db, self.state, [edit.head]) if self.state.late_versions else 0
-        base = DraftBase(self.state.item, edit.bases, level, base_content)
+                _, hash_sign, fragment = file_name(link).partition("#")
+                files[file_name(link)] = cid_text(file) + hash_sign + quote(fragment, safe="%&,:=")
+        erasure_level = level_of(db, self.state, [edit.head]) if self.state.late_versions else 0
+        base = DraftBase(self.state.item, edit.bases, erasure_level, base_content)
         edited_content = replace(edited_content, text=replace_names_with_ids(edited_content.text, files))
         return PrivateDraft(
             cid_text(edit.head), base, edited_content, self._env.now(), DraftCause.LATE, edit.versions
@@ -153,15 +153,17 @@ class MissedEdits:
     def find_safe_records(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:
         """Select the user's deleted records that need no private copy."""
         me = self._env.keys.author
-        safe = {cid for draft in drafts for cid in draft.late_versions}
+        ids_needing_no_copy = {cid for draft in drafts for cid in draft.late_versions}
         if any(drop.ended and drop.record.author == me for drop in self._drops):
-            return safe | self._seen_ids
-        if self._successor is None:
-            return safe
+            return ids_needing_no_copy | self._seen_ids
+        if self._new_item_after_move is None:
+            return ids_needing_no_copy
         # The page's new copy has their text. It lacks hidden comments, and comments without an annex.
-        has_annex = any(annex.record.author != me for annex in annexes_of(self._db, self._successor))
+        has_annex = any(
+            annex.record.author != me for annex in annexes_of(self._db, self._new_item_after_move)
+        )
         seen = (record for cid, record in self._deleted_records.items() if cid in self._seen_ids)
-        return safe | {
+        return ids_needing_no_copy | {
             record.id
             for record in seen
             if (record.is_item or has_annex) and not self._hidden_records(record.id)
@@ -173,24 +175,24 @@ class MissedEdits:
         These are the files that are embedded only in edits which missed the page's erasure or move.
         """
         # The files of a draft of the successor are made private with that draft.
-        if self._successor is not None or not (self.state.ended or self.has_moved):
+        if self._new_item_after_move is not None or not (self.state.ended or self.has_moved):
             return []
         db = self._db
         versions = self._history.versions
         lost = (record for cid, record in self._deleted_records.items() if cid not in self._seen_ids)
         missed = [record for record in lost if record.is_item and record.by == self._env.keys.device]
         bases = {cid for version in missed for cid in version.replaces} & self._seen_ids & versions.keys()
-        known = {cid for base in bases for cid in linked_ids(db, versions[base])}
-        stranded = []
+        ids_linked_from_bases = {cid for base in bases for cid in linked_ids(db, versions[base])}
+        stranded_file_plans = []
         for file in orphaned_attachments(db, missed):
-            if file.item in known or file.ended or not is_only_attached(db, file):
+            if file.item in ids_linked_from_bases or file.ended or not is_only_attached(db, file):
                 continue
             if file.owner == people.me and len(file.heads) == 1 and not has_other_authors(db, people, file):
                 [head] = load_versions(db, file.heads)
-                stranded.append(
+                stranded_file_plans.append(
                     AttachmentPlan(head, body_of(head.record), PRIVATE, preconditions=(same_heads(file),))
                 )
-        return stranded
+        return stranded_file_plans
 
     def _merged_content(self, versions: Sequence[Cid]) -> DraftContent | None:
         """Return the merged content of some versions, or None if they cannot be merged.

@@ -37,13 +37,16 @@ class AttachmentNarrower:
     def __init__(self, store: Store, publisher: Publisher) -> None:
         self._store = store
         self._publisher = publisher
-        self._copies: list[SignedDraft] = []
+        self._attachment_copies: list[SignedDraft] = []
         self._records_by_note: dict[Cid, Sequence[SignedDraft | UnsignedRecord]] = {}
         self.new_ids: dict[Cid, Cid] = {}
 
     @property
     def records(self) -> list[SignedDraft | UnsignedRecord]:
-        return [*self._copies, *(record for records in self._records_by_note.values() for record in records)]
+        return [
+            *self._attachment_copies,
+            *(record for records in self._records_by_note.values() for record in records),
+        ]
 
     def add(self, attachment: AttachmentPlan, audience: str) -> None:
         """Sign a copy of an attachment for `audience`, and point the notes that embed it at the copy.
@@ -58,7 +61,7 @@ class AttachmentNarrower:
         self._records_by_note |= {
             note.record.item_id: self._relink_note(note.record.item_id, new_ids) for note in attachment.notes
         }
-        self._copies.append(copy)
+        self._attachment_copies.append(copy)
         self.new_ids = new_ids
 
     def _relink_note(self, item: Cid, new_ids: Mapping[Cid, Cid]) -> Sequence[SignedDraft | UnsignedRecord]:

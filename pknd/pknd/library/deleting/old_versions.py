@@ -43,7 +43,9 @@ from pknd.storage.store.records.states import state_of
 
 _MAX_ALERTS = 20
 _BATCH_SIZE = 500
-_COPIES_WARNING = "readers with an older pkn keep them until they update, and saved copies and backups stay"
+_COPIES_REMAIN_WARNING = (
+    "readers with an older pkn keep them until they update, and saved copies and backups stay"
+)
 
 
 def shared_comments_alert(item: Cid, title: str) -> Alert:
@@ -59,7 +61,7 @@ class OldVersions:
     def __init__(self, env: Environment, publisher: Publisher, deleting: DeletionService) -> None:
         self._env = env
         self._publisher = publisher
-        self._deleting = deleting
+        self._deletion_service = deleting
 
     async def drop(self, ref: str) -> Dropped:
         """Delete the user's old versions of an item, on this machine and on the readers' machines.
@@ -76,14 +78,16 @@ class OldVersions:
         if await store.read(partial(is_old_id, ref=ref)):
             # There is no undo, so an old id means the old item.
             notice = await store.read(partial(find_record, ref=ref, follow=False))
-            old_versions, signature_warnings = await self._drop_before_move(notice)
+            old_versions, signature_warnings = await self._delete_pre_move_versions(notice)
             await store.erase_traces()
             is_shared = bool(old_versions) and notice.record.audience != PRIVATE
             quote_warnings = await store.read(partial(self._warn_of_quotes, items=[notice]))
             return Dropped(
                 cid_text(notice.record.item_id),
                 len(old_versions),
-                (_COPIES_WARNING, *quote_warnings, *signature_warnings) if is_shared else signature_warnings,
+                (_COPIES_REMAIN_WARNING, *quote_warnings, *signature_warnings)
+                if is_shared
+                else signature_warnings,
             )
         plan, head, foreign_versions = await store.read(partial(self._plan_drop, ref=ref))
         item = cid_text(plan.state.item)
@@ -91,21 +95,23 @@ class OldVersions:
         signature_warnings = plan.warnings
         lost_note_warnings = await store.read(partial(self._warn_of_lost_notes, plan=plan))
         files = (
-            (await self._deleting.erase(plan))[1] if old_versions or plan.draft_survivor is not None else []
+            (await self._deletion_service.erase(plan))[1]
+            if old_versions or plan.draft_survivor is not None
+            else []
         )
         attachment_warnings = [f"the attachment {file.title!r} {file.note}" for file in files]
-        notices = await store.read(lambda db: earlier_notices(db, head.record.item_id))
-        for notice in notices:
-            more_versions, warnings = await self._drop_before_move(notice)
-            old_versions = old_versions + more_versions
+        move_notices = await store.read(lambda db: earlier_notices(db, head.record.item_id))
+        for notice in move_notices:
+            versions_before_move, warnings = await self._delete_pre_move_versions(notice)
+            old_versions = old_versions + versions_before_move
             signature_warnings = signature_warnings + warnings
         await store.erase_traces()
-        notes = [_COPIES_WARNING] if old_versions and head.record.audience != PRIVATE else []
+        notes = [_COPIES_REMAIN_WARNING] if old_versions and head.record.audience != PRIVATE else []
         if names := sorted(
             {self._publisher.people.name(version.record.author)[0] for version in foreign_versions}
         ):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
-        notes += await store.read(partial(self._warn_of_quotes, items=[head, *notices]))
+        notes += await store.read(partial(self._warn_of_quotes, items=[head, *move_notices]))
         return Dropped(
             item,
             len(old_versions),
@@ -141,7 +147,9 @@ class OldVersions:
             for template, authors in authors_by_template.items()
         ]
 
-    async def _drop_before_move(self, notice: StoredRecord) -> tuple[tuple[Record, ...], tuple[str, ...]]:
+    async def _delete_pre_move_versions(
+        self, notice: StoredRecord
+    ) -> tuple[tuple[Record, ...], tuple[str, ...]]:
         """Delete the user's versions that remain under an item's old id after an audience change.
 
         `notice` is the "This has moved" version that points to the new id. The notice is kept. Return the
@@ -157,14 +165,14 @@ class OldVersions:
             for version in reversed(all_versions)
             if version.record.author == me and version != notice
         ]
-        deletable, warnings = await self._env.store.read(
+        versions_to_delete, warnings = await self._env.store.read(
             lambda db: deletable_versions(db, state, self._publisher.people, own_versions)
         )
-        if deletable:
-            await self._deleting.eraser.write(
-                Erasure(state, DeletionOutcome.TAKEN_BACK, deletable, survivor_id=notice.record.id)
+        if versions_to_delete:
+            await self._deletion_service.eraser.write(
+                Erasure(state, DeletionOutcome.TAKEN_BACK, versions_to_delete, survivor_id=notice.record.id)
             )
-        return deletable, warnings
+        return versions_to_delete, warnings
 
     async def alerts(self) -> list[Alert]:
         """Warn about items that an older pkn release shared with their hidden `<!-- -->` comments left in."""
@@ -203,8 +211,8 @@ class OldVersions:
                 ErrorCode.NOT_YOURS, "you wrote no version of it", "ask its author to drop them"
             )
         if len(state.heads) != 1:
-            step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})
-            raise DomainError(ErrorCode.CONFLICT, f"it has {len(state.heads)} current versions", step)
+            next_step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})
+            raise DomainError(ErrorCode.CONFLICT, f"it has {len(state.heads)} current versions", next_step)
         if state.readable_versions != state.heads:
             raise DomainError(ErrorCode.UNREACHABLE, "its newest text has not arrived", "try again later")
         head = next(version for version in all_versions if version.record.id == state.main_head)
@@ -216,13 +224,13 @@ class OldVersions:
         old_versions, warnings = deletable_versions(
             db, state, view, [version for version in own_versions if version.id != head.record.id]
         )
-        keeps_names = set(state.name_hashes[:MAX_FORMER_NAMES]) <= {
+        head_keeps_former_names = set(state.name_hashes[:MAX_FORMER_NAMES]) <= {
             *name_hashes_of(body),
             *split_former_names(body.formerly),
         }
         # Readers who do not see the author of the current version would be left without a text.
         if (
-            self._leaks_hidden_comments(db, head) or (old_versions and not keeps_names)
+            self._leaks_hidden_comments(db, head) or (old_versions and not head_keeps_former_names)
             if is_own
             else old_versions
         ):

@@ -154,10 +154,10 @@ def has_other_authors(db: sqlite3.Connection, view: PeopleView, state: ItemState
 
     The authors of erased versions count too.
     """
-    by_others = "+author <> ?5 AND +audience = ?6"
+    other_author_condition = "+author <> ?5 AND +audience = ?6"
     query = (
-        f"SELECT 1 FROM {distinct_records_sql('?1')} AND kind IN (?2, ?3) AND {by_others}"  # noqa: S608
-        f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND kind = ?4 AND {by_others}"
+        f"SELECT 1 FROM {distinct_records_sql('?1')} AND kind IN (?2, ?3) AND {other_author_condition}"  # noqa: S608
+        f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND kind = ?4 AND {other_author_condition}"
     )
     values = (state.item, PAGE, state.kind, DROP, view.me, state.circle)
     return state.circle in view.circles and (
@@ -187,7 +187,7 @@ def plan_deletion(
     Return None if an ordinary retraction applies, as for an item that only the user wrote.
     """
     in_circle = state.circle in view.circles
-    erases_others = mode is DeletionMode.ERASE and is_admin(state, view)
+    erases_others_work = mode is DeletionMode.ERASE and is_admin(state, view)
     if target.record.kind in ABOUT_KINDS:
         if mode is DeletionMode.TRASH:
             raise DomainError(
@@ -196,11 +196,11 @@ def plan_deletion(
         is_foreign_remark = target.record.author != view.me and target.record.audience == state.circle
         return (
             _plan_remark_erasure(db, target.record, state, view)
-            if erases_others and is_foreign_remark
+            if erases_others_work and is_foreign_remark
             else None
         )
     check_writer(view, state.circle)
-    if not erases_others:
+    if not erases_others_work:
         check_not_ended(state)
     if mode is DeletionMode.TRASH:
         return _plan_trash(state, view)
@@ -211,7 +211,7 @@ def plan_deletion(
             raise DomainError(ErrorCode.NOT_YOURS, SIGNED_VERSIONS_WARNING)
         plan = _plan_trash(state, view)
         return replace(plan, warnings=(SIGNED_VERSIONS_WARNING,))
-    if erases_others:
+    if erases_others_work:
         return plan_item_erasure(db, state, view)
     if is_own(state, view.me) and mode is DeletionMode.ARCHIVE:
         return _plan_trash(state, view)
@@ -230,9 +230,9 @@ def plan_item_erasure(db: sqlite3.Connection, state: ItemState, view: PeopleView
         kind=kind,
         title=PLACEHOLDER_TITLE,
     )
-    replaces = (state.heads or tuple(version.id for version in reversed(versions)))[:REPLACES]
+    replaced_ids = (state.heads or tuple(version.id for version in reversed(versions)))[:REPLACES]
     # Unlike a next version, the placeholder keeps no field of the erased ones but the hash of their file.
-    draft = UnsignedVersion(parsed, state.audience or PUBLIC, state.item, replaces).with_fields(
+    draft = UnsignedVersion(parsed, state.audience or PUBLIC, state.item, replaced_ids).with_fields(
         source=source_hash_of(db, state)
     )
     notes: tuple[str, ...] = ()
@@ -323,9 +323,9 @@ def history_of(db: sqlite3.Connection, state: ItemState) -> VersionHistory:
 
 
 def _circle_versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:
-    found = (stored.record for stored in state_records_of(db, state.item))
+    state_records = (stored.record for stored in state_records_of(db, state.item))
     return sorted(
-        (record for record in found if record.is_item and record.audience == state.circle),
+        (record for record in state_records if record.is_item and record.audience == state.circle),
         key=lambda version: version.time,
     )
 
@@ -357,11 +357,11 @@ def _plan_trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleV
         [version for version in versions if version.author == view.me and version.id in old_ids],
     )
     other_authors = view.join_names({version.author for version in versions} - {view.me})
-    loss = (
+    lost_versions_phrase = (
         f", and loses {count_losses(db, own_versions).words('old version')} of yours" if own_versions else ""
     )
     notes = (
-        f"goes into the trash for all members{loss}",
+        f"goes into the trash for all members{lost_versions_phrase}",
         "the current text, the "
         f"comments{f' and the versions by {other_authors}' if other_authors else ''} stay;"
         " only an admin can erase these",

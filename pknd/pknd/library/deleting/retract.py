@@ -101,47 +101,47 @@ class Retractor:
         If the targets are all the items of the last import, that import's audience changes are undone too.
         With `is_single` they are not undone, since the user asked to delete just one item.
         """
-        to_restore = (
+        items_to_restore = (
             set()
             if is_single
             else await self._env.store.read(partial(_find_audience_changes_to_undo, request=request))
         )
-        originals = (
+        pre_move_targets = (
             []
             if request.moved
             else await self._find_moved_originals(
-                [target for target in targets if target.item not in to_restore]
+                [target for target in targets if target.item not in items_to_restore]
             )
         )
-        requested = targets
-        targets = targets + originals
+        requested_targets = targets
+        targets = targets + pre_move_targets
         attachments = await self._plan_attachments(targets)
         former_members = await self._list_former_readers(targets)
-        trusted_count = len(self._people.view.trusted)
+        trusted_people_count = len(self._people.view.trusted)
         if request.dry_run:
             results = (self._describe_target(target) for target in targets)
             yield RetractSummary(
                 tuple(results),
-                trusted_count,
+                trusted_people_count,
                 dry_run=True,
                 attachments=tuple(map(self._describe_attachment, attachments)),
                 former_readers=former_members,
             )
             return
-        retracted: list[RetractedItem] = []
+        retracted_items: list[RetractedItem] = []
         yield Progress(0, len(targets))
         for target in targets:
             if request.moved:
-                await self._keep_history(target.item)
-            elif target.item in to_restore:
+                await self._save_history_privately(target.item)
+            elif target.item in items_to_restore:
                 await self._undo_audience_change(target.item)
-        attachments = await self._plan_attachments(targets) if to_restore else attachments
+        attachments = await self._plan_attachments(targets) if items_to_restore else attachments
         attachment_outcomes = list[AttachmentOutcome]()
         remaining_items = {target.item for target in targets}
         # Older copies go first, since a second call would not find them. The reply lists them last.
         for batch in (
-            *slice_into_batches(originals, _BATCH_SIZE),
-            *slice_into_batches(requested, _BATCH_SIZE),
+            *slice_into_batches(pre_move_targets, _BATCH_SIZE),
+            *slice_into_batches(requested_targets, _BATCH_SIZE),
         ):
             remaining_items -= {target.item for target in batch}
             batch_attachments = [
@@ -155,18 +155,18 @@ class Retractor:
                 if not remaining_items.isdisjoint(attachment.deleted_pages)
             ]
             records, _, kept_attachments = await self.draft_withdrawals(batch_attachments)
-            retracted += await self._retract_batch(batch, records, moved=request.moved)
+            retracted_items += await self._retract_batch(batch, records, moved=request.moved)
             attachment_outcomes += [
                 kept_attachments.get(attachment.stored.record.id) or self._describe_attachment(attachment)
                 for attachment in batch_attachments
             ]
-            yield Progress(len(retracted), len(targets), retracted[-1].title)
-        retracted = retracted[len(originals) :] + retracted[: len(originals)]
-        if retracted:
+            yield Progress(len(retracted_items), len(targets), retracted_items[-1].title)
+        retracted_items = retracted_items[len(pre_move_targets) :] + retracted_items[: len(pre_move_targets)]
+        if retracted_items:
             await self._env.store.erase_traces()
         yield RetractSummary(
-            tuple(retracted),
-            trusted_count,
+            tuple(retracted_items),
+            trusted_people_count,
             attachments=tuple(attachment_outcomes),
             former_readers=former_members,
         )
@@ -181,14 +181,14 @@ class Retractor:
         target_items = {target.item for target in targets}
         return await self._env.store.read(
             lambda db: [
-                _plan_retraction(db, notice)
+                _plan_retraction(db, move_notice)
                 for target in targets
-                for notice in earlier_notices(db, target.item)
-                if notice.record.item_id not in target_items and may_delete_alone(db, view, notice)
+                for move_notice in earlier_notices(db, target.item)
+                if move_notice.record.item_id not in target_items and may_delete_alone(db, view, move_notice)
             ]
         )
 
-    async def _keep_history(self, item: Cid) -> None:
+    async def _save_history_privately(self, item: Cid) -> None:
         """Save a moved item's history, comments and signatures privately, before it is retracted."""
         store = self._env.store
         view = self._people.view
@@ -222,10 +222,10 @@ class Retractor:
     async def _list_former_readers(self, targets: Sequence[RetractionTarget]) -> tuple[FormerReader, ...]:
         items = [(target.item, target.audience) for target in targets]
         view = self._people.view
-        by_reader = await self._env.store.read(lambda db: former_readers(db, view, items))
+        is_reachable_by_reader = await self._env.store.read(lambda db: former_readers(db, view, items))
         return tuple(
-            FormerReader(did_key(reader), *view.name(reader), by_reader[reader])
-            for reader in sorted(by_reader, key=view.name)
+            FormerReader(did_key(reader), *view.name(reader), is_reachable_by_reader[reader])
+            for reader in sorted(is_reachable_by_reader, key=view.name)
         )
 
     async def _plan_attachments(self, targets: Sequence[RetractionTarget]) -> list[AttachmentPlan]:
@@ -252,7 +252,7 @@ class Retractor:
         id.
         """
         store = self._env.store
-        narrowing = AttachmentNarrower(self._env.store, self._publisher)
+        attachment_narrower = AttachmentNarrower(self._env.store, self._publisher)
         retractions = []
         kept_attachments = {}
         for attachment in (
@@ -260,7 +260,7 @@ class Retractor:
         ):
             try:
                 if attachment.new_audience is not None:
-                    await asyncio.to_thread(narrowing.add, attachment, attachment.new_audience)
+                    await asyncio.to_thread(attachment_narrower.add, attachment, attachment.new_audience)
                 make_retraction = partial(
                     self.draft_retraction, item=attachment.stored.record.item_id, audience=attachment.audience
                 )
@@ -272,7 +272,7 @@ class Retractor:
                 kept_attachments[attachment.stored.record.id] = replace(
                     self._describe_attachment(attachment), outcome="kept", note=note
                 )
-        return [*narrowing.records, *retractions], narrowing.new_ids, kept_attachments
+        return [*attachment_narrower.records, *retractions], attachment_narrower.new_ids, kept_attachments
 
     def _describe_attachment(self, attachment: AttachmentPlan) -> AttachmentOutcome:
         make_outcome = partial(
@@ -296,7 +296,7 @@ class Retractor:
         The fingerprints keep a later import from publishing the text again. Call the function in the
         transaction that deletes the item.
         """
-        fingerprints = _fingerprints(db, self._env.store.files, item)
+        fingerprints = _fingerprint_source_files(db, self._env.store.files, item)
 
         def store_fingerprints(db: sqlite3.Connection) -> None:
             for file, digest in fingerprints:
@@ -322,7 +322,7 @@ class Retractor:
         if original := _find_original_comment(db, item, self._env.keys.author):
             extra |= forbidding_fields(original)
         if moved and name_in(audience or "") is not None:
-            extra |= _move_fields(db, item)
+            extra |= _build_moved_out_fields(db, item)
         if moved and (new_audience == PRIVATE or is_private_now(db, item)):
             extra[MOVED_FIELD] = True
         precondition = same_heads(state_of(db, item))
@@ -394,7 +394,7 @@ def _find_original_comment(db: sqlite3.Connection, name: Cid, me: AuthorId) -> C
     return next((original_of(copy.record) for copy in copies if copy), None)
 
 
-def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:
+def _build_moved_out_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:
     """Build the fields of a retraction that mark an item as moved out of its circle.
 
     They keep a colleague's import of the same file from bringing the item back.
@@ -422,23 +422,23 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, with_last
     items: list[Cid] = []
     for path in paths:
         exact_source = source_at(db, path)
-        found = [
+        items_from_path = [
             source.item
             for source in (*([] if exact_source is None else [exact_source]), *sources_below(db, path))
         ]
-        found += [item for item, _ in former_items_below(db, path)]
-        if not found:
+        items_from_path += [item for item, _ in former_items_below(db, path)]
+        if not items_from_path:
             raise DomainError(
                 ErrorCode.NO_SUCH_ITEM,
                 f"nothing was published from {format_path(path)}",
                 NextStep(Step.LIST_OWN_ITEMS),
             )
-        items += found
+        items += items_from_path
     if with_last_import:
-        imported = last_import(db)
-        if imported is None or not imported.items:
+        latest_import = last_import(db)
+        if latest_import is None or not latest_import.items:
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "nothing of the last import is left")
-        items += imported.items
+        items += latest_import.items
     return list(dict.fromkeys(items))
 
 
@@ -454,8 +454,8 @@ def _find_audience_changes_to_undo(db: sqlite3.Connection, request: RetractReque
 
     These items get their previous readers back.
     """
-    last = last_import(db)
-    items = () if last is None else last.items
+    latest_import = last_import(db)
+    items = () if latest_import is None else latest_import.items
     # After a confirmation, clients list all the import's ids instead of setting `last_import`.
     if request.last_import or (not request.dry_run and set(request.items) == set(map(cid_text, items))):
         return {item for item in items if earlier_notices(db, item)}
@@ -468,12 +468,14 @@ def _suggest_alternative(stored: StoredRecord, view: PeopleView, state: ItemStat
     # Blocking a colleague would hide all their work for the circle.
     item = {"item": cid_text(state.item if stored.record.is_item else stored.record.id)}
     if is_admin(state, view):
-        trash = "put it into the trash, or " if stored.record.is_item else ""
-        return Notice(f"as an admin you can {trash}erase it", NextStep(Step.ERASE_ITEM, item))
+        trash_option_phrase = "put it into the trash, or " if stored.record.is_item else ""
+        return Notice(f"as an admin you can {trash_option_phrase}erase it", NextStep(Step.ERASE_ITEM, item))
     return NextStep(Step.TRASH_ITEM, item) if stored.record.kind == "page" else "ask its author or an admin"
 
 
-def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
+def _fingerprint_source_files(
+    db: sqlite3.Connection, files: BlockFiles, item: Cid
+) -> list[tuple[SourceFile, bytes]]:
     """Compute a text fingerprint for each file that an item was published from."""
     # A fingerprint recognises the file even after it is renamed and edited.
     return [

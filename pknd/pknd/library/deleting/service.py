@@ -77,7 +77,7 @@ from pknd.storage.store.records.states import current_version, state_of
 _TOO_MANY_ERASED_WARNING = (
     "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"
 )
-_COPIES_STAY_WARNING = (
+_SAVED_COPIES_REMAIN_WARNING = (
     "copies that members saved, and their backups, stay; if this was a password or a key, change it"
 )
 
@@ -171,7 +171,9 @@ class DeletionService:
             )
         dropped = [record for target in deletions for record in target.plan.lost_records]
         erases_others = deletion_mode_of(request) is DeletionMode.ERASE
-        orphans = await store.read(partial(self._plan_orphans, dropped=dropped, erases_others=erases_others))
+        orphans = await store.read(
+            partial(self._plan_unused_attachments, dropped=dropped, erases_others=erases_others)
+        )
         annexes = list[_FilePlan]()
         if not request.moved:
             erased_items = [target.plan.state.item for target in deletions if target.plan.erases_whole_item]
@@ -187,10 +189,10 @@ class DeletionService:
         plans = [target.plan for target in deletions] + [
             plan for _, plan in orphans if isinstance(plan, Erasure)
         ]
-        warnings, is_too_many = await store.read(
-            lambda db: (_build_warnings(db, view, plans), _erases_too_many(db, view, plans))
+        warnings, exceeds_erasure_limit = await store.read(
+            lambda db: (_build_warnings(db, view, plans), _exceeds_old_release_limit(db, view, plans))
         )
-        if is_too_many and not (request.dry_run or request.anyway):
+        if exceeds_erasure_limit and not (request.dry_run or request.anyway):
             raise DomainError(
                 ErrorCode.UNCONFIRMED, _TOO_MANY_ERASED_WARNING, "have them update, or answer on a terminal"
             )
@@ -239,9 +241,9 @@ class DeletionService:
             warnings=(
                 *(search.warnings if search else problems),
                 *warnings,
-                *[_TOO_MANY_ERASED_WARNING] * is_too_many,
+                *[_TOO_MANY_ERASED_WARNING] * exceeds_erasure_limit,
             ),
-            needs_anyway=is_too_many,
+            needs_anyway=exceeds_erasure_limit,
         )
 
     async def erase(
@@ -250,7 +252,7 @@ class DeletionService:
         """Carry out an erasure plan. In the same commit, delete the files that the erasure leaves unused."""
 
         def read(db: sqlite3.Connection) -> tuple[list[_FilePlan], TransactionStep | None]:
-            files = self._plan_orphans(db, plan.lost_records, erases_others=erases_others)
+            files = self._plan_unused_attachments(db, plan.lost_records, erases_others=erases_others)
             if plan.erases_whole_item and not moved:
                 files += self._plan_annexes(db, [plan.state.item], erases_others=erases_others)
             return files, self.retractor.prepare_fingerprints(
@@ -374,19 +376,19 @@ class DeletionService:
             remark = None if stored.record.is_item else [stored.record]
             warnings += warn_of_lost_notes(db, view, stored.record.item_id, remark)
         for item in (*erased, *retracted_items):
-            for notice in earlier_notices(db, item):
-                state = state_of(db, notice.record.item_id)
-                needs_no_admin = may_delete_alone(db, view, notice)
+            for move_notice in earlier_notices(db, item):
+                state = state_of(db, move_notice.record.item_id)
+                needs_no_admin = may_delete_alone(db, view, move_notice)
                 warning = _OLD_VERSIONS_WARNING.format(cid_text(state.item))
                 if has_reader_role(view, state.circle):
                     warnings.append(f"{warning}, because you may only read there")
                 elif item in erased and (needs_no_admin or is_admin(state, view)):
-                    add(notice)
+                    add(move_notice)
                 elif not needs_no_admin:
                     warnings.append(f"{warning}, because others wrote or signed there")
         return list(deletions.values()), self.retractor.plan_retractions(db, to_retract, request), warnings
 
-    def _plan_orphans(
+    def _plan_unused_attachments(
         self, db: sqlite3.Connection, dropped: Sequence[Record], *, erases_others: bool
     ) -> list[_FilePlan]:
         """Find the attachments that become unused when the versions `dropped` are deleted."""
@@ -451,14 +453,14 @@ def _find_successor(db: sqlite3.Connection, result: RetractedItem) -> str | None
     return None if successor is None else cid_text(successor)
 
 
-def _erases_too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> bool:
+def _exceeds_old_release_limit(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> bool:
     """Tell whether the plans erase so much that members on a release before 0.4 could no longer sync."""
-    dropped = Counter(
+    erased_count_by_circle = Counter(
         plan.state.circle or "" for plan in plans for record in plan.dropped if record.author != view.me
     )
     return any(
-        (room := remaining_erasures(db, view, circle)) is not None and number > room
-        for circle, number in dropped.items()
+        (erasures_left := remaining_erasures(db, view, circle)) is not None and number > erasures_left
+        for circle, number in erased_count_by_circle.items()
     )
 
 
@@ -496,9 +498,9 @@ def _build_warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Er
                 "members with a pkn older than 0.4 keep their copy until they update; that may be "
                 f"{outdated_members}"
             )
-        if former := view.former_members(circle):
-            warnings.append(f"former members may keep a copy: {view.join_names(former)}")
+        if former_members := view.former_members(circle):
+            warnings.append(f"former members may keep a copy: {view.join_names(former_members)}")
     is_erasure = any(
         erasure.outcome in (DeletionOutcome.ERASED, DeletionOutcome.CLEANED) for erasure in plans
     )
-    return [*warnings, _COPIES_STAY_WARNING] if is_erasure else warnings
+    return [*warnings, _SAVED_COPIES_REMAIN_WARNING] if is_erasure else warnings

@@ -21,13 +21,13 @@ _LEAF_NODE_TYPES = frozenset(("horizontal_rule", "hard_break", "image", "wiki_li
 
 A container node counts one position for its start and one for its end.
 """
-_MAX_POSITIONS = 2_000_000
+_MAX_DOCUMENT_POSITIONS = 2_000_000
 _WORD = re.compile(r"\w{4,}")
 _BAD_STEP_ERRORS = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 
-_Cell = tuple[str, bool]
+_TextAtPosition = tuple[str, bool]
 """The text at one document position, and whether it comes from an edit that is to be recovered."""
-_UNTOUCHED_CELL: _Cell = "", False
+_UNEDITED_POSITION: _TextAtPosition = "", False
 
 
 def recover_typed_text(
@@ -72,22 +72,22 @@ def list_draft_texts(tree: StepTree) -> list[str]:
 def _replay_batches(
     batches: list[Batch], should_recover: Callable[[Batch], bool], clean: Callable[[str], str]
 ) -> list[str]:
-    cells: list[_Cell] = []
+    position_texts: list[_TextAtPosition] = []
     fields: dict[str, str] = {}
     for batch in batches:
         is_recovered = should_recover(batch)
         with suppress(*_BAD_STEP_ERRORS):
             content = json.loads(batch.steps)
             for step in filter(None, content.get("steps", ())):
-                _apply_step(cells, step, clean, is_recovered=is_recovered)
+                _apply_step(position_texts, step, clean, is_recovered=is_recovered)
             fields |= {
                 field_name: clean(content[field_name]) * is_recovered
                 for field_name in ("title", "tags")
                 if field_name in content
             }
     runs = (
-        "".join(text for text, _ in run)
-        for is_recovered, run in groupby(cells, lambda cell: cell[1])
+        "".join(text for text, _ in adjacent_positions)
+        for is_recovered, adjacent_positions in groupby(position_texts, lambda cell: cell[1])
         if is_recovered
     )
     passages = (re.sub(r"\n{3,}", "\n\n", passage).strip() for passage in (*fields.values(), *runs))
@@ -95,30 +95,32 @@ def _replay_batches(
     return [passage.encode(errors="replace").decode() for passage in passages if passage]
 
 
-def _apply_step(cells: list[_Cell], step: Any, clean: Callable[[str], str], *, is_recovered: bool) -> None:
-    if step["stepType"] not in ("replace", "replaceAround") or not 0 <= step["to"] <= _MAX_POSITIONS:
+def _apply_step(
+    cells: list[_TextAtPosition], step: Any, clean: Callable[[str], str], *, is_recovered: bool
+) -> None:
+    if step["stepType"] not in ("replace", "replaceAround") or not 0 <= step["to"] <= _MAX_DOCUMENT_POSITIONS:
         return
     inserted_slice = step.get("slice", {})
     texts = list(_text_by_position(inserted_slice.get("content", ()), clean))
-    new_cells = [
+    new_position_texts = [
         (text, is_recovered)
         for text in texts[inserted_slice.get("openStart", 0) : len(texts) - inserted_slice.get("openEnd", 0)]
     ]
-    cells += [_UNTOUCHED_CELL] * (step["to"] - len(cells))
+    cells += [_UNEDITED_POSITION] * (step["to"] - len(cells))
     if step["stepType"] == "replaceAround":
-        new_cells[step["insert"] : step["insert"]] = cells[step["gapFrom"] : step["gapTo"]]
-    cells[step["from"] : step["to"]] = new_cells
-    del cells[_MAX_POSITIONS:]
+        new_position_texts[step["insert"] : step["insert"]] = cells[step["gapFrom"] : step["gapTo"]]
+    cells[step["from"] : step["to"]] = new_position_texts
+    del cells[_MAX_DOCUMENT_POSITIONS:]
 
 
 def _text_by_position(nodes: Any, clean: Callable[[str], str]) -> Iterator[str]:
     for node in nodes:
         if node["type"] == "text":
             text = node["text"]
-            cleaned = clean(node["text"])
+            cleaned_text = clean(node["text"])
             # Positions count units of UTF-16.
-            units = [part for char in text for part in ((char, "") if char > "\uffff" else char)]
-            yield from units if cleaned == text else (cleaned, *[""] * (len(units) - 1))
+            utf16_units = [part for char in text for part in ((char, "") if char > "\uffff" else char)]
+            yield from utf16_units if cleaned_text == text else (cleaned_text, *[""] * (len(utf16_units) - 1))
         elif node["type"] in _LEAF_NODE_TYPES:
             attribute_texts = (
                 attribute for attribute in node.get("attrs", {}).values() if isinstance(attribute, str)

@@ -43,10 +43,10 @@ _MAX_LISTED_TITLES = 10
 _MAX_HITS = 200
 """Maximum number of matching lines that are shown for one page."""
 _UNSEARCHABLE_WARNING = "pkn cannot search {files} completely, so check for the words yourself: "
-_TEXT_ONLY_WARNING = (
+_PICTURES_NOT_SEARCHED_WARNING = (
     "pkn searched the typed text of {files}, so check any pictures and scanned pages yourself: "
 )
-_LEFTOVER_WARNINGS = {
+_UNERASED_WARNING_BY_REASON = {
     INSIDE_WORDS: "the letters stay inside longer words, in {titles}",
     ELSEWHERE: "the words stay in the {place}, in {titles}; erase them there too, or ask an admin of it",
     NOT_CLEANED: "the words are still in {titles}",
@@ -64,7 +64,7 @@ class WordSearch:
     ) -> None:
         self._store = store
         self._view = view
-        self._is_verification = is_verification
+        self._is_recheck_after_erasure = is_verification
         self._is_dry_run = request.dry_run
         self._words = WordMatcher(request.words or "", inside=request.inside_words)
         circle = find_circle(view, request.circle or "")
@@ -84,7 +84,7 @@ class WordSearch:
             circle.id,
             *(section.id for section in sections if request.sections and view.me in section.admins),
         }
-        self._confirmed_digests = None if request.shown is None else set(request.shown.split())
+        self._confirmed_hit_digests = None if request.shown is None else set(request.shown.split())
         self.digests = list[str]()
         """For each page or draft that is to be cleaned, a hash of its hits.
 
@@ -93,9 +93,9 @@ class WordSearch:
         self._problems = list[str]()
         self._unsearchable_files: dict[str, dict[Cid, str]] = {
             _UNSEARCHABLE_WARNING: {},
-            _TEXT_ONLY_WARNING: {},
+            _PICTURES_NOT_SEARCHED_WARNING: {},
         }
-        self._leftovers = list[tuple[str, WordsLeft]]()
+        self._unerased_hits = list[tuple[str, WordsLeft]]()
         self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
         """The planned erasures, each as (page title, plan, hits)."""
         self.drafts = dict[str, RetractedItem]()
@@ -107,7 +107,9 @@ class WordSearch:
         )
         for number, batch in enumerate(slice_into_batches(items, _BATCH_SIZE)):
             yield Progress(
-                number * _BATCH_SIZE, len(items), "searching again" if self._is_verification else "searching"
+                number * _BATCH_SIZE,
+                len(items),
+                "searching again" if self._is_recheck_after_erasure else "searching",
             )
             await store.read(partial(self._search_items, items=batch))
         await store.read(self._search_drafts)
@@ -135,17 +137,17 @@ class WordSearch:
 
     @property
     def leftovers(self) -> tuple[WordsLeft, ...]:
-        return tuple(leftover for _, leftover in self._leftovers)
+        return tuple(leftover for _, leftover in self._unerased_hits)
 
     @property
     def warnings(self) -> list[str]:
         groups = dict[tuple[str, str], dict[str, None]]()
-        for circle, leftover in self._leftovers:
-            place = (
+        for circle, leftover in self._unerased_hits:
+            circle_label = (
                 f"{'section' if followed_team(self._view.circles.get(circle)) else 'team'} "
                 f"{leftover.audience}"
             )
-            groups.setdefault((leftover.reason, place if leftover.reason == ELSEWHERE else ""), {})[
+            groups.setdefault((leftover.reason, circle_label if leftover.reason == ELSEWHERE else ""), {})[
                 repr(leftover.title)
             ] = None
         file_warnings = (
@@ -154,10 +156,10 @@ class WordSearch:
             if titles
         )
         return [*self._problems, *file_warnings] + [
-            _LEFTOVER_WARNINGS[reason].format(
-                place=place, titles=summarise_names(list(titles), _MAX_LISTED_TITLES)
+            _UNERASED_WARNING_BY_REASON[reason].format(
+                place=circle_label, titles=summarise_names(list(titles), _MAX_LISTED_TITLES)
             )
-            for (reason, place), titles in groups.items()
+            for (reason, circle_label), titles in groups.items()
         ]
 
     def _search_items(self, db: sqlite3.Connection, items: Sequence[Cid]) -> None:
@@ -176,7 +178,7 @@ class WordSearch:
                 finding.is_partly_searched or finding.may_have_pictures
             ) and state.circle in self._target_circles:
                 self._unsearchable_files[
-                    _UNSEARCHABLE_WARNING if finding.is_partly_searched else _TEXT_ONLY_WARNING
+                    _UNSEARCHABLE_WARNING if finding.is_partly_searched else _PICTURES_NOT_SEARCHED_WARNING
                 ][state.item] = repr(title)
             if finding.problem is not None and state.circle in self._target_circles:
                 self._problems.append(f"{title!r} (pkn:{ref}): {finding.problem}")
@@ -197,10 +199,10 @@ class WordSearch:
                 draft.fields.get("message"),
                 base.content.full_text if base and base.content else None,
             )
-            finding = search_texts(self._words, [("draft", text) for text in texts])
+            search_result = search_texts(self._words, [("draft", text) for text in texts])
             ref = cid_text(base.item) if base else ""
             title = f"{self._words.erase_from(draft.content.title) or 'Untitled'} (draft)"
-            if self._decide_erasure(ref, title, circle, finding, can_erase=True):
+            if self._decide_erasure(ref, title, circle, search_result, can_erase=True):
                 note = f"your draft gets {GAP} in place of the words"
                 label = audience_label(self._view, circle)
                 self.drafts[draft.id] = RetractedItem(
@@ -210,7 +212,7 @@ class WordSearch:
                     0,
                     act=DeletionOutcome.CLEANED.value,
                     notes=(note,),
-                    hits=self._hits_for_display(finding.hits),
+                    hits=self._hits_for_display(search_result.hits),
                 )
 
     def _search_legacy_drafts(self, db: sqlite3.Connection) -> None:
@@ -243,15 +245,18 @@ class WordSearch:
         is_target = circle in self._target_circles
         make_leftover = partial(WordsLeft, ref, title, audience_label(self._view, circle))
         if finding.spared_hits and is_target:
-            self._leftovers.append(
+            self._unerased_hits.append(
                 (circle, make_leftover(INSIDE_WORDS, self._hits_for_display(finding.spared_hits, mask="…")))
             )
         will_erase = (
-            can_erase and is_target and bool(finding.hits) and self._is_confirmed(ref, title, finding.hits)
+            can_erase
+            and is_target
+            and bool(finding.hits)
+            and self._are_hits_confirmed(ref, title, finding.hits)
         )
-        will_erase = will_erase and not self._is_verification
+        will_erase = will_erase and not self._is_recheck_after_erasure
         if finding.hits and not will_erase:
-            self._leftovers.append(
+            self._unerased_hits.append(
                 (
                     circle,
                     make_leftover(
@@ -262,14 +267,14 @@ class WordSearch:
             )
         return will_erase
 
-    def _is_confirmed(self, ref: str, title: str, hits: Sequence[WordHit]) -> bool:
+    def _are_hits_confirmed(self, ref: str, title: str, hits: Sequence[WordHit]) -> bool:
         """Tell whether a page's hits are the same that the user confirmed.
 
         Edits to lines without a hit do not matter.
         """
         lines = sorted({(hit.before, hit.words, hit.after) for hit in hits})
         self.digests.append(digest := blake2b(repr((ref, lines)).encode(), digest_size=8).hexdigest())
-        if self._confirmed_digests is None or digest in self._confirmed_digests:
+        if self._confirmed_hit_digests is None or digest in self._confirmed_hit_digests:
             return True
         self._problems.append(f"the hits in {title!r} have changed since you saw them; erase the words again")
         return False

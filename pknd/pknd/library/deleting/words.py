@@ -22,7 +22,7 @@ from pknd.formats.capture.syntax.markdown_stripping import traced_markdown
 from pknd.formats.capture.syntax.traced_text import TracedText
 from pknd.library.deleting.gaps import markdown_gaps
 
-_MIN_CHARS = 4
+_MIN_QUERY_CHARS = 4
 """Minimum length of the words to erase. A shorter string would match most texts."""
 _CONTEXT_CHARS = 60
 _UNSPACED_SCRIPTS = lazy_pattern(f"[{UNSPACED_RANGES}\u1100-\u11ff\uac00-\ud7a3]")
@@ -31,10 +31,10 @@ _UNSPACED_SCRIPTS = lazy_pattern(f"[{UNSPACED_RANGES}\u1100-\u11ff\uac00-\ud7a3]
 Korean is included, since it attaches particles to the ends of words.
 """
 _EQUIVALENT_CHARS = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
-_SYNTAX_WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
+_MARKUP_BETWEEN_LETTERS = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
 """Loose pattern for the markup that may stand between two letters of a word, as in `pass**word**`."""
 _SPACE = re.compile(r"[^\S\n]*+(\n)?[^\S\n]*+")
-_NAME_IN_TAG = re.compile(r"""=\s*(?:"[^"]*"|'[^']*'|[^\s>]+)|([\w-]+)""")
+_TAG_OR_ATTRIBUTE_NAME = re.compile(r"""=\s*(?:"[^"]*"|'[^']*'|[^\s>]+)|([\w-]+)""")
 
 
 @value_class
@@ -57,22 +57,26 @@ class WordMatcher:
     """
 
     def __init__(self, query: str, *, inside: bool = False) -> None:
-        if len(remove_whitespace(query)) < _MIN_CHARS:
+        if len(remove_whitespace(query)) < _MIN_QUERY_CHARS:
             raise DomainError(
-                ErrorCode.BAD_REQUEST, "the words are too short", f"give {_MIN_CHARS} or more characters"
+                ErrorCode.BAD_REQUEST,
+                "the words are too short",
+                f"give {_MIN_QUERY_CHARS} or more characters",
             )
         self.query = query
         self._is_letters_only = all(category(char)[0] in "LM" for char in remove_whitespace(query))
         self.whole_words_only = self._is_letters_only and not inside
-        forms = dict.fromkeys(normalize(form, query) for form in ("NFC", "NFD"))
+        unicode_forms = dict.fromkeys(normalize(form, query) for form in ("NFC", "NFD"))
         # An address has a plus, a hyphen or an underscore for a space.
         patterns = (
             r"(?:\s+|[+_-])".join("".join(map(_pattern_for_char, word)) for word in form.split())
-            for form in forms
+            for form in unicode_forms
         )
         self._pattern = re.compile("|".join(patterns), re.IGNORECASE)
-        longest_words = (max(re.findall(r"[^\W_]+", form), key=len, default="") for form in forms)
-        self._prefilter = re.compile("|".join(map(_SYNTAX_WITHIN_WORD.join, longest_words)), re.IGNORECASE)
+        longest_words = (max(re.findall(r"[^\W_]+", form), key=len, default="") for form in unicode_forms)
+        self._quick_reject_pattern = re.compile(
+            "|".join(map(_MARKUP_BETWEEN_LETTERS.join, longest_words)), re.IGNORECASE
+        )
         """Quick test that rules out most texts before their syntax is stripped."""
 
     def matches_any(self, *texts: str | None) -> bool:
@@ -82,8 +86,8 @@ class WordMatcher:
         """Replace the words by "[erased]". Any markup around and between the words is kept."""
         spans = sorted(span for hit in self.find_hits(text) if not hit.is_spared for span in hit.source_spans)
         is_markdown = spans and media_type == MARKDOWN
-        gaps = markdown_gaps(text, spans) if is_markdown else ((*span, GAP) for span in spans)
-        return TracedText(text).with_edits(gaps).text
+        replacement_edits = markdown_gaps(text, spans) if is_markdown else ((*span, GAP) for span in spans)
+        return TracedText(text).with_edits(replacement_edits).text
 
     def mask_in(self, line: str) -> str:
         """Replace every spelling of the words by "…", even inside longer words."""
@@ -97,7 +101,7 @@ class WordMatcher:
         whole word.
         """
         decoded = (source := TracedText(text)).decoded()
-        if not any(self._prefilter.search(reading.text) for reading in {source, decoded}):
+        if not any(self._quick_reject_pattern.search(reading.text) for reading in {source, decoded}):
             return
         displayed = traced_markdown(text)
         readings = {
@@ -135,7 +139,9 @@ class WordMatcher:
                 spans.append((first, last))
         before = text[max(begin - _CONTEXT_CHARS, 0) : begin]
         after = text[end : end + _CONTEXT_CHARS]
-        is_inside = _are_one_word(before[-1:], text[begin]) or _are_one_word(text[end - 1], after[:1])
+        is_inside = _are_chars_in_same_word(before[-1:], text[begin]) or _are_chars_in_same_word(
+            text[end - 1], after[:1]
+        )
         # A truncated word at the edge of the context could be a part of the same secret.
         if "\n" not in before and begin > _CONTEXT_CHARS:
             before = "…" + before.split(" ", 1)[-1]
@@ -151,11 +157,11 @@ class WordMatcher:
 
     def _find_ignored_offsets(self, text: str) -> set[int]:
         """Find the offsets that must not match: earlier "[erased]" marks, and tag names as in `<mark>`."""
-        spans = [gap.span() for gap in ANY_GAP.finditer(text)]
-        closed = closed_elements(text)
+        spans = [erased_marker.span() for erased_marker in ANY_GAP.finditer(text)]
+        closed_html_elements = closed_elements(text)
         for tag in TAG.finditer(text) if self._is_letters_only else ():
-            if is_markup(text, tag.start(), closed):
-                spans += [name.span(1) for name in _NAME_IN_TAG.finditer(text, *tag.span())]
+            if is_markup(text, tag.start(), closed_html_elements):
+                spans += [name.span(1) for name in _TAG_OR_ATTRIBUTE_NAME.finditer(text, *tag.span())]
         return set(chain.from_iterable(range(*span) for span in spans))
 
 
@@ -171,7 +177,7 @@ def _is_erasable_space(source: str, begin: int, end: int) -> bool:
     return not any(marker in line for marker in ("# ", "|", "```", "~~~"))
 
 
-def _are_one_word(*neighbours: str) -> bool:
+def _are_chars_in_same_word(*neighbours: str) -> bool:
     return all(
         char and category(char)[0] in "LMN" and not _UNSPACED_SCRIPTS.match(char) for char in neighbours
     )

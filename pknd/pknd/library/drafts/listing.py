@@ -31,19 +31,19 @@ def diff_from_published(before: str, after: str) -> str:
 
 
 def describe_draft(db: sqlite3.Connection, draft: PrivateDraft, page: Page | None, view: PeopleView) -> Draft:
-    start = (draft.base and draft.base.content) or DraftContent()
-    present = draft.content
+    base_content = (draft.base and draft.base.content) or DraftContent()
+    draft_content = draft.content
     writers = draft_point_of(draft).other_writers(view.me, page.published_clock if page else {})
     return Draft(
         draft.id,
         cid_text(page.state.item) if page else None,
-        present.title or start.title or first_line(present.text) or "Untitled",
+        draft_content.title or base_content.title or first_line(draft_content.text) or "Untitled",
         _page_audience_label(page, view) if page else draft.fields.get("to", ""),
         draft.time,
         draft.cause.value,
-        present.text,
-        diff_from_published(start.text, present.text),
-        present.tags,
+        draft_content.text,
+        diff_from_published(base_content.text, draft_content.text),
+        draft_content.tags,
         tuple(file.name for file in draft_files(db, draft.id)),
         tuple(view.name(writer)[0] for writer in writers),
         draft_point_of(draft).has_cowriters,

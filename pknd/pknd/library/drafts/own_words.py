@@ -49,8 +49,8 @@ async def save_words_as_note(
     Return the note's id, or None if there is no note.
     """
     note, existing_note, deletion = await env.store.read(lambda db: _plan_note(db, env, item, passages))
-    eraser = env.keys.author if deletion is None else deletion.author
-    has_moved = deletion is not None and deletion.extra.get("ended") == ENDED_MOVED
+    deleting_author = env.keys.author if deletion is None else deletion.author
+    has_page_moved = deletion is not None and deletion.extra.get("ended") == ENDED_MOVED
     signed_notes = await publisher.sign([note] if note is not None and existing_note is None else [])
 
     def finish(db: sqlite3.Connection) -> None:
@@ -60,8 +60,8 @@ async def save_words_as_note(
                 signed_note.record.id,
                 signed_note.draft.fields.handle or b"",
                 signed_note.draft.parsed.title,
-                eraser,
-                has_moved,
+                deleting_author,
+                has_page_moved,
             )
         delete_draft(db)
         schedule_erasure(db)
@@ -97,12 +97,12 @@ def find_base_content(db: sqlite3.Connection, draft: PrivateDraft, base: DraftBa
     """
     if base.content is not None:
         return base.content
-    for start in (stored_draft.tree.start for stored_draft in load_drafts(db, base.item)):
-        if set(start.versions) == set(base.versions):
-            return DraftContent(start.title, tuple(start.tags), start.text)
+    for initial_content in (stored_draft.tree.start for stored_draft in load_drafts(db, base.item)):
+        if set(initial_content.versions) == set(base.versions):
+            return DraftContent(initial_content.title, tuple(initial_content.tags), initial_content.text)
     # What was typed before this text is recovered from the draft's steps.
-    since = read_live_state(draft).get("since")
-    return replace(draft.content, text=since) if isinstance(since, str) else None
+    last_shared_text = read_live_state(draft).get("since")
+    return replace(draft.content, text=last_shared_text) if isinstance(last_shared_text, str) else None
 
 
 def leftover_draft_id(draft: PrivateDraft) -> str:
@@ -130,7 +130,7 @@ def save_leftover_draft(
         if is_mixed
         else (DraftContent("Files of a draft"), DraftCause.FILES)
     )
-    if (existing := private_draft(db, leftover_id)) is None or not existing.stamp:
+    if (existing_draft := private_draft(db, leftover_id)) is None or not existing_draft.stamp:
         leftover = PrivateDraft(
             leftover_id, None, present, env.now(), cause, place="/write", fields={"to": PRIVATE}
         )
@@ -157,7 +157,7 @@ def recover_unsaved_typing(
     """
     me = env.keys.author
     item = page.state.item
-    remaining = "\n".join(
+    surviving_text = "\n".join(
         remaining_text(db, env.store.files, item_id) for item_id in (*successor_items(db, item), item)
     )
     passages: list[str] = []
@@ -167,6 +167,6 @@ def recover_unsaved_typing(
         def is_own_unpublished(batch: Batch, published: dict[bytes, int] = published) -> bool:
             return batch.author == me and not batch.is_in(published)
 
-        for tip in filter(None, (draft.tree.head, draft.tree.find_unmerged_tip())):
-            passages += recover_typed_text(draft.tree, tip, is_own_unpublished, remaining)
+        for branch_tip in filter(None, (draft.tree.head, draft.tree.find_unmerged_tip())):
+            passages += recover_typed_text(draft.tree, branch_tip, is_own_unpublished, surviving_text)
     return list(dict.fromkeys(passages))

@@ -36,7 +36,7 @@ from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.versions import shown_level
 
-_MAX_MOVES = 16
+_MAX_FOLLOWED_PAGE_MOVES = 16
 
 
 class RebaseStatus(Enum):
@@ -85,8 +85,8 @@ class DraftRebaser:
             text := self._read_text(versions)
         ):
             return base
-        level = page.level if is_current or base.content is None else base.level
-        return DraftBase(base.item, versions, level, self._to_content(text))
+        erasure_level = page.level if is_current or base.content is None else base.level
+        return DraftBase(base.item, versions, erasure_level, self._to_draft_content(text))
 
     def rebase(self, draft: PrivateDraft, base: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
         """Rebase a draft onto its page's current text. If the page has moved, use the page's new copy."""
@@ -106,37 +106,39 @@ class DraftRebaser:
         elif state.level > level:
             # The shown text only stands in for one that has not arrived. An edit of it would be late.
             return draft, RebaseStatus.WAITS
-        elif self._is_outdated(base) or self._was_copied(draft, base):
+        elif self._is_outdated(base) or self._were_lines_copied_by_admin(draft, base):
             if page.awaits_text:
                 return draft, RebaseStatus.WAITS
-            began_from_stand_in = any(set(drop.over) & set(base.versions) for drop in self._word_drops())
+            began_from_stand_in = any(
+                set(drop.over) & set(base.versions) for drop in self._list_word_erasures()
+            )
             cause = DraftCause.ERASED if level > base.level or began_from_stand_in else DraftCause.DROPPED
         else:
             return self._remove_published_edits(draft, replace(base, level=level)), RebaseStatus.STANDS
-        if (current := read_merged_text(self._db, self._files, state.text_merge)) is None:
+        if (page_text := read_merged_text(self._db, self._files, state.text_merge)) is None:
             return draft, RebaseStatus.WAITS
         has_new_erasure = max(page.state.max_level, level) > base.level or self._had_erased_words(base)
-        if (since := draft_point_of(draft).shared_text) is not None:
-            shared = self._merge_onto_current(
+        if (last_shared_text := draft_point_of(draft).shared_text) is not None:
+            rebased_shared_content = self._merge_onto_current(
                 draft,
                 base.content,
-                replace(draft.content, text=since),
-                current,
+                replace(draft.content, text=last_shared_text),
+                page_text,
                 has_new_erasure=has_new_erasure,
             )
-            draft = with_live_state(draft, since=shared.text)
+            draft = with_live_state(draft, since=rebased_shared_content.text)
         # The writer has not yet seen the notice of new readers, or that their version was late.
         keeps_cause = cause is not DraftCause.MOVED and draft.cause in (DraftCause.MOVED, DraftCause.LATE)
-        merged = replace(
+        merged_draft = replace(
             with_live_state(draft, gone=True),
-            base=DraftBase(state.item, current.ids, level, self._to_content(current)),
+            base=DraftBase(state.item, page_text.ids, level, self._to_draft_content(page_text)),
             content=self._merge_onto_current(
-                draft, base.content, draft.content, current, has_new_erasure=has_new_erasure
+                draft, base.content, draft.content, page_text, has_new_erasure=has_new_erasure
             ),
             cause=draft.cause if keeps_cause else cause,
             late_versions=() if cause is DraftCause.MOVED else draft.late_versions,
         )
-        return merged, RebaseStatus.MERGED
+        return merged_draft, RebaseStatus.MERGED
 
     def rebase_copy(self, draft: PrivateDraft, origin: DraftBase) -> tuple[PrivateDraft, RebaseStatus]:
         """Update the draft of a new text that began as a copy of this page.
@@ -157,14 +159,16 @@ class DraftRebaser:
             elif current := current_text(self._db, self._files, successor):
                 has_new_erasure = self._had_erased_words(origin)
                 present = present.cleaned(
-                    make_eraser(start, present, self._to_content(current), has_new_erasure=has_new_erasure)
+                    make_eraser(
+                        start, present, self._to_draft_content(current), has_new_erasure=has_new_erasure
+                    )
                 )
             elif (head := current_version(self._db, successor)) and not is_complete(self._db, head.rowid):
                 return draft, RebaseStatus.WAITS
         elif self.page.level > origin.level and (
             current := read_merged_text(self._db, self._files, state.text_merge)
         ):
-            survivor = self._to_content(current)
+            survivor = self._to_draft_content(current)
             fields = {"origin": encode_base(DraftBase(state.item, current.ids, self.page.level, survivor))}
             present = present.cleaned(make_eraser(start, present, survivor, has_new_erasure=True))
         else:
@@ -176,40 +180,40 @@ class DraftRebaser:
     def is_redundant(self, draft: PrivateDraft) -> bool:
         """Tell whether a draft's text has no changes left that the user could publish."""
         start = draft.base.content if draft.base else None
-        point = draft_point_of(draft)
+        included_live_edits = draft_point_of(draft)
         if start is not None and is_same_content(start, draft.content):
             return True
         comments = set(comments_in(draft.content.text)) - set(comments_in(start.text if start else ""))
-        if not (point.is_ahead or comments) and clock_covers(
-            self.page.published_clock, point.own_clock(self._me)
+        if not (included_live_edits.is_ahead or comments) and clock_covers(
+            self.page.published_clock, included_live_edits.own_clock(self._me)
         ):
             return True
-        wording = self.page.state.text_merge
-        if draft.base is None or draft.base.versions == wording.merged:
+        text_merge = self.page.state.text_merge
+        if draft.base is None or draft.base.versions == text_merge.merged:
             return False
-        current = read_merged_text(self._db, self._files, wording)
-        return current is not None and is_same_content(self._to_content(current), draft.content)
+        page_text = read_merged_text(self._db, self._files, text_merge)
+        return page_text is not None and is_same_content(self._to_draft_content(page_text), draft.content)
 
     def _is_outdated(self, base: DraftBase) -> bool:
         state = self.page.state
         if not self.page.is_gone and set(base.versions) == set(state.text_merge.merged):
             return False
         # The editor of a friend's page also starts from waiting edits, which go once they are taken in.
-        is_missing = len(load_versions(self._db, base.versions)) < len(base.versions)
-        is_missing &= base.content is None or state.circle is not None
-        return is_missing or self.page.level > base.level or self.page.has_erased(base.versions)
+        is_base_version_missing = len(load_versions(self._db, base.versions)) < len(base.versions)
+        is_base_version_missing &= base.content is None or state.circle is not None
+        return is_base_version_missing or self.page.level > base.level or self.page.has_erased(base.versions)
 
     def _had_erased_words(self, base: DraftBase) -> bool:
         """Tell whether an admin erased words from the versions that a draft started from.
 
         This checks the `drop` records and not the page's erasure level, since a moved page has no level.
         """
-        return any(set(drop.record.replaces) & set(base.versions) for drop in self._word_drops())
+        return any(set(drop.record.replaces) & set(base.versions) for drop in self._list_word_erasures())
 
-    def _word_drops(self) -> list[Drop]:
+    def _list_word_erasures(self) -> list[Drop]:
         return [drop for drop in drops_of(self._db, self.page.state.item, by_admins=True) if drop.cleaned]
 
-    def _was_copied(self, draft: PrivateDraft, base: DraftBase) -> bool:
+    def _were_lines_copied_by_admin(self, draft: PrivateDraft, base: DraftBase) -> bool:
         """Tell whether an admin copied lines of the draft into the page, and erased the draft's source edit.
 
         The source is a late edit, one that was written without knowing of an erasure of words. Erasing a late
@@ -221,7 +225,9 @@ class DraftRebaser:
             return False
         added_lines = set(draft.content.text.splitlines()) - set(base.content.text.splitlines())
         current = read_merged_text(self._db, self._files, self.page.state.text_merge)
-        return current is not None and not added_lines.isdisjoint(self._to_content(current).text.splitlines())
+        return current is not None and not added_lines.isdisjoint(
+            self._to_draft_content(current).text.splitlines()
+        )
 
     def _remove_published_edits(self, draft: PrivateDraft, base: DraftBase) -> PrivateDraft:
         """Rebase a draft whose live-editing changes have been published, keeping only its other changes.
@@ -239,14 +245,14 @@ class DraftRebaser:
         start = replace(base.content if point.is_ahead else draft.content, text=since)
         return replace(
             draft,
-            base=DraftBase(state.item, current.ids, self.page.level, self._to_content(current)),
+            base=DraftBase(state.item, current.ids, self.page.level, self._to_draft_content(current)),
             content=self._merge_onto_current(draft, start, draft.content, current, has_new_erasure=False),
             fields={**draft.fields, "live": ""},
         )
 
     def _find_successor(self) -> Cid | None:
         item = self.page.state.item
-        for _ in range(_MAX_MOVES):
+        for _ in range(_MAX_FOLLOWED_PAGE_MOVES):
             if not (successors := successor_items(self._db, item)):
                 break
             if not state_of(self._db, item := successors[0]).ended:
@@ -260,7 +266,7 @@ class DraftRebaser:
         ] * len(versions)
         return merge_version_texts(self._db, self._files, stored_versions) if is_complete_set else None
 
-    def _to_content(self, text: ItemText) -> DraftContent:
+    def _to_draft_content(self, text: ItemText) -> DraftContent:
         own_text = text.with_hidden_comments(self._db, self._files, self._me)
         return DraftContent(text.title, text.tags, own_text.replace("\r\n", "\n"))
 

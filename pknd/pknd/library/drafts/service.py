@@ -42,7 +42,7 @@ from pknd.storage.store.records.lookup import time_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import shown_level
 
-_REMEMBER_GONE_MS = 10 * 60_000
+_GONE_PAGE_RETENTION_MS = 10 * 60_000
 """How long to remember the time at which a page was first found to be gone.
 
 That time starts a short wait for the page's new copy, in case the page has moved. Once the time is forgotten,
@@ -86,7 +86,7 @@ class Drafts:
         """Lock that is held from reading a draft until writing it back."""
         self.drafted_items: set[str] = set()
         """Ids of the items with unpublished changes. The set is in memory, since every page view needs it."""
-        self._gone_since: dict[Cid, int] = {}
+        self._gone_time_by_page: dict[Cid, int] = {}
 
     async def build_base(self, item: Cid, versions: tuple[Cid, ...], content: DraftContent) -> DraftBase:
         """Build a new draft's base (its starting point) from the text and versions that an editor opens."""
@@ -135,11 +135,11 @@ class Drafts:
             else:
                 # Another tab has changed this draft since, so both texts are kept.
                 draft = replace(draft, id=tab)
-        rebased = self.rebase(db, draft, form.versions)
+        rebased_draft = self.rebase(db, draft, form.versions)
         return (
-            replace(rebased, status=RebaseStatus.MERGED)
-            if is_cleaned and rebased.status is RebaseStatus.STANDS
-            else rebased
+            replace(rebased_draft, status=RebaseStatus.MERGED)
+            if is_cleaned and rebased_draft.status is RebaseStatus.STANDS
+            else rebased_draft
         )
 
     def rebase(
@@ -152,24 +152,24 @@ class Drafts:
                 draft, status = origin_rebaser.rebase_copy(draft, origin)
             return RebasedDraft(draft, status, is_redundant=not draft.content.full_text.strip())
         rebaser = DraftRebaser(db, self._env.store.files, base.item, self._env.keys.author)
-        start = rebaser.find_base(draft, base, versions or base.versions)
+        resolved_base = rebaser.find_base(draft, base, versions or base.versions)
         page = rebaser.page
-        draft, status = rebaser.rebase(replace(draft, base=start), start)
+        draft, status = rebaser.rebase(replace(draft, base=resolved_base), resolved_base)
         if status is RebaseStatus.ENDED and page.state.ended != ENDED_ERASED:
             # The page's successor may be on its way.
-            gone_since = self._first_found_gone(base.item)
+            gone_since = self._time_page_was_found_gone(base.item)
             status = (
                 RebaseStatus.WAITS if self._env.now() < gone_since + SUCCESSOR_WAIT_SECONDS * 1000 else status
             )
-        return RebasedDraft(draft, status, rebaser.is_redundant(draft), start, page)
+        return RebasedDraft(draft, status, rebaser.is_redundant(draft), resolved_base, page)
 
-    def _first_found_gone(self, item: Cid) -> int:
+    def _time_page_was_found_gone(self, item: Cid) -> int:
         now = self._env.now()
         # Several reading threads call this at once.
-        for ended_item, since in self._gone_since.copy().items():
-            if since + _REMEMBER_GONE_MS < now:
-                self._gone_since.pop(ended_item, None)
-        return self._gone_since.setdefault(item, now)
+        for ended_item, gone_time in self._gone_time_by_page.copy().items():
+            if gone_time + _GONE_PAGE_RETENTION_MS < now:
+                self._gone_time_by_page.pop(ended_item, None)
+        return self._gone_time_by_page.setdefault(item, now)
 
     async def save(
         self,
@@ -185,8 +185,8 @@ class Drafts:
 
         def write(db: sqlite3.Connection) -> None:
             draft = rebased.draft
-            old = stored.private_draft(db, rebased.draft.id)
-            if old is None or not _is_superseded(draft.stamp, old.stamp):
+            previous_draft = stored.private_draft(db, rebased.draft.id)
+            if previous_draft is None or not _is_superseded(draft.stamp, previous_draft.stamp):
                 self.store_draft(db, rebased)
                 stored.retain_draft_files(db, draft.id, file_names)
                 for file, data in (new_files or {}).items():
@@ -245,10 +245,10 @@ class Drafts:
             await self.update_drafted_items(draft.base.item)
 
     async def update_drafted_items(self, item: Cid) -> None:
-        has_any = await self._env.store.read(
+        has_drafts = await self._env.store.read(
             lambda db: bool(self._pending_drafts(db, item) or self._describe_unsaved_trees(db, item))
         )
-        (self.drafted_items.add if has_any else self.drafted_items.discard)(cid_text(item))
+        (self.drafted_items.add if has_drafts else self.drafted_items.discard)(cid_text(item))
 
     async def keep_own_words(self, rebased: RebasedDraft, item: Cid) -> Cid | None:
         """Delete a draft whose page is gone, and save the user's own words from it as a private note.
@@ -413,12 +413,12 @@ def _add_legacy_clock(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDra
 
 def _prepare_for_resuming(db: sqlite3.Connection, draft: PrivateDraft) -> PrivateDraft:
     """Add what the editor needs to resume a draft, such as whether the draft's editing steps still exist."""
-    point = draft_point_of(draft)
+    included_live_edits = draft_point_of(draft)
     rows = draft_rows(db, draft.base.item) if draft.base else []
-    if not point.is_ahead:
+    if not included_live_edits.is_ahead:
         draft = with_live_state(draft, since=draft.content.text)
     return (
         draft
-        if any(point.clock.keys() & row.clock.keys() for row in rows)
+        if any(included_live_edits.clock.keys() & row.clock.keys() for row in rows)
         else with_live_state(draft, gone=True)
     )

@@ -33,14 +33,14 @@ from pknd.storage.store.drafts import DraftRow, delete_drafts, draft_rows, mark_
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.links import linking_items
 
-_TREE_GRACE_MS = 10 * 60_000
+_CLOSED_DRAFT_RETENTION_MS = 10 * 60_000
 """How long to keep the editing steps of a shared draft that no browser tab has open any more.
 
 The last tab may still reconnect, or submit its form.
 """
-_SAVE_GRACE_MS = 3000
+_TAB_SAVE_GRACE_MS = 3000
 """Time that a browser tab gets to save its text, after it sent its last batch of edits."""
-_GATHER_SECONDS = 0.5
+_DEBOUNCE_SECONDS = 0.5
 
 
 class DraftSweeper:
@@ -72,12 +72,12 @@ class DraftSweeper:
                     await self._sweep_draft(draft_id)
             for item in (items := await store.read(stored.items_with_drafts)):
                 async with self._live.rooms_lock, self._drafts.lock:
-                    await self._sweep_trees(item)
+                    await self._sweep_edit_histories(item)
                     await self._drafts.update_drafted_items(item)
                 await self._withdraw_stranded_files(item)
                 await self._sweep_files(item)
             wakeup = all_changes if draft_ids or items else draft_changes
-            await wakeup.wait(min(self._retry_delays, default=None), debounce=_GATHER_SECONDS)
+            await wakeup.wait(min(self._retry_delays, default=None), debounce=_DEBOUNCE_SECONDS)
 
     async def _sweep_draft(self, draft_id: str) -> None:
         drafts = self._drafts
@@ -93,25 +93,25 @@ class DraftSweeper:
                 _is_saved_by_other_tab(db, draft),
             )
 
-        if (found := await store.read(read)) is None:
+        if (draft_details := await store.read(read)) is None:
             return
-        draft, rebased, has_files, is_duplicate = found
-        if rebased.status is RebaseStatus.ENDED and draft.base is not None:
-            await drafts.keep_own_words(rebased, draft.base.item)
+        draft, rebased_draft, has_files, is_duplicate = draft_details
+        if rebased_draft.status is RebaseStatus.ENDED and draft.base is not None:
+            await drafts.keep_own_words(rebased_draft, draft.base.item)
         elif is_duplicate and not has_files:
             await store.write(lambda db: stored.delete_private_draft(db, draft_id))
-        elif rebased.status is RebaseStatus.WAITS:
+        elif rebased_draft.status is RebaseStatus.WAITS:
             self._retry_delays.append(SUCCESSOR_WAIT_SECONDS)
         else:
-            if rebased.draft != draft:
-                await store.write(partial(self._store_if_unchanged, original=draft, rebased=rebased))
+            if rebased_draft.draft != draft:
+                await store.write(partial(self._store_if_unchanged, original=draft, rebased=rebased_draft))
             # "Erase words" must find a colleague's typing in an open editor.
             if (
-                rebased.is_redundant
+                rebased_draft.is_redundant
                 and not has_files
                 and not self._live.has_open_edits(draft_point_of(draft).clock)
             ):
-                await drafts.delete_while_locked(rebased)
+                await drafts.delete_while_locked(rebased_draft)
 
     def _store_if_unchanged(
         self, db: sqlite3.Connection, original: PrivateDraft, rebased: RebasedDraft
@@ -123,17 +123,17 @@ class DraftSweeper:
     def _read_page(self, db: sqlite3.Connection, item: Cid) -> Page:
         return read_page(db, self._env.store.files, item, self._env.keys.author)
 
-    async def _sweep_trees(self, item: Cid) -> None:
+    async def _sweep_edit_histories(self, item: Cid) -> None:
         store = self._env.store
         now = self._env.now()
 
         def read(db: sqlite3.Connection) -> tuple[Page, list[DraftRow], list[DraftRow], bool]:
             page = self._read_page(db, item)
             bases = (draft.base for draft in stored.private_drafts(db, item) if draft.base is not None)
-            is_waiting = any(page.has_erased(base.versions) for base in bases)
-            return page, draft_rows(db, item), trees_to_keep(db, page), is_waiting
+            is_any_base_erased = any(page.has_erased(base.versions) for base in bases)
+            return page, draft_rows(db, item), trees_to_keep(db, page), is_any_base_erased
 
-        page, rows, needed_rows, has_waiting_text = await store.read(read)
+        page, rows, needed_rows, has_draft_on_erased_base = await store.read(read)
         published = page.published_clock
         if any(row.published_clock.get(tab, 0) < published.get(tab, 0) for row in rows for tab in row.clock):
             await store.write(partial(mark_batches_published, item=item, clock=published))
@@ -145,21 +145,23 @@ class DraftSweeper:
             may_have_erased_text = is_erased or (
                 bool(page.erased) and not clock_covers(published, row.published_clock)
             )
-            delete_at = row.time + (_SAVE_GRACE_MS if may_have_erased_text else _TREE_GRACE_MS)
-            delete = partial(delete_drafts, numbers=[row.number])
-            if delete_at > now or has_waiting_text:
+            delete_at = row.time + (
+                _TAB_SAVE_GRACE_MS if may_have_erased_text else _CLOSED_DRAFT_RETENTION_MS
+            )
+            delete_history = partial(delete_drafts, numbers=[row.number])
+            if delete_at > now or has_draft_on_erased_base:
                 self._retry_delays.append(
                     (delete_at - now) / 1000 if delete_at > now else SUCCESSOR_WAIT_SECONDS
                 )
             elif not may_have_erased_text:
-                await store.write(delete)
+                await store.write(delete_history)
             elif row not in needed_rows:
-                await save_words_as_note(self._env, self._publisher, item, (), delete)
+                await save_words_as_note(self._env, self._publisher, item, (), delete_history)
             elif not page.awaits_text:
                 passages = await store.read(
                     partial(recover_unsaved_typing, env=self._env, page=page, numbers=[row.number])
                 )
-                await save_words_as_note(self._env, self._publisher, item, passages, delete)
+                await save_words_as_note(self._env, self._publisher, item, passages, delete_history)
             else:
                 self._retry_delays.append(SUCCESSOR_WAIT_SECONDS)
 
@@ -201,14 +203,14 @@ class DraftSweeper:
         def read(db: sqlite3.Connection) -> dict[Cid, bool]:
             if not (files := set(stored.early_files(db, item)) - self._failed_files):
                 return {}
-            used = {file: True for file in files if linking_items(db, file)}
+            is_used_by_file = {file: True for file in files if linking_items(db, file)}
             if self._live.is_open(item) or unsaved_trees(db, self._read_page(db, item)):
-                return used
-            if any(row.time + _SAVE_GRACE_MS > self._env.now() for row in draft_rows(db, item)):
-                self._retry_delays.append(_SAVE_GRACE_MS / 1000)
-                return used
+                return is_used_by_file
+            if any(row.time + _TAB_SAVE_GRACE_MS > self._env.now() for row in draft_rows(db, item)):
+                self._retry_delays.append(_TAB_SAVE_GRACE_MS / 1000)
+                return is_used_by_file
             texts = "\n".join(draft.content.text for draft in stored.private_drafts(db))
-            return {file: False for file in files if cid_text(file) not in texts} | used
+            return {file: False for file in files if cid_text(file) not in texts} | is_used_by_file
 
         for file, is_used in (await self._env.store.read(read)).items():
             try:
@@ -231,11 +233,11 @@ def _is_saved_by_other_tab(db: sqlite3.Connection, draft: PrivateDraft) -> bool:
     comments = set(comments_in(draft.content.text))
     if draft.base is None or point.is_ahead or not point.clock or draft.late_versions:
         return False
-    others = (
+    other_drafts = (
         candidate for candidate in stored.private_drafts(db, draft.base.item) if candidate.id != draft.id
     )
     return any(
         clock_covers(draft_point_of(other).clock, point.clock)
         and comments <= set(comments_in(other.content.text))
-        for other in others
+        for other in other_drafts
     )

@@ -49,14 +49,14 @@ from pknd.storage.store.records.lookup import StoredRecord, stored_versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import current_version, state_of
 
-_FETCH_SECONDS = 10.0
-_CATCH_UP_SECONDS = 30
+_FETCH_TIMEOUT_SECONDS = 10.0
+_SYNC_CATCH_UP_TIMEOUT_SECONDS = 30
 _RETRY_SECONDS = 60.0
 """Retry interval for a suggested edit whose attached files are missing.
 
 Polling is needed, since no event tells when a friend's computer can supply the files.
 """
-_GATHER_SECONDS = 0.05
+_DEBOUNCE_SECONDS = 0.05
 
 
 class SuggestionDecider:
@@ -67,7 +67,7 @@ class SuggestionDecider:
         self._publisher = publisher
         self._items = items
         self._lock = asyncio.Lock()
-        self._checked_pages: dict[Cid, tuple[int, int]] = {}
+        self._last_check_stats_by_page: dict[Cid, tuple[int, int]] = {}
         """For each page, (number of records, highest row id) at the last check.
 
         A page whose numbers are unchanged is not checked again.
@@ -82,7 +82,7 @@ class SuggestionDecider:
         """
         store = self._env.store
         async with self._lock:
-            suggestion, head = await store.read(partial(self._find_acceptable, ref=ref))
+            suggestion, head = await store.read(partial(self._find_acceptable_suggestion, ref=ref))
             item = head.record.item_id
             requested_versions = await store.read(
                 lambda db: [find_record(db, other) for other in request.others]
@@ -91,11 +91,11 @@ class SuggestionDecider:
                 version.record.item_id != item or not version.record.is_item for version in requested_versions
             ):
                 raise DomainError(ErrorCode.CONFLICT, "a suggestion is merged by itself", "name it alone")
-            contents = self._items.contents
+            content_reader = self._items.contents
             current = await (
-                fetch_merged_text(store, contents, requested_versions, timeout_s)
+                fetch_merged_text(store, content_reader, requested_versions, timeout_s)
                 if requested_versions
-                else fetch_current_text(store, contents, item, timeout_s)
+                else fetch_current_text(store, content_reader, item, timeout_s)
             )
             if current is None:
                 raise DomainError(ErrorCode.UNREACHABLE, "it has no text on this computer")
@@ -118,18 +118,18 @@ class SuggestionDecider:
                 text = merge_result.text
             else:
                 check_no_conflict_marks(text, [current.text])
-            published = await self._publish_version(
+            publish_reply = await self._publish_version(
                 suggestion, current, text, request.title, is_automatic=is_automatic
             )
             await self._publish_decision(
-                suggestion, ACCEPTED, () if published.unchanged else (parse_cid(published.id),)
+                suggestion, ACCEPTED, () if publish_reply.unchanged else (parse_cid(publish_reply.id),)
             )
-            return Merged(cid_text(item), merged_refs, published=published, accepted=True)
+            return Merged(cid_text(item), merged_refs, published=publish_reply, accepted=True)
 
     async def decline(self, ref: str) -> CommentShape:
         """Decline a reader's suggested edit."""
         async with self._lock:
-            suggestion, _ = await self._env.store.read(partial(self._find_acceptable, ref=ref))
+            suggestion, _ = await self._env.store.read(partial(self._find_acceptable_suggestion, ref=ref))
             # All readers see this reply. The owner can still accept the suggestion later.
             if suggestion.state == OPEN:
                 await self._publish_decision(suggestion, DECLINED, ())
@@ -139,31 +139,33 @@ class SuggestionDecider:
         """Run the background loop that accepts friends' edits to the user's wiki pages."""
         store = self._env.store
         topics = (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
-        changed = store.changes.wakeup(*topics)
-        changed_or_files = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
+        change_wakeup = store.changes.wakeup(*topics)
+        change_or_file_wakeup = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
         while True:
             await store.pause.wait()
             # After a restore, the decision on an edit can come later than the edit.
-            await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
+            await sync.wait_until_caught_up(seconds=_SYNC_CATCH_UP_TIMEOUT_SECONDS)
             checked_pages, pending_edits = await store.read(self._find_pending_edits)
             for record in pending_edits:
                 ref = cid_text(record.id)
                 try:
                     # An edit that does not merge cleanly is left for the user to decide.
-                    await self.accept(ref, MergeRequest(), timeout_s=_FETCH_SECONDS, is_automatic=True)
+                    await self.accept(
+                        ref, MergeRequest(), timeout_s=_FETCH_TIMEOUT_SECONDS, is_automatic=True
+                    )
                 except DomainError as error:
                     if error.code == ErrorCode.UNREACHABLE:
                         checked_pages.pop(record.item_id, None)
                     else:
                         log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
-            self._checked_pages = checked_pages
+            self._last_check_stats_by_page = checked_pages
             if any(record.item_id not in checked_pages for record in pending_edits):
-                await changed_or_files.wait(_RETRY_SECONDS, debounce=_GATHER_SECONDS)
+                await change_or_file_wakeup.wait(_RETRY_SECONDS, debounce=_DEBOUNCE_SECONDS)
             else:
-                await changed.wait(debounce=_GATHER_SECONDS)
+                await change_wakeup.wait(debounce=_DEBOUNCE_SECONDS)
 
     def _find_pending_edits(self, db: sqlite3.Connection) -> tuple[dict[Cid, tuple[int, int]], list[Record]]:
-        keys = self._env.keys
+        own_keys = self._env.keys
         friends = self._publisher.people.readers(TRUSTED)
         rows = db.execute(
             "SELECT item, sum(time <= ?), max(rowid) FROM record WHERE item IN ("
@@ -171,31 +173,33 @@ class SuggestionDecider:
             " WHERE kind IN ('comment', 'rating', 'tagging') AND +kind = 'comment' AND audience = ?"
             " AND author IN (SELECT author FROM person WHERE trust = 'trusted')"
             ") GROUP BY item HAVING max(kind = 'page')",
-            (self._env.now() + MAX_AHEAD_MS, circle_of_one(keys.author)),
+            (self._env.now() + MAX_AHEAD_MS, circle_of_one(own_keys.author)),
         )
         checked_pages = {Cid(item): (count, last) for item, count, last in rows}
         # A version from the future is about to be signed again. An edit on it meanwhile would lose its base.
-        future_dated = future_dated_items(db, self._env, self._env.now()) if checked_pages else []
+        future_dated_ids = future_dated_items(db, self._env, self._env.now()) if checked_pages else []
         pending_edits = [
             suggestion.record
             for item in checked_pages
-            if checked_pages[item] != self._checked_pages.get(item)
-            and item not in future_dated
-            and accepting_device(db, state_of(db, item)) == keys.device.hex()
+            if checked_pages[item] != self._last_check_stats_by_page.get(item)
+            and item not in future_dated_ids
+            and accepting_device(db, state_of(db, item)) == own_keys.device.hex()
             for suggestion in suggestions_among(db, remarks_on(db, item, now=self._env.now()).comments)
             if suggestion.patch.is_edit and suggestion.state == OPEN and suggestion.record.author in friends
         ]
         return checked_pages, pending_edits
 
-    def _find_acceptable(self, db: sqlite3.Connection, ref: str) -> tuple[StoredSuggestion, StoredRecord]:
+    def _find_acceptable_suggestion(
+        self, db: sqlite3.Connection, ref: str
+    ) -> tuple[StoredSuggestion, StoredRecord]:
         """Look up a suggested edit that the user may still accept. Also return the item's current version."""
         comment = find_record(db, ref)
         # After a change of readers the suggestion applies to the new item, by its diff.
         suggestions = suggestions_among(db, [comment])
         head = current_version(db, current_item_id(db, comment.record.item_id))
         if not suggestions or head is None:
-            step = NextStep(Step.SHOW_ITEM, {"item": cid_text(comment.record.item_id)})
-            raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
+            next_step = NextStep(Step.SHOW_ITEM, {"item": cid_text(comment.record.item_id)})
+            raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", next_step)
         # The decision is written on the suggestion's item, and the text on the present one.
         for state in (state_of(db, stored.record.item_id) for stored in (comment, head)):
             check_writer(self._publisher.people, state.circle)
@@ -245,14 +249,14 @@ class SuggestionDecider:
             lambda db: with_earlier_comments(db, store.files, current.versions, text, me)
         )
         change = EditRequest(text=full_text, title=title, tags=tags, shown=tuple(map(cid_text, current.ids)))
-        with_files = await self._items.attaching.attach_from_friend(
+        edit_with_files = await self._items.attaching.attach_from_friend(
             suggestion, current, change, is_automatic=is_automatic
         )
-        published = await self._items.edit(
-            cid_text(current.versions[0].record.item_id), with_files.request, is_suggested=True
+        publish_reply = await self._items.edit(
+            cid_text(current.versions[0].record.item_id), edit_with_files.request, is_suggested=True
         )
-        await with_files.publish_files()
-        return replace(published, warnings=(*with_files.warnings, *published.warnings))
+        await edit_with_files.publish_files()
+        return replace(publish_reply, warnings=(*edit_with_files.warnings, *publish_reply.warnings))
 
     async def _publish_decision(
         self, suggestion: StoredSuggestion, mark: str, version: tuple[Cid, ...]

@@ -106,7 +106,7 @@ class AttachmentService:
         else:
             audience = find_audience(view, request.audience or PRIVATE)
         request = replace(request, audience=audience, copy=True)
-        prepared = await asyncio.to_thread(
+        prepared_publication = await asyncio.to_thread(
             prepare_publication,
             self._store,
             publisher,
@@ -115,9 +115,9 @@ class AttachmentService:
             default_audience=PRIVATE,
             is_attached=True,
         )
-        if isinstance(prepared, UnchangedItem):
+        if isinstance(prepared_publication, UnchangedItem):
             raise TypeError("a copy always begins its own history")
-        _, signed_draft = prepared
+        _, signed_draft = prepared_publication
         parsed = signed_draft.draft.parsed
         warnings = tuple(f'"{parsed.name}": {warning}' for warning in parsed.warnings if audience != PRIVATE)
         return Upload(
@@ -222,14 +222,14 @@ class AttachmentService:
         Raises DomainError if a file has not arrived, or if the files are too large together.
         """
         text = request.text or ""
-        only_me = circle_of_one(self._publisher.people.me)
-        if (suggestion := suggested.record).audience != only_me:
+        user_only_audience = circle_of_one(self._publisher.people.me)
+        if (suggestion := suggested.record).audience != user_only_audience:
             return EditWithFiles(request)
-        linked_names, embedded = await asyncio.to_thread(
+        linked_names, embedded_file_names = await asyncio.to_thread(
             lambda: (linked_file_names(text), embedded_names(text))
         )
         stored_suggestion = await self._store.read(partial(get_record, cid=suggestion.id))
-        is_fresh = (
+        may_files_still_arrive = (
             stored_suggestion is not None
             and abs(self._now() - stored_suggestion.received) < _LATE_FILES_WAIT_MS
         )
@@ -246,10 +246,10 @@ class AttachmentService:
                 file = stored.record
                 if (file.author, file.audience) == (
                     suggestion.author,
-                    only_me,
+                    user_only_audience,
                 ) and ATTACHED_FIELD in file.extra:
                     files[name] = file
-            elif name in embedded or (is_automatic and is_fresh):
+            elif name in embedded_file_names or (is_automatic and may_files_still_arrive):
                 if is_automatic:
                     raise DomainError(ErrorCode.UNREACHABLE, "a file of this change has not arrived")
                 notes = ("it shows a page or file that you do not have, so other readers may miss it too",)
@@ -325,11 +325,11 @@ def _find_embedded_files(text: str, folder: Path) -> Iterator[tuple[str, Path | 
         is_remote = unquote(name).replace("\\", "/").startswith("//")
         if is_remote or name.lower().endswith(MARKUP_SUFFIXES) or not Path(name).suffix[1:].isalnum():
             continue
-        found = None
+        found_path = None
         with suppress(OSError, ValueError, RuntimeError):
             paths = (folder / Path(spelling).expanduser() for spelling in (name, unquote(name)))
-            found = next((path.resolve() for path in paths if path.is_file()), None)
-        yield name, found
+            found_path = next((path.resolve() for path in paths if path.is_file()), None)
+        yield name, found_path
 
 
 def _payload_size(file: Record) -> int:

@@ -47,7 +47,7 @@ from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
 
-_MOVED_SUFFIX = " (moved)"
+_MOVED_TITLE_SUFFIX = " (moved)"
 
 
 def loses_readers(old_audience: str, new_audience: str, people: PeopleView) -> bool:
@@ -71,9 +71,9 @@ def load_content(store: Store, version: StoredRecord, people: PeopleView) -> Par
     # Binary content is not loaded. Concurrent edits of a text are merged in.
     item = require_item_body(version)
     request = EditRequest()
-    if merged := store.read_blocking(lambda db: merged_text(db, store.files, version)):
-        text = store.read_blocking(lambda db: merged.with_hidden_comments(db, store.files, people.me))
-        request = EditRequest(text=text, title=merged.title, tags=merged.tags)
+    if item_text := store.read_blocking(lambda db: merged_text(db, store.files, version)):
+        text = store.read_blocking(lambda db: item_text.with_hidden_comments(db, store.files, people.me))
+        request = EditRequest(text=text, title=item_text.title, tags=item_text.tags)
     try:
         return replace(
             apply_edit(store, version, item, request, people),
@@ -120,10 +120,10 @@ def _awaits_saved_article(db: sqlite3.Connection, version: StoredRecord, people:
 def replace_item_ids(parsed: ParsedContent, new_ids: Mapping[Cid, Cid]) -> ParsedContent:
     """Replace old item ids in a text with their new ids."""
     # Earlier releases cannot follow an old id.
-    for before, after in ((cid_text(old), cid_text(new)) for old, new in new_ids.items()):
-        if parsed.text is not None and before in parsed.text:
-            text = parsed.text.replace(before, after)
-            links = tuple(href.replace(before, after) for href in parsed.links)
+    for old_id_text, new_id_text in ((cid_text(old), cid_text(new)) for old, new in new_ids.items()):
+        if parsed.text is not None and old_id_text in parsed.text:
+            text = parsed.text.replace(old_id_text, new_id_text)
+            links = tuple(href.replace(old_id_text, new_id_text) for href in parsed.links)
             parsed = replace(parsed, text=text, data=text.encode(), links=links)
     return parsed
 
@@ -132,12 +132,15 @@ def draft_moved_notice(db: sqlite3.Connection, heads: list[StoredRecord], new_it
     """Draft the "This has moved" notice that points from an old item to its new copy."""
     # The notice must name neither the copy's readers nor its folder.
     record = heads[0].record
-    title = truncate_utf8(require_item_body(heads[0]).title, TITLE_BYTES - len(_MOVED_SUFFIX)) + _MOVED_SUFFIX
+    title = (
+        truncate_utf8(require_item_body(heads[0]).title, TITLE_BYTES - len(_MOVED_TITLE_SUFFIX))
+        + _MOVED_TITLE_SUFFIX
+    )
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new_item)}).\n"
     kind = ItemKind.PAGE if record.kind == ItemKind.PAGE else ItemKind.NOTE
     parsed = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)
-    replaces = order_replaced_ids(stored_versions(db, record.item_id), [head.record.id for head in heads])
-    draft = draft_next_version(state := state_of(db, record.item_id), record, parsed, replaces)
+    replaced_ids = order_replaced_ids(stored_versions(db, record.item_id), [head.record.id for head in heads])
+    draft = draft_next_version(state := state_of(db, record.item_id), record, parsed, replaced_ids)
     return replace(draft, is_move_notice=True, preconditions=(same_heads(state),)).with_fields(
         links=(), derived_from=None
     )
@@ -149,16 +152,16 @@ def draft_restoration(store: Store, notice: StoredRecord, people: PeopleView) ->
     `notice` is the item's current version, which only says "This has moved".
     """
     item = notice.record.item_id
-    state, before, item_versions = store.read_blocking(
+    state, version_before_move, item_versions = store.read_blocking(
         lambda db: (state_of(db, item), find_previous_version(db, notice), stored_versions(db, item))
     )
-    parsed = load_content(store, before, people)
-    body = require_item_body(before)
+    parsed = load_content(store, version_before_move, people)
+    body = require_item_body(version_before_move)
     old_targets = unpack_targets(body.targets)
     return replace(
         draft_next_version(
             state,
-            before.record,
+            version_before_move.record,
             parsed,
             order_replaced_ids(item_versions, [notice.record.id]),
             has_new_text=False,

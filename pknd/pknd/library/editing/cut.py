@@ -29,7 +29,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
 
-_KINDS_KEPT_BY_EXCERPTS = (ItemKind.NOTE, ItemKind.PAGE)
+_KINDS_INHERITED_BY_EXCERPTS = (ItemKind.NOTE, ItemKind.PAGE)
 """Kinds of item whose excerpts have the same kind. An excerpt of any other item becomes a note."""
 _OLD_CLIENT_HINT = "with a pkn before 0.3, publish the text as a new note instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
@@ -56,7 +56,7 @@ def capture_cutting(original: StoredRecord, request: CutRequest) -> ParsedConten
     kind = ItemKind(original.record.kind)
     return replace(
         parsed,
-        kind=kind if kind in _KINDS_KEPT_BY_EXCERPTS else ItemKind.NOTE,
+        kind=kind if kind in _KINDS_INHERITED_BY_EXCERPTS else ItemKind.NOTE,
         title=request.title or parsed.stated_title or parsed.heading or "",
         is_title_given=bool(request.title or parsed.stated_title),
         name=None,
@@ -112,7 +112,7 @@ def _choose_audience(
         return choose_audience(requested, parsed.audience, default_audience), ()
     is_own = is_own_version(state, record, people.me)
     # The user's item may itself be a cutting of another person's text.
-    may_widen = is_own and isinstance(record.body, Item) and record.body.derived_from is None
+    may_widen_audience = is_own and isinstance(record.body, Item) and record.body.derived_from is None
     usual_audience = original_audience if is_own else PRIVATE
     audience = choose_audience(requested, parsed.audience, usual_audience)
     # A team has the same readers for every writer. The audience `trusted` differs from person to person.
@@ -120,7 +120,7 @@ def _choose_audience(
     if is_team_item and audience == original_audience:
         check_writer(people, original_audience)
         return audience, ()
-    if not may_widen and widens_audience(usual_audience, audience):
+    if not may_widen_audience and widens_audience(usual_audience, audience):
         hint = "a private copy is possible"
         if (is_own and original_audience != PRIVATE) or (
             is_team_item and not has_reader_role(people, original_audience)

@@ -91,7 +91,7 @@ class DocumentConverter:
         self._env = env
         self._publisher = publisher
         self._contents = contents
-        self._attaching = attaching
+        self._attachment_service = attaching
         self._media = media
 
     async def layout(self, ref: str) -> Facts | None:
@@ -114,15 +114,15 @@ class DocumentConverter:
         if request.path is None or request.text is not None or request.url is not None:
             return ConversionResult()
         path = await asyncio.to_thread(canonical_path, Path(request.path))
-        was_page = await store.read(partial(is_converted, path=path))
+        was_converted_before = await store.read(partial(is_converted, path=path))
         try:
             page = (
                 await asyncio.to_thread(self._convert_file, path)
-                if was_page or request.kind is Kind.PAGE
+                if was_converted_before or request.kind is Kind.PAGE
                 else None
             )
         except NoPandoc as error:
-            if was_page:
+            if was_converted_before:
                 raise
             return ConversionResult(
                 notes=(f"it stays source text, because {error.required_version} is not installed",)
@@ -135,7 +135,7 @@ class DocumentConverter:
             snapshot_file(path, file_content, aliases_of(file_content)),
             file_content,
         )
-        planned = await store.read(
+        publication_plan = await store.read(
             lambda db: plan_publication(
                 db,
                 store.files,
@@ -146,11 +146,11 @@ class DocumentConverter:
                 default_lang=publisher.default_lang,
             )
         )
-        if isinstance(planned, UnchangedItem):
-            return ConversionResult(planned.record, planned.warnings, is_unchanged=True)
+        if isinstance(publication_plan, UnchangedItem):
+            return ConversionResult(publication_plan.record, publication_plan.warnings, is_unchanged=True)
         draft = with_source_hash(
-            planned.draft.with_fields(
-                path=checked_optional_folder(request.folder) or planned.draft.fields.path
+            publication_plan.draft.with_fields(
+                path=checked_optional_folder(request.folder) or publication_plan.draft.fields.path
             )
         )
         if not request.secret:
@@ -162,13 +162,13 @@ class DocumentConverter:
             ):
                 problem = f"{utf8_file_name(path)}: {warnings[0]}"
                 raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.PUBLISH_ANYWAY))
-        known_items = await store.read(partial(_find_uploaded_pictures, draft=draft, page=page))
-        record, notes = await self._publish(draft, page, path, known_items)
+        uploaded_pictures = await store.read(partial(_find_uploaded_pictures, draft=draft, page=page))
+        record, notes = await self._publish(draft, page, path, uploaded_pictures)
         merge_message = await merge_with_edits(self._env, publisher, record.id) if draft.item else None
         return ConversionResult(
             record,
             (
-                *planned.warnings,
+                *publication_plan.warnings,
                 *notes,
                 *([] if not merge_message or isinstance(merge_message, Notice) else [merge_message]),
             ),
@@ -248,7 +248,7 @@ class DocumentConverter:
                     await asyncio.to_thread(path.write_bytes, page.pictures[name])
                 request = PublishRequest(path=str(path), audience=draft.audience, widen=True, secret=True)
                 try:
-                    uploads[quote(name)] = await self._attaching.prepare_upload(request)
+                    uploads[quote(name)] = await self._attachment_service.prepare_upload(request)
                 except DomainError as error:
                     if error.code != ErrorCode.TOO_LARGE:
                         raise
@@ -273,7 +273,7 @@ def _find_uploaded_pictures(
     earlier_versions = (
         stored.record for version_id in draft.replaces if (stored := get_record(db, version_id))
     )
-    linked = (
+    linked_records = (
         stored.record
         for version in earlier_versions
         for cid in linked_ids(db, version)
@@ -281,7 +281,7 @@ def _find_uploaded_pictures(
     )
     return {
         quote(name): picture.item_id
-        for picture in linked
+        for picture in linked_records
         if (name := body_of(picture).name or "") in page.pictures
     }
 

@@ -47,9 +47,9 @@ def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
 
     A blank line is put before the appended text, unless that text continues a list or a table.
     """
-    added = (request.append or "").strip("\r\n")
+    appended_text = (request.append or "").strip("\r\n")
     text = (item.text or "").rstrip("\r\n")
-    if not added.strip() or request.path or request.text is not None or request.restore:
+    if not appended_text.strip() or request.path or request.text is not None or request.restore:
         raise DomainError(ErrorCode.BAD_REQUEST, "appending takes some words, and no other text or version")
     if item.size and (item.text_state is not TextState.WHOLE or item.media_type not in _APPENDABLE_TYPES):
         problem = f"{item.title!r} is no note whose whole text is here"
@@ -59,14 +59,14 @@ def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
         0
         if not text
         else 1
-        if _LIST_OR_TABLE_ROW.match(added) and _LIST_OR_TABLE_ROW.match(text.rpartition("\n")[2])
+        if _LIST_OR_TABLE_ROW.match(appended_text) and _LIST_OR_TABLE_ROW.match(text.rpartition("\n")[2])
         else 2
     )
-    full_text = f"{text}{newline * newline_count}{added}{newline}"
+    full_text = f"{text}{newline * newline_count}{appended_text}{newline}"
     base = None if item.shown else item.id
     # A hashtag in the text would replace the tags.
     tags = (
-        (*item.tags, *capture_markdown(added, fallback_title="").tags)
+        (*item.tags, *capture_markdown(appended_text, fallback_title="").tags)
         if request.tags is None
         else request.tags
     )
@@ -106,8 +106,8 @@ def apply_edit(
             "an edit cannot change the audience",
             NextStep(Step.CHANGE_READERS, {"item": cid_text(version.record.item_id)}),
         )
-    was_text = item.payload is None or is_text(item.payload)
-    if was_text and parsed.text is None and request.kind is None:
+    was_text_item = item.payload is None or is_text(item.payload)
+    if was_text_item and parsed.text is None and request.kind is None:
         raise DomainError(
             ErrorCode.CONFLICT,
             f"{item.title!r} is a text, and {parsed.name or 'the file'} is {parsed.media_type}",
@@ -194,10 +194,10 @@ def _choose_title(
     # An editor sends the title that it showed. A suggestion sends the title that pkn generated for it.
     is_from_editor = has_new_content and bool(request.shown or request.base)
     if request.title and not (is_from_editor and request.title == item.title):
-        is_generated = (
+        is_title_generated = (
             is_from_editor and not item.own_title and request.title == _generated_title(item, parsed)
         )
-        return request.title, not is_generated
+        return request.title, not is_title_generated
     if parsed.stated_title and not request.title:
         return parsed.stated_title, True
     if not has_new_content or item.own_title or item.url or parsed.text is None:
@@ -206,10 +206,10 @@ def _choose_title(
     if text is None or not item.title:
         return item.title, None
     if item.payload is not None and item.payload.type == "text/html":
-        is_generated = normalise_title(title_and_text(text)[0] or "") == item.title
+        is_title_generated = normalise_title(title_and_text(text)[0] or "") == item.title
     else:
-        is_generated = is_derived_title(item.title, text)
-    return _generated_title(item, parsed) if is_generated else item.title, None
+        is_title_generated = is_derived_title(item.title, text)
+    return _generated_title(item, parsed) if is_title_generated else item.title, None
 
 
 def _generated_title(item: Item, parsed: ParsedContent) -> str:

@@ -59,9 +59,9 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
         )[0]
 
     try:
-        if not isinstance(planned := await env.store.read(plan), UnsignedVersion):
-            return planned
-        await publisher.publish([replace(planned, is_by_others=True)])
+        if not isinstance(draft_or_message := await env.store.read(plan), UnsignedVersion):
+            return draft_or_message
+        await publisher.publish([replace(draft_or_message, is_by_others=True)])
     except DomainError as error:
         return f"its merge with an edit was not published: {error.message}"
     return _MERGED_MESSAGE

@@ -106,13 +106,13 @@ async def place_items(
             if (state.path, state.position.rank) != (placements[state.item].path, placements[state.item].rank)
         ]
 
-    done = 0
+    placed_count = 0
     for batch in slice_into_batches(list(placements), _BATCH_SIZE):
         await publisher.commit_plan(partial(plan, items=batch))
         for unmoved_item in await store.read(partial(find_unmoved, items=batch)):
             yield unmoved_item
-        done += len(batch)
-        yield Progress(done, len(placements), "folders")
+        placed_count += len(batch)
+        yield Progress(placed_count, len(placements), "folders")
 
 
 async def save_folder_settings(
@@ -125,18 +125,18 @@ async def save_folder_settings(
     ) -> dict[tuple[str, str], UnsignedRecord]:
         drafts = {}
         for tree, path in keys:
-            current = folder_setting_of(db, tree, path)
-            new = folders[tree, path]
-            title = None if new.title == current.title else new.title
-            rank = None if new.rank == current.rank else new.rank
-            if times := [
+            current_setting = folder_setting_of(db, tree, path)
+            new_setting = folders[tree, path]
+            title = None if new_setting.title == current_setting.title else new_setting.title
+            rank = None if new_setting.rank == current_setting.rank else new_setting.rank
+            if previous_setting_times := [
                 time
-                for setting, time in ((title, current.title_time), (rank, current.rank_time))
+                for setting, time in ((title, current_setting.title_time), (rank, current_setting.rank_time))
                 if setting is not None
             ]:
                 fields = placement_fields(Placement(folder=path, title=title, rank=rank))
                 drafts[tree, path] = UnsignedRecord(
-                    KIND, tree, extra=fields, after=max(times), preconditions=()
+                    KIND, tree, extra=fields, after=max(previous_setting_times), preconditions=()
                 )
         return drafts
 

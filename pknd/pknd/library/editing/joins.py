@@ -35,7 +35,7 @@ TURN_SECONDS = 5.0
 The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
 """
 _DEBOUNCE_SECONDS = 0.5
-_CATCH_UP_SECONDS = 30.0
+_SYNC_CATCH_UP_TIMEOUT_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
 _TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
 
@@ -52,7 +52,7 @@ class JoinPublisher:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
-        self._deadlines: dict[tuple[Cid, ...], float] = {}
+        self._publish_time_by_heads: dict[tuple[Cid, ...], float] = {}
         """For each set of concurrent versions, the time at which this device publishes their merge.
 
         The deadline is dropped if a peer publishes the merge first.
@@ -61,10 +61,10 @@ class JoinPublisher:
     async def run(self, sync: Sync) -> None:
         store = self._env.store
         changes = store.changes
-        people_changes, record_changes, commits = (
+        people_changes, record_changes, commit_wakeup = (
             changes.wakeup(*topics) for topics in ([Topic.PEOPLE], _TRIGGER_TOPICS, [Topic.COMMITS])
         )
-        seen_count = -1
+        seen_change_count = -1
         items = list[Cid]()
         while True:
             if not self._find_readable_epochs():
@@ -72,21 +72,21 @@ class JoinPublisher:
                 continue
             await store.pause.wait()
             # A join, or the trash, may be among the records that are on their way.
-            await sync.wait_until_caught_up(seconds=_CATCH_UP_SECONDS)
+            await sync.wait_until_caught_up(seconds=_SYNC_CATCH_UP_TIMEOUT_SECONDS)
             count = changes.count(*_TRIGGER_TOPICS)
             readable_epochs = self._find_readable_epochs()
-            if count != seen_count:
-                seen_count = count
+            if count != seen_change_count:
+                seen_change_count = count
                 items = await store.read(partial(self._find_forked_items, circles=list(readable_epochs)))
             states = await store.read(partial(_read_states, items=items))
-            await self._publish_due_joins(states, readable_epochs)
-            delay = min(self._deadlines.values(), default=math.inf) - self._env.monotonic()
+            await self._publish_due_merges(states, readable_epochs)
+            delay = min(self._publish_time_by_heads.values(), default=math.inf) - self._env.monotonic()
             # No topic signals the arrival of a text.
-            wakeup = commits if any(state.text_merge.awaited for state in states) else record_changes
+            wakeup = commit_wakeup if any(state.text_merge.awaited for state in states) else record_changes
             await wakeup.wait(None if delay == math.inf else max(delay, 0), debounce=_DEBOUNCE_SECONDS)
 
     def _find_readable_epochs(self) -> _ReadableEpochs:
-        by_circle = {
+        epoch_sets_by_circle = {
             name: {
                 frozenset(circle.readable_by(member))
                 for member in circle.people
@@ -94,7 +94,7 @@ class JoinPublisher:
             }
             for name, circle in self._publisher.people.circles.items()
         }
-        return {name: epoch_sets for name, epoch_sets in by_circle.items() if epoch_sets}
+        return {name: epoch_sets for name, epoch_sets in epoch_sets_by_circle.items() if epoch_sets}
 
     def _find_forked_items(self, db: sqlite3.Connection, circles: Sequence[str]) -> list[Cid]:
         """List the circles' items that have several concurrent versions, at least one of them by the user."""
@@ -106,23 +106,25 @@ class JoinPublisher:
             Cid(item) for circle in circles for (item,) in db.execute(query, (circle, self._env.keys.author))
         ]
 
-    async def _publish_due_joins(self, states: Sequence[ItemState], readable_epochs: _ReadableEpochs) -> None:
+    async def _publish_due_merges(
+        self, states: Sequence[ItemState], readable_epochs: _ReadableEpochs
+    ) -> None:
         store = self._env.store
         deadlines = {}
         for state in states:
-            position = await store.read(
+            queue_position = await store.read(
                 partial(self._queue_position, state=state, readable_epochs=readable_epochs)
             )
-            if position is None:
+            if queue_position is None:
                 continue
             heads = state.text_merge.merged
             now = self._env.monotonic()
-            deadline = self._deadlines.get(heads, now + position * TURN_SECONDS)
+            deadline = self._publish_time_by_heads.get(heads, now + queue_position * TURN_SECONDS)
             if deadline > now:
                 deadlines[heads] = deadline
-            elif not await self._publish_join(state):
+            elif not await self._publish_merged_text(state):
                 deadlines[heads] = now + _RETRY_SECONDS
-        self._deadlines = deadlines
+        self._publish_time_by_heads = deadlines
 
     def _queue_position(
         self, db: sqlite3.Connection, state: ItemState, readable_epochs: _ReadableEpochs
@@ -132,14 +134,14 @@ class JoinPublisher:
         At position 0 the machine publishes at once. Return None if no member needs the merged version, or if
         the user may not publish that version.
         """
-        merged = state.text_merge.merged
-        keys = self._env.keys
-        if len(merged) < 2 or state.is_trashed or not set(merged) <= set(state.heads):
+        merged_version_ids = state.text_merge.merged
+        own_keys = self._env.keys
+        if len(merged_version_ids) < 2 or state.is_trashed or not set(merged_version_ids) <= set(state.heads):
             return None
-        heads = load_versions(db, merged)
+        heads = load_versions(db, merged_version_ids)
         needed_versions = load_versions(db, versions_in_plan(state.text_merge.plan))
         authors = list(dict.fromkeys(head.record.author for head in heads))
-        if keys.author not in authors or not may_edit(state, self._publisher.people):
+        if own_keys.author not in authors or not may_edit(state, self._publisher.people):
             return None
         # A member who can read no head must not get the past through a join.
         if not any(
@@ -156,10 +158,10 @@ class JoinPublisher:
             == 1
         ):
             return None
-        newest = next(head.record for head in heads if head.record.author == keys.author)
-        return authors.index(keys.author) + (0 if newest.by == keys.device else len(authors))
+        own_head_record = next(head.record for head in heads if head.record.author == own_keys.author)
+        return authors.index(own_keys.author) + (0 if own_head_record.by == own_keys.device else len(authors))
 
-    async def _publish_join(self, state: ItemState) -> bool:
+    async def _publish_merged_text(self, state: ItemState) -> bool:
         """Publish an item's merged text as a new version. Return False if the caller should retry later."""
         store = self._env.store
         me = self._env.keys.author

@@ -38,7 +38,7 @@ from pknd.storage.store.records.lookup import StoredRecord, stored_versions, tim
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import recent_history, version_number
 
-_MARKDOWN = "text/markdown"
+_MARKDOWN_MEDIA_TYPE = "text/markdown"
 
 
 @value_class
@@ -92,17 +92,17 @@ def plan_merge(db: sqlite3.Connection, ref: str, other_refs: Sequence[str], view
         candidates = {target.record.id: target, **candidates}
     for version in candidates.values():
         check_not_late(state, version.record)
-    foreign = [version for version in candidates.values() if version.record.item_id != item]
+    other_item_versions = [version for version in candidates.values() if version.record.item_id != item]
     history = recent_history(db, item)
     ancestry: Ancestry[Cid] = history
-    if foreign or any(body_of(version.record).derived_from for version in candidates.values()):
-        items = {item, *(version.record.item_id for version in foreign)}
+    if other_item_versions or any(body_of(version.record).derived_from for version in candidates.values()):
+        items = {item, *(version.record.item_id for version in other_item_versions)}
         ancestry = Ancestry(
             {version.record.id: _parents_of(version) for cid in items for version in stored_versions(db, cid)}
         )
-    for foreign_version in foreign:
-        _check_related(target, foreign_version, ancestry)
-        _check_readers(target, foreign_version, view.me)
+    for other_item_version in other_item_versions:
+        _check_related(target, other_item_version, ancestry)
+        _check_merge_leaks_no_text(target, other_item_version, view.me)
     own_ids = [cid for cid, version in candidates.items() if version.record.item_id == item]
     merged = [version for cid, version in candidates.items() if cid in ancestry.newest([*own_ids, cid])]
     # A single version that is not current comes from a stranger. Merging it means adopting it.
@@ -141,17 +141,17 @@ def find_discarded_versions(
     if request.text is None or request.title is not None:
         return (), ()
     state = state_of(db, find_record(db, ref).record.item_id)
-    current = read_merged_text(db, files, state.text_merge) if state.text_merge.unmerged else None
+    current_item_text = read_merged_text(db, files, state.text_merge) if state.text_merge.unmerged else None
     named_ids = {find_record(db, other_ref).record.id for other_ref in request.others} or set(
         state.readable_versions
     )
-    if current is None or not named_ids <= set(state.readable_versions):
+    if current_item_text is None or not named_ids <= set(state.readable_versions):
         return (), ()
-    if request.text not in (current.text, current.with_hidden_comments(db, files, me)):
+    if request.text not in (current_item_text.text, current_item_text.with_hidden_comments(db, files, me)):
         return (), ()
-    unmerged = load_versions(db, named_ids.intersection(state.text_merge.unmerged))
-    return [exact_ref(version.record) for version in current.versions], [
-        exact_ref(version.record) for version in unmerged
+    unmerged_versions = load_versions(db, named_ids.intersection(state.text_merge.unmerged))
+    return [exact_ref(version.record) for version in current_item_text.versions], [
+        exact_ref(version.record) for version in unmerged_versions
     ]
 
 
@@ -168,7 +168,7 @@ def draft_merge(
     """
     own = sorted(planned_merge.own_versions, key=lambda version: (version.record.time, version.record.id))
     bodies = [version.record.body for version in own if isinstance(version.record.body, Item)]
-    newest = bodies[-1]
+    newest_body = bodies[-1]
     record = own[-1].record
     base = planned_merge.base
     merged_title, has_title_conflict = merge_values(
@@ -188,15 +188,15 @@ def draft_merge(
         kind=kind_after_edit(planned_merge.state, record),
         title=title or merged_title,
         is_title_given=bool(title) or any(body.own_title and body.title == merged_title for body in bodies),
-        media_type=_MARKDOWN if newest.payload is None else newest.payload.type,
+        media_type=_MARKDOWN_MEDIA_TYPE if newest_body.payload is None else newest_body.payload.type,
         text=text,
         data=text.encode("utf-8", "replace"),
         size=len(text.encode("utf-8", "replace")),
-        name=newest.name,
+        name=newest_body.name,
         tags=merge_tags(() if base is None else base.tags, [body.tags for body in bodies]),
         lang=merge_values(None if base is None else base.lang, [body.lang for body in bodies])[0],
         dated=record.dated,
-        url=newest.url,
+        url=newest_body.url,
         links=links_of(without_comments(text)),
     )
     draft = draft_next_version(
@@ -228,7 +228,7 @@ def _check_related(target: StoredRecord, other: StoredRecord, ancestry: Ancestry
     )
 
 
-def _check_readers(target_version: StoredRecord, other: StoredRecord, me: AuthorId) -> None:
+def _check_merge_leaks_no_text(target_version: StoredRecord, other: StoredRecord, me: AuthorId) -> None:
     """Refuse a merge that would show the text of `other` to people outside its author's chosen audience."""
     audience = other.record.audience or PUBLIC
     target = target_version.record.audience or PUBLIC

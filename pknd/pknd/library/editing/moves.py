@@ -45,12 +45,12 @@ def plan_move(db: sqlite3.Connection, view: PeopleView, request: MoveRequest, no
     """Plan a move, or raise DomainError."""
     if (request.item is None) == (request.folder is None):
         raise _bad_request("give either a page or a folder")
-    positions = (request.before is not None) + (request.after is not None) + request.first
-    if positions > 1:
+    position_option_count = (request.before is not None) + (request.after is not None) + request.first
+    if position_option_count > 1:
         raise _bad_request("give only one of before, after and first")
     if request.title is not None and request.folder is None:
         raise _bad_request("a move sets only the title of a folder", "edit it to change its title")
-    if not positions and request.to is None and request.title is None:
+    if not position_option_count and request.to is None and request.title is None:
         raise _bad_request("give a folder, a position or a title")
     planner = _MovePlanner(db, view, request, now)
     if request.item is not None:
@@ -78,55 +78,55 @@ class _MovePlanner:
         self._now = now
         self._audience = None if request.circle is None else find_audience(view, request.circle)
         self._destination = checked_optional_folder(request.to)
-        self._neighbour: EntryKey | None = None
+        self._neighbour_entry_key: EntryKey | None = None
         self._neighbour_folder: str | None = None
         if (neighbour_ref := request.before if request.after is None else request.after) is not None:
             if neighbour_ref.endswith("/"):
-                self._neighbour = path = checked_folder(neighbour_ref)
+                self._neighbour_entry_key = path = checked_folder(neighbour_ref)
                 self._neighbour_folder = split_path(path)[0]
             else:
-                self._neighbour = item = find_item(db, neighbour_ref).record.item_id
+                self._neighbour_entry_key = item = find_item(db, neighbour_ref).record.item_id
                 self._neighbour_folder = state_of(db, item).path or TOP
-        self._has_position = request.first or neighbour_ref is not None
+        self._is_position_requested = request.first or neighbour_ref is not None
         self.move = Move()
 
     def move_item(self, state: ItemState) -> None:
         move = self.move
-        old = state.path or TOP
-        move.destination = self._destination or self._neighbour_folder or old
+        old_folder = state.path or TOP
+        move.destination = self._destination or self._neighbour_folder or old_folder
         # A bookmark or question enters the tree by a move, even by one to the top.
-        if move.destination != old or (state.path is None and state.kind in ("bookmark", "question")):
+        if move.destination != old_folder or (state.path is None and state.kind in ("bookmark", "question")):
             move.moved_items.add(state.item)
             move.items[state.item] = Placement(path=move.destination)
-        if self._has_position and (reason := reason_not_movable(state, self._view)):
+        if self._is_position_requested and (reason := reason_not_movable(state, self._view)):
             raise DomainError(ErrorCode.NOT_YOURS, f'"{state.text_merge.title}" stays: {reason}')
-        if self._has_position:
-            self._plan_position(self._reader_for_item(state), move.destination, state.item)
+        if self._is_position_requested:
+            self._plan_position(self._tree_reader_for_item(state), move.destination, state.item)
 
     def move_folder(self, old: str) -> None:
         move = self.move
-        reader = self._reader_for_audience(self._audience)
-        if not reader.has_items_in(old):
+        tree_reader = self._tree_reader_for_audience(self._audience)
+        if not tree_reader.has_items_in(old):
             raise no_such_folder_error(old)
         parent, name = split_path(old)
         move.destination = new = self._destination or checked_folder(
             f"{self._neighbour_folder or parent}/{name}"
         )
-        if new == TOP and (self._has_position or self._request.title):
+        if new == TOP and (self._is_position_requested or self._request.title):
             raise _bad_request("the top of a tree has no title and no position", "name a folder, such as hr/")
         if self._destination is None and new != old and _is_below(new, old):
             raise _bad_request("a folder cannot stand beside its own contents")
-        if new not in (old, TOP) and reader.has_items_in(new):
+        if new not in (old, TOP) and tree_reader.has_items_in(new):
             if self._destination is None:
                 raise _bad_request(f'a folder "{new[1:]}" exists already', "rename one of them first")
             move.notes.append(f'the folder "{new[1:]}" existed already, and now has the contents of both')
         if new != old:
-            self._rename_folder(reader, old, new)
-        if self._has_position:
-            self._plan_position(reader, split_path(new)[0], new, old)
+            self._rename_folder(tree_reader, old, new)
+        if self._is_position_requested:
+            self._plan_position(tree_reader, split_path(new)[0], new, old)
         if self._request.title is not None and new != TOP:
-            move.set_folder(reader.tree or OWN_TREE, new, title=_checked_title(self._request.title))
-        if new == old and reader.tree == OWN_TREE and not self._request.mine:
+            move.set_folder(tree_reader.tree or OWN_TREE, new, title=_checked_title(self._request.title))
+        if new == old and tree_reader.tree == OWN_TREE and not self._request.mine:
             self._warn_of_team_folders(old)
 
     def _rename_folder(self, reader: TreeReader, old: str, new: str) -> None:
@@ -145,13 +145,13 @@ class _MovePlanner:
         for state in (state_of(self._db, item) for item in reader.items_below(old)):
             path = state.path or TOP
             folders = [folder for folder in trail(path) if folder != TOP and _is_below(folder, old)]
-            cannot_move = reason_not_movable(state, self._view) is not None
+            is_item_unmovable = reason_not_movable(state, self._view) is not None
             depth = len(trail(path)) - len(trail(old))
-            if not (cannot_move and state.is_trashed):
+            if not (is_item_unmovable and state.is_trashed):
                 move.items[state.item] = Placement(path=renamed(path), rank=state.position.rank, below=depth)
             if not state.is_trashed:
                 move.moved_items.add(state.item)
-            if cannot_move:
+            if is_item_unmovable:
                 staying_folders.update(folders)
                 continue
             trees = (state.circle, OWN_TREE if state.creator == self._view.me else None)
@@ -160,7 +160,7 @@ class _MovePlanner:
             (tree, path)
             for tree, path in moved_folders
             if path not in staying_folders
-            and move.items.keys() >= set(self._reader_for_tree(tree).items_below(path))
+            and move.items.keys() >= set(self._make_whole_tree_reader(tree).items_below(path))
         }
         for tree, path in emptied_folders:
             # A later folder of this name is another one.
@@ -170,7 +170,9 @@ class _MovePlanner:
                 continue
             setting = folder_setting_of(self._db, tree, path)
             target_setting = folder_setting_of(self._db, tree, target)
-            if (tree, target) not in emptied_folders and self._reader_for_tree(tree).has_items_in(target):
+            if (tree, target) not in emptied_folders and self._make_whole_tree_reader(tree).has_items_in(
+                target
+            ):
                 move.set_folder(
                     tree,
                     target,
@@ -188,7 +190,7 @@ class _MovePlanner:
         `moved` is an item id or a folder path. If `moved` is a folder, `former` is its path before the move.
         """
         children = reader.children(parent)
-        neighbour = self._neighbour
+        neighbour = self._neighbour_entry_key
         front_page = next(
             (child.key for child in children if isinstance(child, FolderEntry) and child.is_front), None
         )
@@ -219,7 +221,7 @@ class _MovePlanner:
         order: Sequence[EntryKey],
         moved: EntryKey,
     ) -> None:
-        neighbour = self._neighbour
+        neighbour = self._neighbour_entry_key
         view = self._view
 
         def is_shared(key: EntryKey) -> bool:
@@ -244,13 +246,13 @@ class _MovePlanner:
                 "this position needs a change to a neighbour that you cannot move",
                 "choose another position, or ask the neighbour's author or an admin",
             )
-        unranked_before = [
+        earlier_unranked_keys = [
             key for key in order[: order.index(moved)] if not (ranks[key] or key in changed_ranks)
         ]
-        if self._request.after is not None and neighbour in unranked_before:
+        if self._request.after is not None and neighbour in earlier_unranked_keys:
             self._use_default_order(parent, children, order, moved)
             return
-        if unranked_before:
+        if earlier_unranked_keys:
             self.move.notes.append("other people's and teams' pages without a position now come after it")
         if any(map(is_shared, changed_ranks)):
             self.move.notes.append("this changed the order in a team's tree too")
@@ -267,12 +269,12 @@ class _MovePlanner:
         Raises DomainError if the default order differs from the wanted `order`.
         """
         other_keys = set(order) - {moved}
-        others = [child for child in children if child.key in other_keys]
+        other_children = [child for child in children if child.key in other_keys]
         if not isinstance(moved, str):
-            unranked = FolderEntry(
+            entry_without_rank = FolderEntry(
                 moved, state_of(self._db, moved).text_merge.title, "", None, 0, self._view.me, None, False
             )
-            if [child.key for child in sort_children([*others, unranked])] == order:
+            if [child.key for child in sort_children([*other_children, entry_without_rank])] == order:
                 self.move.items[moved] = Placement(path=parent)
                 return
         raise DomainError(
@@ -284,25 +286,27 @@ class _MovePlanner:
     def _warn_of_team_folders(self, path: str) -> None:
         """If a circle also has a folder at `path`, warn that the move changed only the user's own folder."""
         circles = (
-            circle for circle in self._view.circles if self._reader_for_audience(circle).has_items_in(path)
+            circle
+            for circle in self._view.circles
+            if self._tree_reader_for_audience(circle).has_items_in(path)
         )
         if names := sorted(audience_label(self._view, circle) for circle in circles):
             self.move.notes.append(
                 f"this changed your own tree, not the folder in the team {', '.join(names)}"
             )
 
-    def _reader_for_item(self, state: ItemState) -> TreeReader:
+    def _tree_reader_for_item(self, state: ItemState) -> TreeReader:
         """Choose the folder tree in which to reorder an item, and return a `TreeReader` for that tree.
 
         By default, a circle's item is reordered in the circle's tree. The exception is an item that the user
         created and now puts beside an entry from outside the circle. That item is reordered in the user's own
         tree.
         """
-        neighbour = self._neighbour
+        neighbour = self._neighbour_entry_key
         if self._audience is not None:
-            return self._reader_for_audience(self._audience)
+            return self._tree_reader_for_audience(self._audience)
         if state.circle is not None and not self._request.mine:
-            reader = self._reader_for_audience(state.circle)
+            reader = self._tree_reader_for_audience(state.circle)
             if (
                 neighbour is None
                 or state.creator != self._view.me
@@ -313,12 +317,12 @@ class _MovePlanner:
                 )
             ):
                 return reader
-        return self._reader_for_audience(None, state.creator)
+        return self._tree_reader_for_audience(None, state.creator)
 
-    def _reader_for_tree(self, tree: str) -> TreeReader:
+    def _make_whole_tree_reader(self, tree: str) -> TreeReader:
         return whole_tree_reader(self._db, tree, self._view.me, self._now)
 
-    def _reader_for_audience(self, audience: str | None, owner: AuthorId | None = None) -> TreeReader:
+    def _tree_reader_for_audience(self, audience: str | None, owner: AuthorId | None = None) -> TreeReader:
         owner = None if audience in self._view.circles else owner or self._view.me
         excluded_circles = self._view.circles if self._request.mine and owner == self._view.me else ()
         return TreeReader(self._db, ItemFilter(audience=audience, now=self._now), owner, excluded_circles)

@@ -151,8 +151,8 @@ def _check_edit(
     if request == EditRequest(restore=True) and not state.is_trashed:
         current_bodies = [_comparable_body(head) for head in load_versions(db, state.readable_versions)]
         if current_bodies == [_comparable_body(target)]:
-            step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
-            raise DomainError(ErrorCode.CONFLICT, "the current version says the same already", step)
+            next_step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
+            raise DomainError(ErrorCode.CONFLICT, "the current version says the same already", next_step)
 
 
 def _comparable_body(version: StoredRecord) -> Item:
@@ -183,17 +183,17 @@ def _rebase_edit(
     if not set(state.late_versions).isdisjoint(opened.ids):
         # The edit may have copied erased words. It is late too, and becomes a draft.
         return request, opened
-    if (current := read_merged_text(db, files, state.text_merge)) is None:
+    if (current_item_text := read_merged_text(db, files, state.text_merge)) is None:
         return request, opened
     opened_text = opened.with_hidden_comments(db, files, me)
     merge_inputs = (
         opened_text,
-        current.with_hidden_comments(db, files, me),
+        current_item_text.with_hidden_comments(db, files, me),
         opened_text if request.text is None else request.text,
     )
     text = merge_cleanly(*merge_inputs)
-    if text is None or not stays_hidden(text, merge_inputs[1:], current.media_type):
+    if text is None or not stays_hidden(text, merge_inputs[1:], current_item_text.media_type):
         return request, opened
-    title, _ = merge_values(opened.title, [current.title, request.title or opened.title])
-    tags = None if request.tags is None else merge_tags(opened.tags, [current.tags, request.tags])
-    return replace(request, text=text, title=request.title and title, tags=tags), current
+    title, _ = merge_values(opened.title, [current_item_text.title, request.title or opened.title])
+    tags = None if request.tags is None else merge_tags(opened.tags, [current_item_text.tags, request.tags])
+    return replace(request, text=text, title=request.title and title, tags=tags), current_item_text

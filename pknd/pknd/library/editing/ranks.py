@@ -11,8 +11,8 @@ from pkn_protocol.records.limits import MAX_RANK_BYTES
 
 EntryKey: TypeAlias = Cid | str
 """An item's id, or a folder's path."""
-_DIGITS = digits + ascii_lowercase
-_BASE = len(_DIGITS)
+_RANK_DIGITS = digits + ascii_lowercase
+_RANK_RADIX = len(_RANK_DIGITS)
 
 
 def compute_ranks(
@@ -29,23 +29,23 @@ def compute_ranks(
     Return only the changed ranks. Return None if no new rank fits between two ranks that may not be changed.
     """
     current_ranks = {key: None if key in moved else ranks.get(key) for key in order}
-    last_moved = max((index for index, key in enumerate(order) if key in moved), default=-1)
+    last_moved_index = max((index for index, key in enumerate(order) if key in moved), default=-1)
     ranked_keys = [
         key
         for index, key in enumerate(order)
-        if current_ranks[key] or (index <= last_moved and may_rank(key))
+        if current_ranks[key] or (index <= last_moved_index and may_rank(key))
     ]
-    assigned: dict[EntryKey, str] = {}
+    assigned_ranks: dict[EntryKey, str] = {}
     for index, key in enumerate(ranked_keys):
         start = end = index
         while current_ranks[key] is None:
             while end < len(ranked_keys) and current_ranks[ranked_keys[end]] is None:
                 end += 1
-            low = current_ranks[ranked_keys[start - 1]] if start else None
-            high = current_ranks[ranked_keys[end]] if end < len(ranked_keys) else None
-            if gap_ranks := ranks_between(low, high, end - start):
+            rank_before_gap = current_ranks[ranked_keys[start - 1]] if start else None
+            rank_after_gap = current_ranks[ranked_keys[end]] if end < len(ranked_keys) else None
+            if gap_ranks := ranks_between(rank_before_gap, rank_after_gap, end - start):
                 gap_assignments = dict(zip(ranked_keys[start:end], gap_ranks, strict=True))
-                assigned.update(gap_assignments)
+                assigned_ranks.update(gap_assignments)
                 current_ranks.update(gap_assignments)
             elif end < len(ranked_keys) and may_rank(ranked_keys[end]):
                 end += 1
@@ -53,7 +53,7 @@ def compute_ranks(
                 start -= 1
             else:
                 return None
-    return {key: rank for key, rank in assigned.items() if rank != ranks.get(key)}
+    return {key: rank for key, rank in assigned_ranks.items() if rank != ranks.get(key)}
 
 
 def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
@@ -63,7 +63,7 @@ def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
     """
     for width in range(1, MAX_RANK_BYTES + 1):
         first = _rank_to_number(low or "", width)
-        end = _BASE**width if high is None else _rank_to_number(high, width) + (len(high) > width)
+        end = _RANK_RADIX**width if high is None else _rank_to_number(high, width) + (len(high) > width)
         if end - first > count:
             return [
                 _number_to_rank(first + (end - first) * index // (count + 1), width)
@@ -73,8 +73,10 @@ def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
 
 
 def _rank_to_number(rank: str, width: int) -> int:
-    return int(rank[:width].ljust(width, "0"), _BASE)
+    return int(rank[:width].ljust(width, "0"), _RANK_RADIX)
 
 
 def _number_to_rank(number: int, width: int) -> str:
-    return "".join(_DIGITS[number // _BASE**place % _BASE] for place in reversed(range(width))).rstrip("0")
+    return "".join(
+        _RANK_DIGITS[number // _RANK_RADIX**place % _RANK_RADIX] for place in reversed(range(width))
+    ).rstrip("0")

@@ -53,5 +53,5 @@ def draft_current_text(
         links=links_of(current.text),
     )
     draft = draft_next_version(state, record, parsed, find_replaced_ids(db, (*current.ids, *discarded)))
-    is_by_others = any(version.record.author != me for version in current.versions)
-    return replace(draft, is_by_others=is_by_others, preconditions=(same_heads(state),))
+    has_other_authors = any(version.record.author != me for version in current.versions)
+    return replace(draft, is_by_others=has_other_authors, preconditions=(same_heads(state),))

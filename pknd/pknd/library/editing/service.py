@@ -86,12 +86,12 @@ class EditingService:
         """Merge versions of an item, or accept a suggested edit. If the texts conflict, write nothing."""
         me = self._env.keys.author
         store = self._env.store
-        kept_refs, discarded = await store.read(
+        kept_refs, discarded_refs = await store.read(
             lambda db: find_discarded_versions(db, store.files, ref, request, me)
         )
-        if discarded:
-            published = await self.discard(ref, discarded)
-            return Merged(published.item, (*kept_refs, *discarded), published=published)
+        if discarded_refs:
+            publish_reply = await self.discard(ref, discarded_refs)
+            return Merged(publish_reply.item, (*kept_refs, *discarded_refs), published=publish_reply)
         records_by_ref = await store.read(
             lambda db: {named_ref: find_record(db, named_ref).record for named_ref in (ref, *request.others)}
         )
@@ -113,7 +113,9 @@ class EditingService:
         text = request.text
         if text is None:
             for foreign_version in planned_merge.foreign_versions:
-                await _expand_cutting(texts, foreign_version, planned_merge.cutting_source(foreign_version))
+                await _expand_excerpt_to_source(
+                    texts, foreign_version, planned_merge.cutting_source(foreign_version)
+                )
             result = await self._merge_texts(planned_merge, texts)
             if result.merged.conflicts:
                 return Merged(item, merged_refs, result.merged.conflicts, result.merged.text, result.is_based)
@@ -157,15 +159,15 @@ class EditingService:
                 raise DomainError(
                     ErrorCode.TOO_LARGE, "its versions are too different", "restore one of them"
                 )
-            kept_version, *discarded = load_versions(db, (*state.text_merge.merged, *discarded_ids))
+            kept_version, *discarded_versions = load_versions(db, (*state.text_merge.merged, *discarded_ids))
             # An edit of several versions of a file starts from the newest. A restore discards all but one.
-            is_newest = all(version.record.time < kept_version.record.time for version in discarded)
-            shown = (
-                tuple(cid_text(version.record.id) for version in (kept_version, *discarded))
+            is_newest = all(version.record.time < kept_version.record.time for version in discarded_versions)
+            shown_version_ids = (
+                tuple(cid_text(version.record.id) for version in (kept_version, *discarded_versions))
                 if is_newest
                 else ()
             )
-            return kept_version, EditRequest(restore=True, shown=shown)
+            return kept_version, EditRequest(restore=True, shown=shown_version_ids)
 
         planned = await store.read(plan)
         if not isinstance(planned, UnsignedVersion):
@@ -205,18 +207,18 @@ class EditingService:
         """Compare two versions of an item. By default, compare the current one with the one before."""
 
         def find(db: sqlite3.Connection) -> tuple[StoredRecord, StoredRecord, dict[Cid, int], ItemState]:
-            current = find_item(db, ref)
-            new = current if after is None else find_version(db, current, after)
-            old = find_previous_version(db, new) if before is None else find_version(db, current, before)
+            head_version = find_item(db, ref)
+            new = head_version if after is None else find_version(db, head_version, after)
+            old = find_previous_version(db, new) if before is None else find_version(db, head_version, before)
             numbers = {version.record.id: version_number(db, version.record) for version in (old, new)}
-            return old, new, numbers, state_of(db, current.record.item_id)
+            return old, new, numbers, state_of(db, head_version.record.item_id)
 
-        old, new, numbers, state = await self._env.store.read(find)
+        old, new, numbers_by_version, state = await self._env.store.read(find)
         texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
         old_text = await texts.load(old)
         new_text = await texts.load(new)
         descriptions = [
-            describe_version(version, numbers[version.record.id], state, self._people.view)
+            describe_version(version, numbers_by_version[version.record.id], state, self._people.view)
             for version in (old, new)
         ]
         names = tuple(f"version {description.number}" for description in descriptions)
@@ -250,7 +252,7 @@ class EditingService:
         texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
         for version in planned_merge.versions:
             await texts.load(version)
-        _check_adds_lines(planned_merge, texts)
+        _require_merge_adds_lines(planned_merge, texts)
         merged_refs = tuple(exact_ref(version.record) for version in planned_merge.versions)
         return planned_merge, texts, merged_refs
 
@@ -272,7 +274,7 @@ class EditingService:
                 await texts.try_load(missing.cid)
 
 
-def _check_adds_lines(planned_merge: PlannedMerge, texts: VersionTextLoader) -> None:
+def _require_merge_adds_lines(planned_merge: PlannedMerge, texts: VersionTextLoader) -> None:
     """Refuse a merge that would add no new line to the item."""
     if not planned_merge.foreign_versions or len(planned_merge.own_versions) > 1:
         return
@@ -284,7 +286,9 @@ def _check_adds_lines(planned_merge: PlannedMerge, texts: VersionTextLoader) -> 
         raise DomainError(ErrorCode.CONFLICT, "there is nothing to merge: it has all of it already")
 
 
-async def _expand_cutting(texts: VersionTextLoader, cutting: StoredRecord, origin: Cid | None) -> None:
+async def _expand_excerpt_to_source(
+    texts: VersionTextLoader, cutting: StoredRecord, origin: Cid | None
+) -> None:
     """Expand an edited excerpt to the whole text that it was cut from, keeping the excerpt's edits.
 
     `cutting` is the excerpt, and `origin` is the id of the version that the excerpt was cut from. The

@@ -27,7 +27,7 @@ def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict
     Only files whose audience differs from the page's count. Return a map from the file id that a draft links
     to, to the current state of that file.
     """
-    stranded = {}
+    stranded_files_by_id = {}
     for draft in private_drafts(db, page):
         if draft.cause is not DraftCause.MOVED or draft.base is None:
             continue
@@ -37,8 +37,8 @@ def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict
             is_own = file.owner == me and len(file.heads) == 1 and is_only_attached(db, file)
             is_used = linking_items(db, linked_id) or linking_items(db, file.item)
             if is_own and not is_used and file.audience != state_of(db, page).audience:
-                stranded[linked_id] = file
-    return stranded
+                stranded_files_by_id[linked_id] = file
+    return stranded_files_by_id
 
 
 def linked_ids_in(text: str) -> set[Cid]:

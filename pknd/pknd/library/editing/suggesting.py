@@ -104,20 +104,20 @@ async def send_suggestion(
         "comment", audience, item, body=body, preconditions=[not_ended_or_erased(state, base.ids[0])]
     )
     [(record, _)] = await publisher.commit([draft])
-    deciders = _name_deciders(state, view)
+    approver_names = _format_approver_names(state, view)
     readers = version.record.audience or PUBLIC
     status_message = (
-        f"your suggestion waits for {deciders} to accept it; all readers of the text can see it"
+        f"your suggestion waits for {approver_names} to accept it; all readers of the text can see it"
         if request.suggest
-        else f"your edit shows once the computer of {deciders} has taken it in"
+        else f"your edit shows once the computer of {approver_names} has taken it in"
     )
     if readers == PUBLIC and not view.circles_with(state.creator):
         # Public records go only to people who subscribe to their author, and people do not reveal whom they
         # trust.
         status_message = (
-            f"your suggestion is public; {deciders} gets it only if you are in their network of trust"
+            f"your suggestion is public; {approver_names} gets it only if you are in their network of trust"
             if state.creator in view.neighbours
-            else f"your suggestion is public: your friends see it, but {deciders} may never get it"
+            else f"your suggestion is public: your friends see it, but {approver_names} may never get it"
         )
     return Published(
         cid_text(record.id),
@@ -131,7 +131,7 @@ async def send_suggestion(
     )
 
 
-def _name_deciders(state: ItemState, view: PeopleView) -> str:
+def _format_approver_names(state: ItemState, view: PeopleView) -> str:
     """Name the people who can accept or decline a suggestion on an item, for a message to the user."""
     if state.circle is None:
         return "its author" if state.creator is None else view.name(state.creator)[0]
@@ -180,13 +180,13 @@ def _build_comment(
     check_secret(request.path, request.text, audience)
     check_secret(None, request.message, audience)
     parsed = apply_edit(env.store, base_version, item, request, publisher.people)
-    too_large = DomainError(
+    too_large_error = DomainError(
         ErrorCode.TOO_LARGE,
         "this change is too large to send to the author at once",
         "make it in several steps",
     )
     if parsed.data is None:
-        raise too_large
+        raise too_large_error
     typed_text = parsed.data.decode("utf-8", "replace")
     text = without_comments(typed_text, base.media_type)
     tags = base.tags if request.tags is None else parsed.tags
@@ -200,15 +200,15 @@ def _build_comment(
             tuple(tag for tag in base.tags if tag not in tags),
         )
     except TooDifferent:
-        raise too_large from None
+        raise too_large_error from None
     if patch == Patch(""):
         raise DomainError(ErrorCode.CONFLICT, "you changed nothing, so nothing was sent")
     try:
-        packed = pack_patch(replace(patch, is_edit=not request.suggest))
+        packed_patch = pack_patch(replace(patch, is_edit=not request.suggest))
     except BadEncoding as error:
         raise DomainError(ErrorCode.NOT_CAPTURED, f"this cannot be sent: {error}", "change it") from error
-    if packed is None:
-        raise too_large
+    if packed_patch is None:
+        raise too_large_error
     message = without_comments(request.message).strip()
     view = publisher.people
     comment_text = f"{message}\n\n{HEADING}\n\n{_describe_patch(patch)}".strip()
@@ -227,7 +227,7 @@ def _build_comment(
         comment_text,
         mentions=tuple(dict.fromkeys(mentioned_people))[:MENTIONS],
         base=base.ids,
-        patch=packed,
+        patch=packed_patch,
     )
     return comment, tuple(dict.fromkeys(notes))
 

@@ -81,17 +81,17 @@ class MisreadItemAlerts:
         self._env = env
         self._people = people
         self._leaks: list[tuple[str, str]] = []
-        self._confirmed_versions: set[Cid] = set()
+        self._versions_shared_on_purpose: set[Cid] = set()
         """Versions with a private tag whose items the user has since shared on purpose.
 
         Remembering them saves reading the texts again.
         """
         self._scan_done = asyncio.Event()
-        self._wait_deadline = 0.0
+        self._scan_wait_deadline = 0.0
 
     async def run(self) -> None:
         store = self._env.store
-        self._wait_deadline = self._env.monotonic() + _STATUS_WAIT_SECONDS
+        self._scan_wait_deadline = self._env.monotonic() + _STATUS_WAIT_SECONDS
         try:
             if (saved_leaks := await store.read(MISREAD_VERSIONS.get)) is not None:
                 self._leaks = saved_leaks
@@ -108,7 +108,7 @@ class MisreadItemAlerts:
     async def status_alerts(self) -> list[Alert]:
         """Return the first few alerts, for the daemon's status."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(self._wait_deadline - self._env.monotonic()):
+            async with asyncio.timeout(self._scan_wait_deadline - self._env.monotonic()):
                 await self._scan_done.wait()
         if not self._leaks:
             return []
@@ -121,7 +121,7 @@ class MisreadItemAlerts:
         return alerts
 
     async def all_alerts(self) -> list[Alert]:
-        if self._wait_deadline:
+        if self._scan_wait_deadline:
             await self._scan_done.wait()
         return await self._env.store.read(lambda db: list(self._build_alerts(db)))
 
@@ -152,13 +152,13 @@ class MisreadItemAlerts:
                 can_move = state.heads and not (
                     state.is_trashed or is_former_item(db, item) or has_other_authors(db, people, state)
                 )
-                step = NextStep(
+                next_step = NextStep(
                     Step.MAKE_PRIVATE if can_move else Step.RETRACT_ITEM, {"item": cid_text(item)}
                 )
                 yield Alert(
                     _ALERT_CODE,
                     f"an earlier pkn shared {title!r} with {readers}, though {reason}",
-                    Notice("", step),
+                    Notice("", next_step),
                 )
 
     def _is_shared_on_purpose(self, db: sqlite3.Connection, tagged: StoredRecord) -> bool:
@@ -167,19 +167,19 @@ class MisreadItemAlerts:
         The user must have published a later version. The latest such version must either lack the tag, or
         come from the note's file on disk.
         """
-        if tagged.record.id in self._confirmed_versions:
+        if tagged.record.id in self._versions_shared_on_purpose:
             return True
         state = state_of(db, item := tagged.record.item_id)
         # A colleague's later version neither gives that consent nor withdraws it.
-        latest = next(iter(latest_versions_by(db, item, tagged.record.author, state.heads)), tagged)
-        if not state.heads or latest.record.id == tagged.record.id:
+        latest_version = next(iter(latest_versions_by(db, item, tagged.record.author, state.heads)), tagged)
+        if not state.heads or latest_version.record.id == tagged.record.id:
             return False
-        text = read_text(db, self._env.store.files, latest, max_bytes=MAX_ANALYSED_BYTES) or ""
-        if is_published_from_file(db, item, latest.record.id) or not _has_private_tag(
-            restore_hidden_comments(db, latest.record, text)
+        text = read_text(db, self._env.store.files, latest_version, max_bytes=MAX_ANALYSED_BYTES) or ""
+        if is_published_from_file(db, item, latest_version.record.id) or not _has_private_tag(
+            restore_hidden_comments(db, latest_version.record, text)
         ):
-            self._confirmed_versions.add(tagged.record.id)
-        return tagged.record.id in self._confirmed_versions
+            self._versions_shared_on_purpose.add(tagged.record.id)
+        return tagged.record.id in self._versions_shared_on_purpose
 
 
 class _LeakScan:
@@ -195,8 +195,8 @@ class _LeakScan:
         self.rows: list[tuple[int, bool]] = sorted(map(tuple, db.execute(query, (env.keys.author,))))
         self.leaks: dict[tuple[Cid, _LeakKind], Cid] = {}
         """For each item and kind of leak, the version that has the leak."""
-        self._sources = all_sources(db)
-        self._paths = {source.item: source.path for source in self._sources}
+        self._source_files = all_sources(db)
+        self._paths = {source.item: source.path for source in self._source_files}
         self._links: list[tuple[Path, Sequence[str], str]] = []
         """Tuples of a note's file path, links in that note, and the audience meant to see those links."""
 
@@ -215,7 +215,7 @@ class _LeakScan:
             if not is_head:
                 continue
             source_text = restore_hidden_comments(db, version.record, text)
-            if audience != PRIVATE and _has_missed_tag(body, source_text, media_type):
+            if audience != PRIVATE and _has_overlooked_private_tag(body, source_text, media_type):
                 self.leaks[item, _LeakKind.TAG], audience = version.record.id, PRIVATE
             if path := self._paths.get(item):
                 visible_text = without_comments(text, media_type)
@@ -241,7 +241,7 @@ class _LeakScan:
         ]
         index = FileNameIndex(map(str, outermost_folders(roots)))
         sources_by_number = {}
-        for source in self._sources if roots else ():
+        for source in self._source_files if roots else ():
             sources_by_number[number := index.add(str(source.path))] = source
             index.set_aliases(number, source.file.names)
         audiences = defaultdict[Source, set[str]](set)
@@ -254,7 +254,7 @@ class _LeakScan:
 
     def _is_shared_too_widely(self, db: sqlite3.Connection, file: StoredRecord, audiences: set[str]) -> bool:
         audience = file.record.audience or PUBLIC
-        return all(widens_audience(intended, audience) for intended in audiences) and all(
+        return all(widens_audience(intended_audience, audience) for intended_audience in audiences) and all(
             (note.record.item_id, _LeakKind.TAG) in self.leaks
             or widens_audience(note.record.audience or PUBLIC, audience)
             for note in backlinks(db, file.record.item_id, limit=_MAX_LINKING_NOTES)
@@ -265,7 +265,7 @@ def _has_private_tag(text: str) -> bool:
     return determine_audience((), possible_hashtags(text)).audience is not None
 
 
-def _has_missed_tag(body: Item, text: str, media_type: str) -> bool:
+def _has_overlooked_private_tag(body: Item, text: str, media_type: str) -> bool:
     # A release that saw the tag has shared the text because the user said so.
     if determine_audience((), body.tags).audience or not _has_private_tag(text):
         return False

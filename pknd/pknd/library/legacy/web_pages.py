@@ -43,12 +43,12 @@ def _plan_conversion(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:
 
     # Another device may have saved a later text.
     best_version = max(versions_with_page, key=match_score)
-    first, *others = web_page_drafts(best_version, SavedPage(row[0]))
+    first_draft, *other_drafts = web_page_drafts(best_version, SavedPage(row[0]))
 
     def delete_row(db: sqlite3.Connection) -> None:
         db.execute("DELETE FROM web_page WHERE item = ?", (item,))
 
     return [
-        replace(first, in_transaction=delete_row, preconditions=[same_heads(state_of(db, item))]),
-        *others,
+        replace(first_draft, in_transaction=delete_row, preconditions=[same_heads(state_of(db, item))]),
+        *other_drafts,
     ]

@@ -24,11 +24,11 @@ from pknd.storage.store.sources.feeds import feed_title
 _MAX_BACKLINKS = 100
 _LANGUAGE_SUFFIX = re.compile(r"\.(?:[a-z]{2,3}(?:-[a-z0-9]{2,8}){0,2}|transcript|forced)\Z")
 """The language or kind in a name such as `talk.en-us.vtt`."""
-_TEAMS_LOCALE_SUFFIX = r"-[a-z]{2,3}-[A-Z]{2}"
+_MS_TEAMS_LOCALE_SUFFIX = r"-[a-z]{2,3}-[A-Z]{2}"
 """The locale that Microsoft Teams adds to a transcript's name."""
-_ZOOM_VIEW_SUFFIX = r"(?:_(?:as|avo|gvo|gallery))?_\d{3,4}x\d{3,4}"
+_ZOOM_RECORDING_NAME_SUFFIX = r"(?:_(?:as|avo|gvo|gallery))?_\d{3,4}x\d{3,4}"
 """The view and resolution that Zoom adds to a recording's name."""
-_TEAMS_MEETING_SUFFIX = r"-\d{8}_\d{6}(?:utc)?-.*"
+_MS_TEAMS_MEETING_SUFFIX = r"-\d{8}_\d{6}(?:utc)?-.*"
 """The time and "Meeting Recording" that Microsoft Teams adds to a meeting's title."""
 
 
@@ -41,15 +41,19 @@ def is_recording(version: StoredRecord) -> bool:
 
 def is_transcript(version: StoredRecord) -> bool:
     item = version.record.body
-    is_plain = isinstance(item, Item) and item.payload is not None and item.payload.type == "text/plain"
-    return is_plain and suffix_of(_folded_file_name(version)) in TRANSCRIPT_SUFFIXES
+    is_plain_text = isinstance(item, Item) and item.payload is not None and item.payload.type == "text/plain"
+    return is_plain_text and suffix_of(_folded_file_name(version)) in TRANSCRIPT_SUFFIXES
 
 
 def downloads_of(db: sqlite3.Connection, entry: Record) -> list[StoredRecord]:
     """List the files that were downloaded for a feed entry, oldest first. Each file links to the entry."""
     linking = backlinks(db, entry.item_id, limit=_MAX_BACKLINKS)
     # Two devices may each have written a version.
-    files = {file.record.item_id: file for file in reversed(linking) if _may_be_download(file.record, entry)}
+    files = {
+        file.record.item_id: file
+        for file in reversed(linking)
+        if _may_be_download_of_entry(file.record, entry)
+    }
     return list(files.values())
 
 
@@ -59,12 +63,12 @@ def episode_of(db: sqlite3.Connection, file: StoredRecord) -> Record | None:
     if (record.kind, record.audience) != ("file", "private") or len(links := body_of(record).links) != 1:
         return None
     entry = current_version(db, links[0]) if is_recording(file) or is_transcript(file) else None
-    if entry is None or not entry.head or not _may_be_download(record, entry.record):
+    if entry is None or not entry.head or not _may_be_download_of_entry(record, entry.record):
         return None
     return entry.record if feed_title(db, entry.record) else None
 
 
-def _may_be_download(file: Record, entry: Record) -> bool:
+def _may_be_download_of_entry(file: Record, entry: Record) -> bool:
     is_own = (file.kind, file.author, file.audience) == ("file", entry.author, entry.audience)
     return is_own and body_of(file).links == (entry.item_id,)
 
@@ -79,10 +83,10 @@ def companion_files(db: sqlite3.Connection, version: StoredRecord) -> list[Store
     if not (is_recording(version) or is_transcript(version)):
         return []
     entry = episode_of(db, version)
-    others = (
+    candidate_files = (
         downloads_of(db, entry) if entry else _find_companions_by_name(db, version) if version.head else []
     )
-    return [version, *(other for other in others if is_recording(other) != is_recording(version))]
+    return [version, *(other for other in candidate_files if is_recording(other) != is_recording(version))]
 
 
 def companions_left_behind(db: sqlite3.Connection, leaving: Iterable[StoredRecord]) -> list[StoredRecord]:
@@ -107,36 +111,36 @@ def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> l
     For example, `talk.mp4` and `talk.en.vtt` form a pair.
     """
     title = re.split(
-        rf"\.|{_TEAMS_LOCALE_SUFFIX}|{_ZOOM_VIEW_SUFFIX}|{_TEAMS_MEETING_SUFFIX}",
+        rf"\.|{_MS_TEAMS_LOCALE_SUFFIX}|{_ZOOM_RECORDING_NAME_SUFFIX}|{_MS_TEAMS_MEETING_SUFFIX}",
         _folded_file_name(version),
         flags=re.IGNORECASE,
     )[0]
     prefixes = {f"{name_key(title + '.')[:-1].rstrip()}{separator}" for separator in ". "}
     siblings = [file for prefix in prefixes for file in sibling_files(db, version.record.item_id, prefix)]
     siblings.sort(key=lambda file: (len(_folded_file_name(file)), _folded_file_name(file)))
-    by_name = defaultdict[str, list[StoredRecord]](list)
+    recordings_by_name = defaultdict[str, list[StoredRecord]](list)
     by_title = defaultdict[str, list[StoredRecord]](list)
     for file in filter(is_recording, siblings):
         stem = _folded_file_name(file).rpartition(".")[0]
-        for name in {_folded_file_name(file), stem, re.sub(rf"{_ZOOM_VIEW_SUFFIX}\Z", "", stem)}:
-            by_name[name].append(file)
-        by_title[re.sub(_TEAMS_MEETING_SUFFIX, "", stem)].append(file)
+        for name in {_folded_file_name(file), stem, re.sub(rf"{_ZOOM_RECORDING_NAME_SUFFIX}\Z", "", stem)}:
+            recordings_by_name[name].append(file)
+        by_title[re.sub(_MS_TEAMS_MEETING_SUFFIX, "", stem)].append(file)
 
     def recordings_of(transcript: StoredRecord) -> set[str]:
         stem = (body_of(transcript.record).name or "").rpartition(".")[0]
         full_stem = stem.casefold()
-        without_locale = re.sub(rf"{_TEAMS_LOCALE_SUFFIX}\Z", "", stem).casefold()
+        without_locale = re.sub(rf"{_MS_TEAMS_LOCALE_SUFFIX}\Z", "", stem).casefold()
         stems = {
             full_stem,
             without_locale,
-            shorter := _LANGUAGE_SUFFIX.sub("", full_stem),
-            _LANGUAGE_SUFFIX.sub("", shorter),
+            stem_without_language := _LANGUAGE_SUFFIX.sub("", full_stem),
+            _LANGUAGE_SUFFIX.sub("", stem_without_language),
         }
         # The title of a weekly meeting does not say which week is meant.
         only_recording = by_title[without_locale] if len(by_title[without_locale]) == 1 else []
         return {
             _folded_file_name(file)
-            for file in [file for name in stems for file in by_name[name]] or only_recording
+            for file in [file for name in stems for file in recordings_by_name[name]] or only_recording
         }
 
     if is_transcript(version):

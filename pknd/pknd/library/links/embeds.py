@@ -18,7 +18,7 @@ from pknd.library.links.resolved import IMG_TAG, Links
 MAX_EMBEDS = 40
 """Maximum number of embeds in one rendered item, over all nesting levels. Further embeds stay links."""
 MAX_EMBED_DEPTH = 4
-_MAX_CHARS = 2_000_000
+_MAX_TOTAL_EMBEDDED_CHARS = 2_000_000
 """Limit on the total size of the notes embedded in one rendered item."""
 _PLACEHOLDER = re.compile(r'<div id="text-embedded-note-([0-9]{1,2})"></div>')
 """Pattern of the HTML element that marks where an embedded note goes.
@@ -47,8 +47,8 @@ class EmbedLoader:
 
     def __init__(self, load: Callable[[str], Awaitable[RenderedText | None]]) -> None:
         self._load = load  # takes an item id; returns None for a note that must not be shown
-        self._loaded: dict[str, RenderedText | None] = {}
-        self._count = self._chars = 0
+        self._loaded_notes: dict[str, RenderedText | None] = {}
+        self._count = self._embedded_char_count = 0
 
     async def load_embeds(
         self, text: RenderedText, enclosing: tuple[tuple[str, str], ...] = ()
@@ -63,32 +63,32 @@ class EmbedLoader:
         enclosing = (*enclosing, (text.item, text.anchor))
         parts = []
         offset = 0
-        embedded = list[RenderedText]()
+        embedded_notes = list[RenderedText]()
         for image_tag, item in await asyncio.to_thread(_find_embedded_notes, text):
-            if self._count >= MAX_EMBEDS or self._chars > _MAX_CHARS:
+            if self._count >= MAX_EMBEDS or self._embedded_char_count > _MAX_TOTAL_EMBEDDED_CHARS:
                 break
             self._count += 1
-            if item not in self._loaded:
-                self._loaded[item] = await self._load(item)
-            if (note := self._loaded[item]) is not None:
+            if item not in self._loaded_notes:
+                self._loaded_notes[item] = await self._load(item)
+            if (note := self._loaded_notes[item]) is not None:
                 parts += [
                     text.html[offset : image_tag.start()],
-                    f'<div id="embedded-note-{len(embedded)}"></div>',
+                    f'<div id="embedded-note-{len(embedded_notes)}"></div>',
                 ]
                 offset = image_tag.end()
-                embedded.append(await self._embed_section(note, unescape(image_tag[1]), enclosing))
-        return replace(text, html="".join([*parts, text.html[offset:]]), embedded=tuple(embedded))
+                embedded_notes.append(await self._embed_section(note, unescape(image_tag[1]), enclosing))
+        return replace(text, html="".join([*parts, text.html[offset:]]), embedded=tuple(embedded_notes))
 
     async def _embed_section(
         self, note: RenderedText, href: str, enclosing: tuple[tuple[str, str], ...]
     ) -> RenderedText:
-        is_title = normalise_anchor(href[2:-2].partition("|")[0]) == normalise_anchor(note.title)
-        part = "" if is_title else anchor_of_link(href)
+        link_matches_title = normalise_anchor(href[2:-2].partition("|")[0]) == normalise_anchor(note.title)
+        part = "" if link_matches_title else anchor_of_link(href)
         if (note.item, part) in enclosing:
             return replace(note, html="", notice="Not shown again: these pages embed each other.")
         if len(enclosing) > MAX_EMBED_DEPTH:
             return replace(note, html="", notice="Not shown: too many pages lie within each other.")
-        self._chars += len(note.html)
+        self._embedded_char_count += len(note.html)
         section_html = (
             await asyncio.to_thread(extract_section, note.html, part) if part and note.html else note.html
         )

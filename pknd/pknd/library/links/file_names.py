@@ -19,11 +19,11 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 FOLDER_NOTE_NAMES = ("index", "readme")
 """File names, without suffix, of the note that opens when a link points to a folder."""
 _SCHEME = re.compile(r"[a-zA-Z][a-zA-Z0-9+.-]+:")
-_DRIVE = re.compile(r"[A-Za-z]:(?:[/\\]|%5[Cc])")
+_WINDOWS_DRIVE_PATTERN = re.compile(r"[A-Za-z]:(?:[/\\]|%5[Cc])")
 _FILE_URL_SCHEMES = ("obsidian:", "file:", "dendron:")
-_DATED_POST = re.compile(r"(\d{4}-\d\d-\d\d)-(.+)$")
-_DATED_URL = re.compile(r"(?:^|/)(\d{4})/(\d\d)/(\d\d)/([^/]+)$")
-_JOURNAL_NAME = re.compile(r"(\d{4})_(\d\d)_(\d\d)$")
+_DATED_POST_NAME_PATTERN = re.compile(r"(\d{4}-\d\d-\d\d)-(.+)$")
+_DATED_POST_URL_PATTERN = re.compile(r"(?:^|/)(\d{4})/(\d\d)/(\d\d)/([^/]+)$")
+_JOURNAL_DATE_NAME_PATTERN = re.compile(r"(\d{4})_(\d\d)_(\d\d)$")
 _NUMERIC_ID_PREFIX = re.compile(r"(\d{12,17})(?!\d)")
 _WORD_SEPARATORS = re.compile(r"[\s_-]+")
 _WIKI_LINK_SEPARATOR = re.compile(r"\\?\|")
@@ -45,10 +45,10 @@ class FileNameIndex:
         self._aliases: list[Sequence[str]] = []
         self._folded_paths: list[str] = []
         self._by_path: dict[str, _FileNumbers] = {}
-        self._by_name: dict[str, _FileNumbers] = {}
-        self._by_folder: dict[str, _FileNumbers] = {}
-        self._by_alias: dict[str, _FileNumbers] = {}
-        self._by_slug: dict[str, _FileNumbers] | None = None
+        self._files_by_name: dict[str, _FileNumbers] = {}
+        self._files_by_folder: dict[str, _FileNumbers] = {}
+        self._files_by_alias: dict[str, _FileNumbers] = {}
+        self._files_by_slug: dict[str, _FileNumbers] | None = None
 
     def add(self, path: str) -> int:
         """Add a file to the index and return the file's number."""
@@ -62,19 +62,19 @@ class FileNameIndex:
 
     def _index_file(self, number: int) -> None:
         path = _to_link_path(self.paths[number])
-        folded = _fold_case(path)
-        self._folded_paths.append(path if folded == path else folded)
+        case_folded_path = _fold_case(path)
+        self._folded_paths.append(path if case_folded_path == path else case_folded_path)
         key = _lookup_key(self._folded_paths[number])
         _add_to_index(self._by_path, key, number)
         stem = key.rpartition("/")[2]
-        _add_to_index(self._by_name, stem, number)
+        _add_to_index(self._files_by_name, stem, number)
         if stem in FOLDER_NOTE_NAMES:
-            _add_to_index(self._by_folder, posixpath.basename(posixpath.dirname(key)), number)
+            _add_to_index(self._files_by_folder, posixpath.basename(posixpath.dirname(key)), number)
         for name in _implied_aliases(stem):
-            _add_to_index(self._by_alias, name, number)
+            _add_to_index(self._files_by_alias, name, number)
         for name in self._aliases[number]:
             if alias := _alias_key(name):
-                _add_to_index(self._by_alias, alias, number)
+                _add_to_index(self._files_by_alias, alias, number)
 
     def find(self, link: str, path: str) -> int | None:
         """Return the number of the file that a link in the file `path` points to, if any."""
@@ -82,8 +82,8 @@ class FileNameIndex:
         for number in range(len(self._folded_paths), len(self.paths)):
             self._index_file(number)
         path = _to_link_path(path)
-        found = self._resolve_link(link, path)
-        return None if found is None else self._choose_by_spelling(found, link, path)
+        file_number = self._resolve_link(link, path)
+        return None if file_number is None else self._choose_by_spelling(file_number, link, path)
 
     def _choose_by_spelling(self, found: int, link: str, path: str) -> int:
         """Choose between files such as `Plan.md` and `plan.md`, by how the link spells the name."""
@@ -112,9 +112,9 @@ class FileNameIndex:
             parts = _WIKI_LINK_SEPARATOR.split(link[2:-2])[:2]
             return next(
                 (
-                    found
+                    file_number
                     for part in parts
-                    if (found := self._resolve_wiki_link(part.strip(), source_path)) is not None
+                    if (file_number := self._resolve_wiki_link(part.strip(), source_path)) is not None
                 ),
                 None,
             )
@@ -122,7 +122,9 @@ class FileNameIndex:
 
     def _resolve_wiki_link(self, target: str, source_path: str) -> int | None:
         if target.lower().startswith("id:"):
-            return self._choose_best(self._by_alias.get(_alias_key(target)), source_path, "")
+            return self._choose_among_same_named(
+                self._files_by_alias.get(_alias_key(target)), source_path, ""
+            )
         if (_SCHEME.match(target) and "://" in target) or target.startswith(("file:", "./", "../")):
             return self._resolve_href(target.partition("::")[0], source_path)
         if target.startswith(("#", "^")):
@@ -139,7 +141,7 @@ class FileNameIndex:
         return None
 
     def _resolve_href(self, href: str, source_path: str) -> int | None:
-        if _DRIVE.match(href):
+        if _WINDOWS_DRIVE_PATTERN.match(href):
             href = f"/{href}"
         elif _SCHEME.match(href):
             if not href.lower().startswith(_FILE_URL_SCHEMES):
@@ -148,20 +150,20 @@ class FileNameIndex:
         if not href or href.startswith(("#", "//")) or "\0" in href:
             return None
         for candidate in _candidate_paths(href):
-            if (found := self._find_by_path(_fold_case(candidate), source_path)) is not None:
-                return found
+            if (file_number := self._find_by_path(_fold_case(candidate), source_path)) is not None:
+                return file_number
         return None
 
     def _find_by_path(self, target: str, source_path: str) -> int | None:
         """Find the file for a link that gives a path, such as `../notes/plan.md`."""
         folder = posixpath.dirname(source_path)
         rest = target.strip("/")
-        bases = [folder, _without_suffix(source_path)] if not target.startswith("/") else []
+        base_folders = [folder, _without_suffix(source_path)] if not target.startswith("/") else []
         if target.startswith("/"):
             found = self._find_exact_path(posixpath.normpath(target), source_path)
             if found is not None:
                 return found
-        for base in (*bases, *self._roots):
+        for base in (*base_folders, *self._roots):
             if (
                 found := self._find_exact_path(posixpath.normpath(f"{base}/{rest}"), source_path)
             ) is not None:
@@ -176,10 +178,10 @@ class FileNameIndex:
         path = path.replace("/_", "/")
         for key in dict.fromkeys((_without_suffix(path), path)):
             if (numbers := self._by_path.get(key)) is not None:
-                return self._choose_best(numbers, source_path, path)
+                return self._choose_among_same_named(numbers, source_path, path)
         for name in (*FOLDER_NOTE_NAMES, posixpath.basename(path)):
             if (numbers := self._by_path.get(f"{path}/{name}")) is not None:
-                return self._choose_best(numbers, source_path, path)
+                return self._choose_among_same_named(numbers, source_path, path)
         return None
 
     def _find_by_name(self, name: str, source_path: str, *, must_be_unique: bool) -> int | None:
@@ -196,49 +198,51 @@ class FileNameIndex:
                     return exact_match
         for key in dict.fromkeys((_lookup_key(name), name)):
             end = "/" + key
-            numbers = _as_tuple(self._by_name.get(key.rpartition("/")[2]))
+            numbers = _as_tuple(self._files_by_name.get(key.rpartition("/")[2]))
             if "/" in key:
                 numbers = tuple(
                     number for number in numbers if _lookup_key(self._folded_paths[number]).endswith(end)
                 )
             if numbers:
                 return (
-                    self._choose_best(numbers, source_path, name)
+                    self._choose_among_same_named(numbers, source_path, name)
                     if not must_be_unique or len(numbers) == 1
                     else None
                 )
-        folder_notes = _as_tuple(self._by_folder.get(name.rpartition("/")[2]))
+        folder_notes = _as_tuple(self._files_by_folder.get(name.rpartition("/")[2]))
         if folder_notes := tuple(
             number
             for number in folder_notes
             if posixpath.dirname(_lookup_key(self._folded_paths[number])).endswith(f"/{name}")
         ):
             return (
-                self._choose_best(folder_notes, source_path, name)
+                self._choose_among_same_named(folder_notes, source_path, name)
                 if not must_be_unique or len(folder_notes) == 1
                 else None
             )
-        found: _FileNumbers | None = self._by_alias.get(_alias_key(name))
+        found: _FileNumbers | None = self._files_by_alias.get(_alias_key(name))
         if found is None:
-            found = self._by_alias.get(_alias_key(_without_suffix(name)))
-        if found is None and (dated := _DATED_URL.search(_without_suffix(name))):
-            found = self._by_name.get("-".join(dated.groups()))
+            found = self._files_by_alias.get(_alias_key(_without_suffix(name)))
+        if found is None and (dated := _DATED_POST_URL_PATTERN.search(_without_suffix(name))):
+            found = self._files_by_name.get("-".join(dated.groups()))
         if found is None and "/" not in name:
             found = self._slug_index().get(_slugify(_without_suffix(name)))
         if found is None or (must_be_unique and isinstance(found, tuple)):
             return None
-        return self._choose_best(found, source_path, name)
+        return self._choose_among_same_named(found, source_path, name)
 
     def _slug_index(self) -> dict[str, _FileNumbers]:
         """Return an index of the file names in URL style, where `my note` becomes `my-note`."""
-        if self._by_slug is None:
-            self._by_slug = {}
-            for name, numbers in self._by_name.items():
+        if self._files_by_slug is None:
+            self._files_by_slug = {}
+            for name, numbers in self._files_by_name.items():
                 for number in _as_tuple(numbers):
-                    _add_to_index(self._by_slug, _slugify(name), number)
-        return self._by_slug
+                    _add_to_index(self._files_by_slug, _slugify(name), number)
+        return self._files_by_slug
 
-    def _choose_best(self, numbers: _FileNumbers | None, source_path: str, link_target: str) -> int | None:
+    def _choose_among_same_named(
+        self, numbers: _FileNumbers | None, source_path: str, link_target: str
+    ) -> int | None:
         """Choose among files with the same name.
 
         Prefer the extension in the link, then the folder of the linking file, then the shortest path.
@@ -322,12 +326,12 @@ def _implied_aliases(stem: str) -> Iterator[str]:
         return
     if number := _NUMERIC_ID_PREFIX.match(stem):
         yield number[1]
-    elif post := _DATED_POST.match(stem):
-        yield post[2]
-    elif journal := _JOURNAL_NAME.match(stem):
-        yield "-".join(journal.groups())
+    elif dated_post_match := _DATED_POST_NAME_PATTERN.match(stem):
+        yield dated_post_match[2]
+    elif journal_date_match := _JOURNAL_DATE_NAME_PATTERN.match(stem):
+        yield "-".join(journal_date_match.groups())
         try:
-            day = datetime.date(*map(int, journal.groups()))
+            day = datetime.date(*map(int, journal_date_match.groups()))
         except ValueError:
             return
         ordinal_suffix = "th" if 10 < day.day < 14 else {1: "st", 2: "nd", 3: "rd"}.get(day.day % 10, "th")
@@ -344,8 +348,8 @@ def _candidate_paths(href: str) -> Sequence[str]:
     without_query = without_anchor.partition("?")[0]
     paths = [
         spelling
-        for form in (href, without_anchor, without_query)
-        for spelling in (unquote(form), form)
+        for href_variant in (href, without_anchor, without_query)
+        for spelling in (unquote(href_variant), href_variant)
         if spelling
     ]
     # Editors on Windows write backslashes.

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pknd.library.links.file_names import FOLDER_NOTE_NAMES, FileNameIndex, path_key
 
 _PathParts = tuple[str, ...]
-_MAX_EXTRA_PATHS = 100
+_MAX_SURPLUS_PATHS_PER_NAME = 100
 """Limit on how far the link paths that end in one file name may outnumber the items with that name.
 
 Above the limit nothing is guessed, because each path is compared with all the others.
@@ -37,16 +37,16 @@ def guess_link_targets(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_or
     for href in hrefs:
         path = split_link_path(href)
         if _group_key(path[-1]) in items_by_group:
-            links_by_group.setdefault(_group_key(path[-1]), {}).setdefault(_without_index(path), []).append(
-                href
-            )
+            links_by_group.setdefault(_group_key(path[-1]), {}).setdefault(
+                _without_index_file_name(path), []
+            ).append(href)
         elif (number := index.find(href, "/text.md")) is not None:
             targets[href] = ids[number]
         elif not href.startswith("[[") and ":" not in href and not _has_suffix(href):
             links_by_group.setdefault("", {}).setdefault(path, []).append(href)
     for group, paths in links_by_group.items():
         candidates = items_by_group.get(group, [])
-        if len(paths) > len(candidates) + _MAX_EXTRA_PATHS:
+        if len(paths) > len(candidates) + _MAX_SURPLUS_PATHS_PER_NAME:
             continue
         files = list(paths.values()) if len(paths) == len(candidates) else _group_by_file(paths)
         # `in_order` says that `items` has the same order as the links.
@@ -72,7 +72,7 @@ def _group_key(name: str) -> str:
     return "" if name in FOLDER_NOTE_NAMES else name  # `index` and `readme` count as one name
 
 
-def _without_index(path: _PathParts) -> _PathParts:
+def _without_index_file_name(path: _PathParts) -> _PathParts:
     return path if _group_key(path[-1]) else path[:-1] or (".",)
 
 
@@ -89,5 +89,5 @@ def _group_by_file(paths: Mapping[_PathParts, list[str]]) -> list[list[str]]:
 def _may_be_same_file(left: _PathParts, right: _PathParts) -> bool:
     if not {left[0], right[0]} & {"", ".."}:
         return False
-    ends = zip(reversed(left), reversed(right), strict=False)
-    return all(a == b or {a, b} & {"", ".", ".."} for a, b in ends)
+    part_pairs_from_end = zip(reversed(left), reversed(right), strict=False)
+    return all(a == b or {a, b} & {"", ".", ".."} for a, b in part_pairs_from_end)

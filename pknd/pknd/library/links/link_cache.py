@@ -64,22 +64,22 @@ class LinkCache:
     """
 
     def __init__(self, memo: Memo, changes: ChangeNotifier, view: PeopleView) -> None:
-        self._memo = memo
+        self._cache = memo
         self._view = view
         self._change_count = changes.count(*_INVALIDATING_TOPICS)
 
     def scan_links(self, text: str) -> tuple[str, ...]:
         """List the links in a text, as written. The result is cached, with the text as the only key."""
-        slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text))
+        slot: Slot[tuple[str, ...]] = self._cache.slot(("links", text))
         return slot.store(links_of(text), 2 * len(text)) if slot.value is None else slot.value
 
     def targets(self, db: sqlite3.Connection, record: Record, text: str | None) -> dict[str, Cid]:
         """Map each link in a record's text to the id of its target item. The result is cached."""
-        slot: Slot[dict[str, Cid]] = self._slot("targets", record.id, text is None)
-        if slot.value is not None:
-            return slot.value
+        cache_slot: Slot[dict[str, Cid]] = self._slot("targets", record.id, text is None)
+        if cache_slot.value is not None:
+            return cache_slot.value
         targets = targets_in(db, record, text or "", self.scan_links)
-        return slot.store(targets, _CACHE_CHARS_PER_LINK * len(targets))
+        return cache_slot.store(targets, _CACHE_CHARS_PER_LINK * len(targets))
 
     def outgoing(self, db: sqlite3.Connection, record: Record, text: str | None) -> OutgoingLinks:
         slot: Slot[OutgoingLinks] = self._slot("outgoing", record.id, text is None)
@@ -87,18 +87,18 @@ class LinkCache:
             return slot.value
         items = linked_ids(db, record)
         own_id = cid_text(record.item_id)
-        described, targets = describe_targets(db, self.targets(db, record, text), items)
+        described_targets, targets = describe_targets(db, self.targets(db, record, text), items)
         ids = tuple(map(cid_text, items))
-        linked = tuple(target for target in described if target.id != own_id)
+        linked = tuple(target for target in described_targets if target.id != own_id)
         outgoing = OutgoingLinks(
             ids, linked, targets, missing_page_links(db, record, text or "", targets, self.scan_links)
         )
         return slot.store(outgoing, _CACHE_CHARS_PER_LINK * (len(ids) + len(targets) + len(outgoing.missing)))
 
     def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> IncomingLinks:
-        slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
-        if slot.value is not None:
-            return slot.value
+        cache_slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
+        if cache_slot.value is not None:
+            return cache_slot.value
         view = self._view
         rows = backlink_rows(db, item)
         cuttings = []
@@ -112,11 +112,11 @@ class LinkCache:
                 cuttings.append(_describe_cutting(record.item_id, body.title, record.author, view))
                 del rows[record.item_id]
         cutting_ids = {cutting.id for cutting in cuttings}
-        by_name = backlinks_by_name(db, item, limit=_MAX_BACKLINKS_BY_NAME)
+        name_based_backlinks = backlinks_by_name(db, item, limit=_MAX_BACKLINKS_BY_NAME)
         rows |= {
-            linking.record.item_id: linking.rowid
-            for linking in by_name
-            if cid_text(linking.record.item_id) not in cutting_ids
+            linking_version.record.item_id: linking_version.rowid
+            for linking_version in name_based_backlinks
+            if cid_text(linking_version.record.item_id) not in cutting_ids
         }
         backlinks = tuple(
             Reference(
@@ -129,10 +129,10 @@ class LinkCache:
             for record, body in _load_items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])
         )
         incoming = IncomingLinks(backlinks, len(rows), tuple(cuttings), tuple(annexes))
-        return slot.store(incoming, _CACHE_CHARS_PER_LINK * (len(backlinks) + len(cuttings)))
+        return cache_slot.store(incoming, _CACHE_CHARS_PER_LINK * (len(backlinks) + len(cuttings)))
 
     def _slot(self, *key: Hashable) -> Slot[Any]:
-        return self._memo.slot(key, stamp=self._change_count)
+        return self._cache.slot(key, stamp=self._change_count)
 
 
 def describe_origin(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cutting | None:
@@ -164,5 +164,5 @@ def _is_cut_from(db: sqlite3.Connection, body: Item, origin: Cid) -> bool:
 
 
 def _describe_cutting(item: Cid, title: str, author: AuthorId, view: PeopleView) -> Cutting:
-    name, claimed = view.name(author)
-    return Cutting(cid_text(item), title, did_key(author), name, claimed, own=author == view.me)
+    name, is_name_self_chosen = view.name(author)
+    return Cutting(cid_text(item), title, did_key(author), name, is_name_self_chosen, own=author == view.me)

@@ -19,7 +19,7 @@ from pknd.social.trust.view import PeopleView
 KEY_SUFFIX_CHARS = 6
 """Number of characters of a person's key that are added to an ambiguous name, as in `@Anna#x7Kq2b`."""
 _MAX_NAME_CHARS = 128
-_KEY_SUFFIX = re.compile(rf"#([^\W_]{{{KEY_SUFFIX_CHARS}}})\b")
+_KEY_SUFFIX_PATTERN = re.compile(rf"#([^\W_]{{{KEY_SUFFIX_CHARS}}})\b")
 _NAME_END_PATTERN = lazy_pattern(NAME_END)
 _WORD = re.compile(r"\w+")
 _MIN_SIMILARITY = 0.85
@@ -49,16 +49,16 @@ class MentionIndex:
         self._view = view
         self._readers = readers
         self._circle_names = view.circles[audience].names if audience in view.circles else {}
-        self._by_key_suffix = {did_key(person)[-KEY_SUFFIX_CHARS:]: person for person in people}
-        self._by_full_name, self._by_first_name, self._by_petname = (
+        self._person_by_key_suffix = {did_key(person)[-KEY_SUFFIX_CHARS:]: person for person in people}
+        self._people_by_full_name, self._people_by_first_name, self._people_by_petname = (
             defaultdict[str, set[AuthorId]](set) for _ in range(3)
         )
         for person in people:
             for name in (self.public_name(person), view.names.get(person)):
                 if folded_name := normalise_name(name or ""):
-                    self._by_full_name[folded_name].add(person)
-                    self._by_first_name[folded_name.partition(" ")[0]].add(person)
-            self._by_petname[normalise_name(view.name(person)[0])].add(person)
+                    self._people_by_full_name[folded_name].add(person)
+                    self._people_by_first_name[folded_name.partition(" ")[0]].add(person)
+            self._people_by_petname[normalise_name(view.name(person)[0])].add(person)
 
     def public_name(self, person: AuthorId) -> str:
         """Return the name by which others know a person, never the user's private nickname for them."""
@@ -77,7 +77,7 @@ class MentionIndex:
     def find_similar(self, mention: str) -> AuthorId | None:
         """Find the person whom a mistyped name may mean."""
         similar_names = get_close_matches(
-            normalise_name(mention[1:]), self._by_first_name, 1, _MIN_SIMILARITY
+            normalise_name(mention[1:]), self._people_by_first_name, 1, _MIN_SIMILARITY
         )
         return self._find_people(similar_names[0])[0] if similar_names else None
 
@@ -95,16 +95,18 @@ class MentionIndex:
         for end in reversed([match.start() for match in _NAME_END_PATTERN.finditer(rest)]):
             name = normalise_name(rest[:end])
             people = self._find_people(name)
-            if people and (key := _KEY_SUFFIX.match(rest, end)):
-                person = self._by_key_suffix.get(key[1])
+            if people and (key := _KEY_SUFFIX_PATTERN.match(rest, end)):
+                person = self._person_by_key_suffix.get(key[1])
                 return MentionMatch(start, f"@{rest[: key.end()]}", () if person is None else (person,))
-            if people or name in self._by_petname:
-                return MentionMatch(start, f"@{rest[:end]}", people or (*self._by_petname[name],), not people)
+            if people or name in self._people_by_petname:
+                return MentionMatch(
+                    start, f"@{rest[:end]}", people or (*self._people_by_petname[name],), not people
+                )
         return None
 
     def _find_people(self, name: str) -> tuple[AuthorId, ...]:
         view = self._view
-        full_matches = self._by_full_name.get(name, set())
+        full_matches = self._people_by_full_name.get(name, set())
         ranks = {
             person: (
                 person in self._readers,
@@ -112,7 +114,7 @@ class MentionIndex:
                 person in full_matches,
                 person != view.me,
             )
-            for person in full_matches | self._by_first_name.get(name, set())
+            for person in full_matches | self._people_by_first_name.get(name, set())
         }
         return tuple(sorted(person for person in ranks if ranks[person] == max(ranks.values())))
 

@@ -61,15 +61,15 @@ def readers_of_audience(view: PeopleView, audience: str) -> MentionAudience:
 
 def readers_of_item(db: sqlite3.Connection, view: PeopleView, item: Cid) -> MentionAudience:
     """Return the readers of an item and of the comments on it."""
-    first = (get_record(db, item) or distinct_versions(db, item)[-1]).record
-    audience = first.audience or PUBLIC
-    if first.author != view.me and audience == TRUSTED:
+    first_version = (get_record(db, item) or distinct_versions(db, item)[-1]).record
+    audience = first_version.audience or PUBLIC
+    if first_version.author != view.me and audience == TRUSTED:
         author_rows = db.execute("SELECT DISTINCT author FROM record WHERE item = ? AND shown", (item,))
         return MentionAudience(
-            audience, frozenset({view.me, *(author for (author,) in author_rows)}), first.author
+            audience, frozenset({view.me, *(author for (author,) in author_rows)}), first_version.author
         )
     if only_member(audience) == view.me:
-        return MentionAudience(audience, frozenset({view.me, first.author}))
+        return MentionAudience(audience, frozenset({view.me, first_version.author}))
     return readers_of_audience(view, audience)
 
 
@@ -95,7 +95,9 @@ def with_mentions(body: Item, parsed: ParsedContent, audience: str, view: People
     """Record in an item which people it mentions by `@Name`."""
     # An `@` in an attachment or in code is not a mention.
     text = (
-        _with_title(body, (parsed.text or "")[:MAX_SHOWN_TEXT_BYTES]) if _is_prose(parsed.kind, body) else ""
+        _prepend_title_with_mentions(body, (parsed.text or "")[:MAX_SHOWN_TEXT_BYTES])
+        if _is_prose(parsed.kind, body)
+        else ""
     )
     if "@" not in text or audience == PRIVATE:
         return body
@@ -109,17 +111,17 @@ def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: Autho
     commenters, and anyone whom an earlier version mentions.
     """
     # For text that others wrote: matching any other `@Name` would show them whom the user trusts.
-    known = {me}
+    involved_people = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
         record = stored_from_row(row).record
         if isinstance(record.body, Item):
-            known |= {record.author, *record.body.mentions}
+            involved_people |= {record.author, *record.body.mentions}
         elif isinstance(record.body, Comment):
-            known.add(record.author)
-    return replace(body, mentions=tuple(person for person in body.mentions if person in known))
+            involved_people.add(record.author)
+    return replace(body, mentions=tuple(person for person in body.mentions if person in involved_people))
 
 
-def _with_title(item: Item, text: str) -> str:
+def _prepend_title_with_mentions(item: Item, text: str) -> str:
     """Prepend an item's title to its text if the title has mentions that the text lacks."""
     return (
         text if all(word in text for word in re.findall(r"@\w+", item.title)) else f"{item.title}\n\n{text}"
@@ -151,7 +153,7 @@ def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> t
     if "@" not in text:
         return ()
     index = _build_index(view, readers)
-    notified = mentioned_readers(view, text, readers)
+    notified_people = mentioned_readers(view, text, readers)
 
     def warn_about(mention: MentionMatch) -> Iterator[str]:
         if not mention.people:
@@ -176,7 +178,7 @@ def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> t
                 f'only you use the name "{mention.text}", so nobody is told; write '
                 f"{index.format_mention(person)}"
             )
-        elif person not in notified:
+        elif person not in notified_people:
             yield f"only the first {limits.MENTIONS} people that a text mentions are told"
         elif person not in readers.known_readers and readers.trusted_by is not None:
             yield f"{name} can read this, and is told, only if {view.name(readers.trusted_by)[0]} trusts them"
@@ -309,7 +311,7 @@ class Mentions:
     def _read_prose(self, db: sqlite3.Connection, version: Cid) -> str:
         stored = get_record(db, version)
         if stored and isinstance(item := stored.record.body, Item) and _is_prose(stored.record.kind, item):
-            return _with_title(
+            return _prepend_title_with_mentions(
                 item, read_text(db, self._store.files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
             )
         return ""

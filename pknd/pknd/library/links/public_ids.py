@@ -36,8 +36,8 @@ def with_public_ids(
         state, (name, _, label) = state_of(db, targets[link.target]), link.target[2:-2].partition("|")
         heading = name.removeprefix(name_in_link(link.target)).partition("#")[2]
         address = f"pkn:{cid_text(state.item)}" + (f"#{quote(heading)}" if heading else "")
-        rewritten = f"{text[: link.link_start]}[{label or name}]({address}){text[link.end + 2 :]}"
-        is_foreign = state.heads and state.audience is None and state.owner != signer
-        if is_foreign and len(rewritten.encode()) <= MAX_ANSWER_BYTES:
-            text = rewritten
+        rewritten_text = f"{text[: link.link_start]}[{label or name}]({address}){text[link.end + 2 :]}"
+        is_others_public_item = state.heads and state.audience is None and state.owner != signer
+        if is_others_public_item and len(rewritten_text.encode()) <= MAX_ANSWER_BYTES:
+            text = rewritten_text
     return text

@@ -31,8 +31,8 @@ PICTURE_TYPES = (
 IMG_TAG = re.compile(r'<img src="([^"<>]*)" alt="([^"<>]*)"[^<>]*>')
 _LINK_TAG = re.compile(r'<a href="([^"<>]*)"([^<>]*)>([^<>]*)')
 _NOTE_TYPES = ("text/markdown", "text/plain")
-_ID_PREFIX = "bafyrei"
-_SCHEME = "pkn:"
+_CID_TEXT_PREFIX = "bafyrei"
+_PKN_URL_SCHEME = "pkn:"
 
 
 class Links:
@@ -45,22 +45,26 @@ class Links:
         missing: Mapping[str, str] | None = None,
         own_item: str = "",
     ) -> None:
-        self._own_item = own_item  # The text's item, which is not among `linked`.
+        self._containing_item_id = own_item  # The text's item, which is not among `linked`.
         self._explains_broken_links = missing is not None
         # Links to pages that do not exist yet, each with a URL to create the page, or "".
         self._missing_pages = {link_key(href): address for href, address in (missing or {}).items()}
-        self._linked = {target.id: target for target in linked}
+        self._linked_items_by_id = {target.id: target for target in linked}
         self._targets = {link_key(href): item for href, item in targets.items()}
         self.quoted: set[Linked] = set()
         """The items whose titles `rewrite_html` has put into the text."""
 
     def find_item_id(self, href: str) -> str | None:
         """Return the id of the item that a link leads to, if any."""
-        if (found := self._targets.get(link_key(href.strip()))) or not href.startswith(_SCHEME):
-            return found
-        written_id = href.removeprefix(_SCHEME).partition("#")[0]
+        if (target_id := self._targets.get(link_key(href.strip()))) or not href.startswith(_PKN_URL_SCHEME):
+            return target_id
+        written_id = href.removeprefix(_PKN_URL_SCHEME).partition("#")[0]
         # With the id prefix added, it cannot be mistaken for the title of one of the reader's own notes.
-        return written_id if written_id in self._linked else _ID_PREFIX + written_id.removeprefix(_ID_PREFIX)
+        return (
+            written_id
+            if written_id in self._linked_items_by_id
+            else _CID_TEXT_PREFIX + written_id.removeprefix(_CID_TEXT_PREFIX)
+        )
 
     def find_url(self, href: str) -> str | None:
         """Return the URL in the web interface that a link leads to."""
@@ -73,7 +77,7 @@ class Links:
 
     def is_note(self, item: str) -> bool:
         """Tell whether a linked item is a Markdown or plain text, which other texts can embed."""
-        return item in self._linked and self._linked[item].media_type in _NOTE_TYPES
+        return item in self._linked_items_by_id and self._linked_items_by_id[item].media_type in _NOTE_TYPES
 
     def rewrite_html(self, rendered: str) -> str:
         """Adapt a text's links and embedded files for the web interface. The HTML still needs sanitizing."""
@@ -85,14 +89,14 @@ class Links:
         href, attributes, label = link.groups()
         unescaped = unescape(href)
         if address := ITEM_LINK.fullmatch(href):
-            if address[1] in label and (target := self._linked.get(address[1])):
+            if address[1] in label and (target := self._linked_items_by_id.get(address[1])):
                 label = self._quote_title(target)
-            href = _SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
+            href = _PKN_URL_SCHEME + without_address(href) + (address[3] or "").replace("#text-", "#")
         elif self._missing_pages and link_key(unescaped) in self._missing_pages:
             hint = ". Click to write it" if self.find_url(unescaped) else ", or it is not shared with you"
             attributes += f' title="This page does not exist yet{hint}."'
         elif self._explains_broken_links and (item := self._targets.get(link_key(unescaped.strip()))):
-            if item != self._own_item and item not in self._linked:
+            if item != self._containing_item_id and item not in self._linked_items_by_id:
                 attributes += ' title="This page is in the trash."'
         elif self._explains_broken_links and name_in_link(unescaped) and not self.find_item_id(unescaped):
             if unescaped.startswith("[["):
@@ -108,14 +112,14 @@ class Links:
     def _rewrite_embed(self, img_tag: re.Match[str]) -> str:
         source, label = img_tag.groups()
         item = self.find_item_id(unescape(source))
-        target = self._linked.get(item or "")
+        target = self._linked_items_by_id.get(item or "")
         if item is None and source.startswith("[[") and not is_file_link(unescape(source)):
             return f'<a href="{source}">{label}</a>'
         if target is None:
             # A note may embed a part of itself.
             return (
                 img_tag[0]
-                if item is None or source.startswith(_SCHEME)
+                if item is None or source.startswith(_PKN_URL_SCHEME)
                 else f'<a href="{source}">{label}</a>'
             )
         if target.media_type in PICTURE_TYPES:
@@ -128,8 +132,8 @@ class Links:
 
 def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
     """Return the title and type of each item that a text links to, and a map from link to item id."""
-    linked, targets = describe_targets(db, targets_in(db, record, text), linked_ids(db, record))
-    return tuple(target for target in linked if target.id != cid_text(record.item_id)), targets
+    linked_items, targets = describe_targets(db, targets_in(db, record, text), linked_ids(db, record))
+    return tuple(target for target in linked_items if target.id != cid_text(record.item_id)), targets
 
 
 def describe_targets(
@@ -141,11 +145,11 @@ def describe_targets(
     the items that are not stored here. A trashed item stays in that copy, but gets no description.
     """
     items = current_items(db, dict.fromkeys((*extra_ids, *targets.values())))
-    linked = tuple(
+    linked_items = tuple(
         Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)
         for cid, item in items.items()
     )
-    return linked, {
+    return linked_items, {
         href: cid_text(cid) for href, cid in targets.items() if cid in items or is_trashed(db, cid)
     }
 

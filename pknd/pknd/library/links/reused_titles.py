@@ -57,11 +57,11 @@ def retarget_reused_titles(
         old_lines = Counter[str]()
         for earlier_text in earlier_texts:
             old_lines |= Counter(_lines_with_link(href, earlier_text).values())
-        new_numbers = _find_newly_typed(href, lines, old_lines) if earlier_texts else []
-        if new_numbers and len(new_numbers) == len(lines):
+        new_link_line_numbers = _find_lines_with_new_link(href, lines, old_lines) if earlier_texts else []
+        if new_link_line_numbers and len(new_link_line_numbers) == len(lines):
             del targets[href]
-        elif new_numbers:
-            text = _respell_link(text, href, new_numbers, origin)
+        elif new_link_line_numbers:
+            text = _respell_link(text, href, new_link_line_numbers, origin)
     return targets, text
 
 
@@ -70,7 +70,7 @@ def _lines_with_link(href: str, text: str) -> dict[int, str]:
     return {number: line.strip() for number, line in lines if "[[" in line and href in links_of(line.strip())}
 
 
-def _find_newly_typed(href: str, lines: Mapping[int, str], old_lines: Counter[str]) -> list[int]:
+def _find_lines_with_new_link(href: str, lines: Mapping[int, str], old_lines: Counter[str]) -> list[int]:
     """Return the numbers of the lines in which the link `href` was newly typed.
 
     `lines` are the lines that contain the link after the edit. `old_lines` are those that contained it
@@ -79,20 +79,20 @@ def _find_newly_typed(href: str, lines: Mapping[int, str], old_lines: Counter[st
     A line counts as old if it keeps at least half of the words of an old line, not counting the link. Each
     old line is matched only once, so a second copy of an old line counts as new.
     """
-    changed = []
+    changed_line_numbers = []
     for number, line in lines.items():
         if old_lines[line]:
             old_lines[line] -= 1
         else:
-            changed.append(number)
-    if max(len(changed), old_lines.total()) > _MAX_COMPARED_LINES:
+            changed_line_numbers.append(number)
+    if max(len(changed_line_numbers), old_lines.total()) > _MAX_COMPARED_LINES:
         return []
-    words = {number: _words_beside_link(href, lines[number]) for number in changed}
+    words = {number: _words_beside_link(href, lines[number]) for number in changed_line_numbers}
     for old_words in (_words_beside_link(href, line) for line in old_lines.elements()):
-        shared_count, number = max(
+        common_word_count, number = max(
             ((len(old_words & new_words), -number) for number, new_words in words.items()), default=(0, 0)
         )
-        if 2 * shared_count >= len(old_words):
+        if 2 * common_word_count >= len(old_words):
             words.pop(-number, None)
     return list(words)
 
@@ -107,13 +107,13 @@ def _respell_link(text: str, href: str, line_numbers: Iterable[int], origin: Lin
     The rewritten link looks the same to readers, but can have a different target from `[[A]]`.
     """
     lines = text.split("\n")
-    inside = href[2:-2]
-    name, bar, label = inside.partition("|")
+    text_in_brackets = href[2:-2]
+    name, pipe_char, label = text_in_brackets.partition("|")
     name = name.rstrip("\\")
     for number in line_numbers:
         # In a table a bare bar would end the cell.
         separator = "\\|" if lines[number].lstrip().startswith("|") else "|"
-        new_href = f"[[{name} {separator}{label}]]" if bar else f"[[{name}{separator}{name}]]"
+        new_href = f"[[{name} {separator}{label}]]" if pipe_char else f"[[{name}{separator}{name}]]"
         if name_in_link(new_href, origin.folder) == name_in_link(href, origin.folder):
             lines[number] = lines[number].replace(href, new_href)
     return "\n".join(lines)

@@ -32,8 +32,8 @@ from pknd.storage.store.store import Store
 _MAX_COMPLETIONS = 10
 _MAX_COMMENTS, _MAX_COMMENT_LINKS = 200, 500
 """Limits on the comments and links resolved for one item. Comments by strangers come last."""
-_MAX_TYPED_CHARS = 200
-_FORBIDDEN_IN_NAME = re.compile(r"[\[\]|#\\`<*]")
+_MAX_COMPLETION_QUERY_CHARS = 200
+_FORBIDDEN_LINK_NAME_CHARS = re.compile(r"[\[\]|#\\`<*]")
 """Characters that cannot be part of a name in a wiki link."""
 
 
@@ -74,11 +74,11 @@ class LinkService:
         view = self._people.view
 
         def list_completions(db: sqlite3.Connection) -> list[Completion]:
-            origin, _ = self._find_origin(db, to, folder, item)
-            titles = TitleResolver(db, origin, include_friends=True)
+            origin, _ = self._find_link_origin(db, to, folder, item)
+            title_resolver = TitleResolver(db, origin, include_friends=True)
             completions = []
             for stored in search_item_names(
-                db, typed[:_MAX_TYPED_CHARS], origin.audience, limit=_MAX_COMPLETIONS
+                db, typed[:_MAX_COMPLETION_QUERY_CHARS], origin.audience, limit=_MAX_COMPLETIONS
             ):
                 record = stored.record
                 if isinstance(record.body, Item):
@@ -89,7 +89,7 @@ class LinkService:
                     )
                     readers = f"for {describe_audience(view, record.audience or PUBLIC)}"
                     detail = " · ".join(filter(None, (path.strip("/"), author_label, readers)))
-                    link = _shortest_link(record.item_id, record.body.title, path, titles)
+                    link = _shortest_link(record.item_id, record.body.title, path, title_resolver)
                     completions.append(Completion(record.body.title, detail, link))
             return completions
 
@@ -99,15 +99,15 @@ class LinkService:
         """Find where the links of an unsaved text lead. The caller must first strip `<!-- -->` comments."""
 
         def resolve_links(db: sqlite3.Connection) -> DraftLinks:
-            origin, base = self._find_origin(db, to, folder, item)
+            origin, base = self._find_link_origin(db, to, folder, item)
             hrefs = local_hrefs(links_of(text))
             bases = [base.id] if base else []
             known_targets, _ = retarget_reused_titles(
                 db, self._store.files, text, choose_link_targets(db, hrefs, None, bases), origin, bases
             )
-            targets, missing = draft_targets(db, hrefs, origin, known_targets)
-            warnings = link_warnings(db, self._people.view, origin, targets.values(), missing)
-            return DraftLinks(*describe_targets(db, targets), missing, warnings)
+            targets, missing_page_hrefs = draft_targets(db, hrefs, origin, known_targets)
+            warnings = link_warnings(db, self._people.view, origin, targets.values(), missing_page_hrefs)
+            return DraftLinks(*describe_targets(db, targets), missing_page_hrefs, warnings)
 
         return await self._store.read(resolve_links)
 
@@ -144,7 +144,7 @@ class LinkService:
         missing = missing_page_links(db, record, text or "", targets, connections.scan_links)
         return link_warnings(db, self._people.view, link_origin_of(db, record), targets.values(), missing)
 
-    def _find_origin(
+    def _find_link_origin(
         self, db: sqlite3.Connection, to: str, folder: str, item: str
     ) -> tuple[LinkOrigin, Record | None]:
         view = self._people.view
@@ -161,8 +161,8 @@ def _shortest_link(item: Cid, title: str, path: str, titles: TitleResolver) -> s
         if name == title and titles.is_in_several_folders(title):
             # The writer may still choose another folder for the text.
             continue
-        match = None if _FORBIDDEN_IN_NAME.search(name) else titles.find(f"[[{name}]]")
+        match = None if _FORBIDDEN_LINK_NAME_CHARS.search(name) else titles.find(f"[[{name}]]")
         if match is not None and match.item == item:
             return f"[[{title}]]" if name == title else f"[[{name}|{title}]]"
-    label = _FORBIDDEN_IN_NAME.sub(r"\\\g<0>", title)
+    label = _FORBIDDEN_LINK_NAME_CHARS.sub(r"\\\g<0>", title)
     return f"[{label}](pkn:{cid_text(item)})"

@@ -80,7 +80,7 @@ def targets_in(
     if by_name := [href for href in hrefs if _needs_title_lookup(db, href, targets.get(href), entries[href])]:
         titles = TitleResolver(db, link_origin_of(db, record))
         targets |= {href: match.item for href in by_name if (match := titles.find(href))}
-    targets |= _redirect_trashed(db, targets, lambda: TitleResolver(db, link_origin_of(db, record)))
+    targets |= _retarget_links_to_trashed(db, targets, lambda: TitleResolver(db, link_origin_of(db, record)))
     return {href: targets[href] for href in hrefs if href in targets}
 
 
@@ -111,7 +111,7 @@ def draft_targets(
                 targets[href] = match.item
             else:
                 missing.append(href)
-    return targets | _redirect_trashed(db, targets, lambda: titles), _wiki_page_links(missing)
+    return targets | _retarget_links_to_trashed(db, targets, lambda: titles), _wiki_page_links(missing)
 
 
 def comment_targets(
@@ -142,13 +142,13 @@ def add_title_targets(
     With `is_by_others`, other people wrote the text. Then nothing is looked up, and each link gets only the
     hash of its title as its target. An item id would tell those people which items this machine holds.
     """
-    resolved = dict(targets)
-    titles = TitleResolver(db, origin, include_friends=True)
+    resolved_targets = dict(targets)
+    title_resolver = TitleResolver(db, origin, include_friends=True)
     has_uploads = any((item := item_id_in_link(href)) and get_record(db, item) is None for href in hrefs)
-    in_other_circles = set() if is_import else _targets_in_other_circles(db, targets.values(), origin)
+    other_circle_targets = set() if is_import else _targets_in_other_circles(db, targets.values(), origin)
     for href in hrefs:
         target = targets.get(href)
-        if not (target is None or is_open(target) or target in in_other_circles):
+        if not (target is None or is_open(target) or target in other_circle_targets):
             continue
         if not (name := name_in_link(href, origin.folder)):
             continue
@@ -159,10 +159,10 @@ def add_title_targets(
             continue
         name_hash = wanted_target(name_key(name))
         # A link that another person wrote must not tell them what else this machine holds.
-        match = None if target == name_hash or is_by_others else titles.find(href)
+        match = None if target == name_hash or is_by_others else title_resolver.find(href)
         # Without a match, store the name, so that the link works once such a page exists.
-        resolved[href] = match.item if match and origin.may_link_by_id(match.audience) else name_hash
-    return {href: resolved[href] for href in (*hrefs, *targets) if href in resolved}
+        resolved_targets[href] = match.item if match and origin.may_link_by_id(match.audience) else name_hash
+    return {href: resolved_targets[href] for href in (*hrefs, *targets) if href in resolved_targets}
 
 
 def needs_link_update(db: sqlite3.Connection, record: Record, expected: Targets) -> bool:
@@ -204,19 +204,19 @@ def choose_link_targets(
     targets: dict[str, bytes] = {href: item for href in hrefs if (item := item_id_in_link(href))}
 
     def resolve_file_links() -> dict[str, Cid]:
-        if path is None or not (unresolved := [href for href in hrefs if href not in targets]):
+        if path is None or not (hrefs_without_target := [href for href in hrefs if href not in targets]):
             return {}
         files = PublishedFileIndex(db, path)
-        return {href: item for href in unresolved if (item := files.find(href, path))}
+        return {href: item for href in hrefs_without_target if (item := files.find(href, path))}
 
     if is_from_file:
         targets |= resolve_file_links()
     # The other links keep their targets from the earlier versions.
     for index, cid in enumerate(base_ids):
-        if (unresolved := [href for href in hrefs if href not in targets]) and (
+        if (unresolved_hrefs := [href for href in hrefs if href not in targets]) and (
             version := get_record(db, cid)
         ) is not None:
-            targets |= _inherited_targets(db, version.record, hrefs, unresolved, may_guess=not index)
+            targets |= _inherited_targets(db, version.record, hrefs, unresolved_hrefs, may_guess=not index)
     if not is_from_file:
         targets |= resolve_file_links()
     # A text from the browser may call its uploads by name. They are no items yet, so readers match them.
@@ -256,12 +256,12 @@ def _inherited_targets(
     inherited = {href: target for href, target in inherited.items() if target not in deleted}
     if by_name := [href for href, target in inherited.items() if is_open(target) and target != NOWHERE]:
         # Resolve them from the folder that the text is about to leave.
-        titles = TitleResolver(db, link_origin_of(db, record))
-        matches = ((href, titles.find(href)) for href in by_name)
+        title_resolver = TitleResolver(db, link_origin_of(db, record))
+        matches = ((href, title_resolver.find(href)) for href in by_name)
         inherited |= {
             href: match.item
             for href, match in matches
-            if match and match.audience in (titles.origin.audience, PUBLIC)
+            if match and match.audience in (title_resolver.origin.audience, PUBLIC)
         }
     return inherited
 
@@ -318,7 +318,7 @@ def is_trashed(db: sqlite3.Connection, item: Cid) -> bool:
     return db.execute(query, (item,)).fetchone() is not None
 
 
-def _redirect_trashed(
+def _retarget_links_to_trashed(
     db: sqlite3.Connection, targets: Mapping[str, Cid], make_titles: Callable[[], TitleResolver]
 ) -> dict[str, Cid]:
     """Find new targets for the wiki links whose items are in the trash.
@@ -327,8 +327,8 @@ def _redirect_trashed(
     """
     if not (hrefs := [href for href in _wiki_page_links(list(targets)) if is_trashed(db, targets[href])]):
         return {}
-    titles = make_titles()
-    return {href: match.item for href in hrefs if (match := titles.find(href)) and match.is_current}
+    title_resolver = make_titles()
+    return {href: match.item for href in hrefs if (match := title_resolver.find(href)) and match.is_current}
 
 
 def _look_up_entries(table: Mapping[bytes, bytes], hrefs: Iterable[str]) -> dict[str, bytes | None]:
@@ -369,9 +369,9 @@ def _resolve_from_record(
 
 def _read_link_table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
     """Read the table that says where each link in a record's text leads."""
-    packed = record.body.targets if isinstance(record.body, Item) else None
+    packed_table = record.body.targets if isinstance(record.body, Item) else None
     # Older releases store no table, so try the earlier versions.
-    if packed is None and record.replaces:
+    if packed_table is None and record.replaces:
         rows = db.execute(
             "SELECT block FROM version CROSS JOIN record ON record.rowid = version.record"
             " WHERE version.item = ?1 AND number BETWEEN ?2 - ?3 AND ?2 AND shown"
@@ -379,10 +379,10 @@ def _read_link_table(db: sqlite3.Connection, record: Record) -> dict[bytes, byte
             (record.item_id, version_number(db, record), _MAX_SEARCHED_VERSIONS),
         )
         earlier_bodies = (decode_stored(block).body for (block,) in rows.fetchall())
-        packed = next(
+        packed_table = next(
             (body.targets for body in earlier_bodies if isinstance(body, Item) and body.targets), None
         )
-    return unpack_targets(packed)
+    return unpack_targets(packed_table)
 
 
 def _resolve_by_source_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:

@@ -25,7 +25,7 @@ _SCHEME = "pkn:"
 _NON_LOCAL_PREFIXES = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
 _MAX_ALIASES = 50
 """Limit on the aliases of one file."""
-_ORG_ID = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
+_ORG_MODE_ID_PATTERN = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
 _VAULT_MARKERS = (
     ".obsidian", "logseq", ".foam", ".zk", "dendron.yml", "_config.yml", "hugo.toml", "hugo.yaml",
     "mkdocs.yml", ".git",
@@ -55,8 +55,8 @@ def private_hrefs(parsed: ParsedContent, audience: str | None) -> tuple[str, ...
     is_note = parsed.media_type == "text/markdown" or (parsed.name or "").lower().endswith(NOTE_SUFFIXES)
     if (parsed.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note:
         return parsed.hidden_links
-    unseen = set(local_hrefs(possible_links(parsed.text or ""))) - set(hrefs_of(parsed))
-    return (*parsed.hidden_links, *sorted(unseen))
+    invisible_hrefs = set(local_hrefs(possible_links(parsed.text or ""))) - set(hrefs_of(parsed))
+    return (*parsed.hidden_links, *sorted(invisible_hrefs))
 
 
 def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
@@ -70,10 +70,10 @@ def aliases_of(parsed: ParsedContent) -> tuple[str, ...]:
         return ()
     names = [parsed.title, *parsed.aliases]
     if ":ID:" in parsed.text:
-        names += [f"id:{org_id}" for org_id in _ORG_ID.findall(parsed.text)]
+        names += [f"id:{org_id}" for org_id in _ORG_MODE_ID_PATTERN.findall(parsed.text)]
     stem = stem_of_name(parsed.name or "")
-    normalised = dict.fromkeys(" ".join(name.split())[:TITLE_BYTES] for name in names)
-    return tuple(name for name in normalised if name and name not in (stem, parsed.name))[:_MAX_ALIASES]
+    normalised_names = dict.fromkeys(" ".join(name.split())[:TITLE_BYTES] for name in names)
+    return tuple(name for name in normalised_names if name and name not in (stem, parsed.name))[:_MAX_ALIASES]
 
 
 def item_id_in_link(href: str) -> Cid | None:
@@ -125,6 +125,6 @@ def outermost_folders(folders: list[Path]) -> tuple[Path, ...]:
     """Keep only the folders that are not inside another of the given folders."""
     outermost: list[Path] = []
     for folder in sorted(set(folders), key=lambda folder: len(folder.parts)):
-        if not any(folder.is_relative_to(outer) for outer in outermost):
+        if not any(folder.is_relative_to(outer_folder) for outer_folder in outermost):
             outermost.append(folder)
     return tuple(outermost)

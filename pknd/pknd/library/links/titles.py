@@ -32,9 +32,9 @@ from pknd.storage.store.records.lookup import (
 )
 from pknd.storage.store.records.states import state_of
 
-_MAX_LOOKUPS = 2000
+_MAX_LOOKUPS_PER_TEXT = 2000
 """Maximum number of title lookups for one text. The text may come from a stranger, so the work is limited."""
-_NAMELESS_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
+_NON_ITEM_LINK_PATTERN = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
 """Links that name no item: URLs for other programs, and citations such as [[1]]."""
 _FILE_SUFFIX = re.compile(
     r"\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|m4a|ogg|wav|flac|mov|webm|zip|csv"
@@ -102,12 +102,12 @@ class NameMatch(NamedTuple):
 
 def name_in_link(href: str, folder: str = TOP) -> str:
     """Extract the title or path that a link names. Return "" for any other link, such as a URL."""
-    if _NAMELESS_LINK.match(href):
+    if _NON_ITEM_LINK_PATTERN.match(href):
         return ""
     is_wiki = href.startswith("[[")
-    written = _without_label(href) if is_wiki else href.partition("?")[0]
+    link_target_text = _without_label(href) if is_wiki else href.partition("?")[0]
     # In "C# basics" the "#" does not begin a heading.
-    name = re.split(r"#(?=[^\s#])" if is_wiki else "#", written)[0].strip()
+    name = re.split(r"#(?=[^\s#])" if is_wiki else "#", link_target_text)[0].strip()
     if not name or (is_wiki and not name.startswith(("./", "../"))):
         return name
     return posixpath.normpath(posixpath.join(folder, name if is_wiki else unquote(name)))
@@ -126,7 +126,7 @@ class TitleResolver:
         self.origin = origin
         self._circle = origin.audience if name_in(origin.audience) else None
         # Search the items of the text's author and owner, and of the author's circles (teams).
-        self._scope_params = {
+        self._search_scope_sql_params = {
             "author": origin.author,
             "owner": origin.owner,
             "circle": self._circle,
@@ -147,7 +147,7 @@ class TitleResolver:
     def find_by_key(self, key: str) -> NameMatch | None:
         """Find the best match for a normalized title or partial path, such as `budget` or `work/budget`."""
         self._lookup_count += 1
-        if self._lookup_count > _MAX_LOOKUPS:
+        if self._lookup_count > _MAX_LOOKUPS_PER_TEXT:
             return None
         # A title may have a slash of its own.
         matches = (
@@ -156,7 +156,9 @@ class TitleResolver:
             for match in self._cached_matches(name, key.removesuffix(name))
         )
         return min(
-            (match for match in matches if self._matches_path(match, key)), key=self._rank, default=None
+            (match for match in matches if self._matches_path(match, key)),
+            key=self._match_sort_key,
+            default=None,
         )
 
     def find_by_title_hash(self, name_hash: bytes) -> NameMatch | None:
@@ -164,13 +166,13 @@ class TitleResolver:
         title_rows = self._db.execute(
             "SELECT title FROM item_state WHERE live AND NOT attached"
             " AND (circle = :circle OR owner IN (:author, :owner))",
-            self._scope_params,
+            self._search_scope_sql_params,
         ).fetchall()
         if name := next(
             (key for (title,) in title_rows if hash_former_name(key := name_key(title)) == name_hash), None
         ):
             return self.find_by_key(name)
-        return min(self._query_matches("", name_hash, TOP), key=self._rank, default=None)
+        return min(self._query_matches("", name_hash, TOP), key=self._match_sort_key, default=None)
 
     def is_title_reused(self, href: str, item: Cid) -> bool:
         """Tell whether the name in a link no longer belongs to `item`, and now belongs to another item."""
@@ -198,7 +200,8 @@ class TitleResolver:
 
     def _query_matches(self, name: str, name_hash: bytes, parent_path: str) -> Iterator[NameMatch]:
         rows = self._db.execute(
-            _NAME_MATCH_QUERY, {**self._scope_params, "name": name, "hash": name_hash, "above": parent_path}
+            _NAME_MATCH_QUERY,
+            {**self._search_scope_sql_params, "name": name, "hash": name_hash, "above": parent_path},
         )
         for (
             item,
@@ -212,12 +215,12 @@ class TitleResolver:
             is_trashed,
         ) in rows.fetchall():
             match = NameMatch(item, author, audience, is_file, folder, name, bool(is_latest), is_trashed)
-            if (current := match if is_live else self._follow_audience_change(match)) is None:
+            if (current_match := match if is_live else self._follow_audience_change(match)) is None:
                 continue
             if current_folder is not None and folder_key(current_folder) != folder:
-                yield current._replace(folder=folder_key(current_folder))
-                current = current._replace(is_latest=False)
-            yield current
+                yield current_match._replace(folder=folder_key(current_folder))
+                current_match = current_match._replace(is_latest=False)
+            yield current_match
 
     def _follow_audience_change(self, match: NameMatch) -> NameMatch | None:
         """Update a match with the new id that its item got when the item's audience changed.
@@ -242,14 +245,14 @@ class TitleResolver:
     def _is_by_author_or_owner(self, match: NameMatch) -> bool:
         return match.author in (self.origin.author, self.origin.owner)
 
-    def _rank(self, match: NameMatch) -> tuple[int, ...]:
+    def _match_sort_key(self, match: NameMatch) -> tuple[int, ...]:
         """Return the sort key of a match. The best match sorts first."""
-        is_outside = match.audience != self._circle
+        is_outside_circle = match.audience != self._circle
         folders = (match.folder or TOP).split("/")
         return (
-            is_outside,
+            is_outside_circle,
             not self.origin.may_link_by_id(match.audience),
-            is_outside and not self._is_by_author_or_owner(match),
+            is_outside_circle and not self._is_by_author_or_owner(match),
             not match.is_latest,
             match.is_trashed,
             match.audience != self.origin.audience,
@@ -312,4 +315,4 @@ def _without_label(href: str) -> str:
 
 def _path_suffixes(path: str) -> list[str]:
     parts = path.rsplit("/", MAX_FOLDER_DEPTH + 1)
-    return ["/".join(parts[at:]) for at in range(len(parts))]
+    return ["/".join(parts[start_index:]) for start_index in range(len(parts))]

@@ -36,7 +36,7 @@ def link_warnings(
 ) -> tuple[str, ...]:
     """Return warnings about links to missing pages, and to items that some readers cannot open."""
     titles_by_readers: dict[str, list[str]] = {}
-    trashed = []
+    trashed_titles = []
     linked = dict.fromkeys(targets)
     if name_in(origin.audience) is not None:
         # Most links stay within the circle, and an index page has hundreds.
@@ -45,7 +45,7 @@ def link_warnings(
             del linked[cid]
     for state in (state_of(db, cid) for cid in linked):
         if state.is_trashed:
-            trashed.append(state.text_merge.title)
+            trashed_titles.append(state.text_merge.title)
         elif state.heads and (readers := _describe_narrower_readers(view, origin, state)):
             titles_by_readers.setdefault(readers, []).append(state.text_merge.title)
     warnings = [
@@ -53,8 +53,8 @@ def link_warnings(
         f" {'they are' if titles[1:] else 'it is'} for {readers}"
         for readers, titles in titles_by_readers.items()
     ]
-    if trashed:
-        warnings.append(f"it links to {_quote_names(trashed)} in the trash")
+    if trashed_titles:
+        warnings.append(f"it links to {_quote_names(trashed_titles)} in the trash")
     if names := list(dict.fromkeys(map(name_in_link, missing))):
         warnings.append(
             f"no page is called {_quote_names(names)} yet; a link works as soon as its page exists"
@@ -66,24 +66,24 @@ def comment_warnings(
     db: sqlite3.Connection, view: PeopleView, commented: Record, text: str
 ) -> tuple[str, ...]:
     """Return warnings about links in the user's comment that will not work for its readers."""
-    targets, missing = comment_targets(db, commented, view.me, text)
+    targets, missing_page_hrefs = comment_targets(db, commented, view.me, text)
     return link_warnings(
-        db, view, replace(link_origin_of(db, commented), author=view.me), targets.values(), missing
+        db, view, replace(link_origin_of(db, commented), author=view.me), targets.values(), missing_page_hrefs
     )
 
 
 def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent) -> tuple[str, ...]:
     """Return a warning that names the linked pictures and files that were not published with a text."""
     hrefs = hrefs_of(parsed)
-    resolved = targets_in(db, record, parsed.text or "", lambda _: hrefs)
+    resolved_targets = targets_in(db, record, parsed.text or "", lambda _: hrefs)
     # Org writes [[file:a.png]]. A saved web page has addresses of its own site.
-    unresolved = (
+    unresolved_hrefs = (
         href.replace("[[file:", "[[")
         for href in hrefs
-        if href not in resolved and not href.startswith(_WEBSITE_LINK_PREFIXES)
+        if href not in resolved_targets and not href.startswith(_WEBSITE_LINK_PREFIXES)
     )
     if names := list(
-        dict.fromkeys(basename(name_in_link(href)) for href in unresolved if is_file_link(href))
+        dict.fromkeys(basename(name_in_link(href)) for href in unresolved_hrefs if is_file_link(href))
     ):
         return (f"it was published without {_quote_names(names)}; import the text together with its files",)
     return ()

@@ -30,19 +30,25 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import discarded_batches, mark_batches_discarded
 from pknd.storage.store.records.states import state_of
 
-_MESSAGE_BURST, _MESSAGE_RATE = 4000, 1000
+_MAX_MESSAGE_BURST, _MESSAGES_PER_SECOND = 4000, 1000
 """Rate limit on each peer's messages: the burst size, and the number of messages per second.
 
 If a peer exceeds the limit, its connection is read more slowly.
 """
-_MESSAGE_COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10, m.Discarded: 10}
+_RATE_LIMIT_COST_BY_TYPE: dict[type, int] = {
+    m.Held: 200,
+    m.Begin: 200,
+    m.Writing: 10,
+    m.Attend: 10,
+    m.Discarded: 10,
+}
 """For each expensive type of message, how many ordinary messages it counts as in the rate limit.
 
 These messages cause a traversal of a whole draft, or are forwarded to a whole circle.
 """
-_VISITS_PER_MESSAGE = 100
+_TREE_NODES_PER_COST_UNIT = 100
 """Number of nodes of a draft's edit tree whose traversal counts as one message in the rate limit."""
-_ANNOUNCEMENT_BURST, _ANNOUNCEMENT_RATE = 512, 20
+_MAX_ANNOUNCEMENT_BURST, _ANNOUNCEMENTS_PER_SECOND = 512, 20
 """Rate limit on each peer's "I am editing" announcements: the burst size, and the number per second.
 
 Announcements above the limit are ignored, because forwarding them would slow down all connections.
@@ -72,24 +78,24 @@ class Colleagues:
         self._connect = reach
         self.me = m.Contact(env.keys.device, env.keys.author)
         self.tasks = Tasks()
-        self._presence = Presence()
+        self._editor_presence = Presence()
         self._presence_changed = Wakeup()
         self._announcement_number = 0
         self._outboxes: dict[Connection, _Outbox] = {}
         self._message_buckets: dict[Connection, TokenBucket] = {}
         self._announcement_buckets: dict[Connection, TokenBucket] = {}
-        self._dialling: set[m.Contact] = set()
+        self._contacts_being_dialled: set[m.Contact] = set()
 
     async def run(self) -> None:
         """Expire the "I am editing" announcements that their senders have stopped repeating."""
         while True:
-            next_expiry = self._presence.next_expiry
+            next_expiry = self._editor_presence.next_expiry
             await self._presence_changed.wait(
                 None if next_expiry is None else max(next_expiry - self._env.monotonic(), 0)
             )
-            count_before = len(self._presence.active_announcements())
-            self._presence.expire(self._env.monotonic())
-            if len(self._presence.active_announcements()) != count_before:
+            old_announcement_count = len(self._editor_presence.active_announcements())
+            self._editor_presence.expire(self._env.monotonic())
+            if len(self._editor_presence.active_announcements()) != old_announcement_count:
                 self._env.store.changes.notify(Topic.WRITING)
 
     def announcements(self, item: Cid) -> list[m.Writing]:
@@ -97,7 +103,7 @@ class Colleagues:
         view = self._people.view
         return [
             announcement
-            for announcement in self._presence.active_announcements(item)
+            for announcement in self._editor_presence.active_announcements(item)
             if is_writer(view, announcement.circle, announcement.writer.author)
         ]
 
@@ -111,7 +117,7 @@ class Colleagues:
         now = self._env.monotonic()
         if (
             self._announcement_buckets.setdefault(
-                connection, TokenBucket(_ANNOUNCEMENT_BURST, _ANNOUNCEMENT_RATE, now)
+                connection, TokenBucket(_MAX_ANNOUNCEMENT_BURST, _ANNOUNCEMENTS_PER_SECOND, now)
             ).try_consume(1, now)
             and announcement.writer.device != self.me.device
             and is_member(view, announcement.circle, connection.peer.author)
@@ -122,22 +128,22 @@ class Colleagues:
             self._record_and_forward(announcement, connection.peer.device)
 
     def on_connected(self, connection: Connection) -> None:
-        for announcement in self._presence.active_announcements():
+        for announcement in self._editor_presence.active_announcements():
             self._send_if_member(connection, announcement)
 
     def on_disconnected(self, connection: Connection) -> None:
         self._message_buckets.pop(connection, None)
         self._announcement_buckets.pop(connection, None)
-        if self._presence.next_expiry is not None:
-            self._presence.on_neighbour_lost(connection.peer.device, self._env.monotonic())
+        if self._editor_presence.next_expiry is not None:
+            self._editor_presence.on_neighbour_lost(connection.peer.device, self._env.monotonic())
             self._presence_changed.set()
 
     def _record_and_forward(self, announcement: m.Writing, source: DeviceId | None) -> None:
-        count_before = len(self._presence.active_announcements(announcement.item))
-        if not self._presence.add_announcement(announcement, source, self._env.monotonic()):
+        old_announcement_count = len(self._editor_presence.active_announcements(announcement.item))
+        if not self._editor_presence.add_announcement(announcement, source, self._env.monotonic()):
             return
         self._presence_changed.set()
-        if len(self._presence.active_announcements(announcement.item)) != count_before:
+        if len(self._editor_presence.active_announcements(announcement.item)) != old_announcement_count:
             self._env.store.changes.notify(Topic.WRITING)
         for device, connection in self.network.connections.items():
             if device not in (source, announcement.writer.device):
@@ -169,8 +175,12 @@ class Colleagues:
     async def throttle(self, connection: Connection, message: m.Message, visits: int) -> None:
         """Charge a received message to its peer's rate limit, and sleep if the limit is exceeded."""
         now = self._env.monotonic()
-        bucket = self._message_buckets.setdefault(connection, TokenBucket(_MESSAGE_BURST, _MESSAGE_RATE, now))
-        if delay := bucket.charge(_MESSAGE_COSTS.get(type(message), 1) + visits // _VISITS_PER_MESSAGE, now):
+        bucket = self._message_buckets.setdefault(
+            connection, TokenBucket(_MAX_MESSAGE_BURST, _MESSAGES_PER_SECOND, now)
+        )
+        if delay := bucket.charge(
+            _RATE_LIMIT_COST_BY_TYPE.get(type(message), 1) + visits // _TREE_NODES_PER_COST_UNIT, now
+        ):
             await asyncio.sleep(delay)
 
     def send(self, connection: Connection, message: m.Message) -> None:
@@ -200,13 +210,13 @@ class Colleagues:
 
         The peer that forwarded the device's announcement may help to make the connection.
         """
-        if contact not in self._dialling:
-            self._dialling.add(contact)
+        if contact not in self._contacts_being_dialled:
+            self._contacts_being_dialled.add(contact)
             announcing_peer = self.network.connections.get(
-                self._presence.source_of(item, contact.device) or contact.device
+                self._editor_presence.source_of(item, contact.device) or contact.device
             )
             task = self.tasks.begin(self._connect(contact, announcing_peer))
-            task.add_done_callback(lambda _: self._dialling.discard(contact))
+            task.add_done_callback(lambda _: self._contacts_being_dialled.discard(contact))
 
 
 def _estimate_size(message: m.Message) -> int:

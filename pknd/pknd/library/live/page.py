@@ -140,9 +140,9 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     stored_drafts = draft_rows(db, item) if drops else []
     level = shown_level(db, state)
     legacy_trees = frozenset(row.number for row in stored_drafts if row.survived_drops == len(all_drops))
-    dropped = erased.union(*(drop.record.replaces for drop in all_drops))
+    deleted_version_ids = erased.union(*(drop.record.replaces for drop in all_drops))
     is_version_missing = any(
-        _is_survivor_missing(db, state, drop) for drop in drops if drop.about not in dropped
+        _lacks_surviving_version(db, state, drop) for drop in drops if drop.about not in deleted_version_ids
     )
     is_text_missing = bool(state.heads) and (
         state.max_level > level
@@ -153,7 +153,7 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     return Page(state, level, draft_fields, erased - set(state.text_merge.merged), legacy_trees, awaits_text)
 
 
-def _is_survivor_missing(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
+def _lacks_surviving_version(db: sqlite3.Connection, state: ItemState, drop: Drop) -> bool:
     """Tell whether a drop (a deletion of versions) names a surviving version that has not arrived yet.
 
     Return False once the page has a text that is newer than the drop, since waiting is then pointless.
@@ -181,10 +181,10 @@ def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
 
     Words found in the result are known not to be erased.
     """
-    survivors = load_versions(db, [drop.about for drop in drops_of(db, item) if drop.about][-1:])
+    surviving_versions = load_versions(db, [drop.about for drop in drops_of(db, item) if drop.about][-1:])
     text_merges = (
         state_of(db, item).text_merge,
-        *(wording_of(survivor.record) for survivor in survivors if survivor.record.is_item),
+        *(wording_of(survivor.record) for survivor in surviving_versions if survivor.record.is_item),
     )
     texts = filter(None, (read_merged_text(db, files, text_merge) for text_merge in text_merges))
     return "\n".join(part for text in texts for part in (text.title, *text.tags, text.text))
@@ -201,18 +201,18 @@ def read_draft_start(
     Return None if the text is not Markdown, is too long, or is not stored here. Also return None if this
     machine has yet to receive the versions that `previous` was made from.
     """
-    current = read_merged_text(db, files, page.state.text_merge)
-    if current is None or current.media_type != MARKDOWN or len(current.ids) > REPLACES:
+    page_text = read_merged_text(db, files, page.state.text_merge)
+    if page_text is None or page_text.media_type != MARKDOWN or len(page_text.ids) > REPLACES:
         return None
     # A version has no hidden comments, but a merge can make code look like one.
     if (
-        len(current.text.encode()) > MAX_TEXT_BYTES
-        or without_comments(current.text, MARKDOWN) != current.text
+        len(page_text.text.encode()) > MAX_TEXT_BYTES
+        or without_comments(page_text.text, MARKDOWN) != page_text.text
     ):
         return None
-    time = max(version.record.time for version in current.versions)
+    time = max(version.record.time for version in page_text.versions)
     if previous is not None and time <= previous.time:
         if any(time_of(db, cid) is None for cid in previous.versions if cid not in page.erased):
             return None
         time = previous.time + 1
-    return DraftStart(current.ids, time, current.title, current.tags, current.text)
+    return DraftStart(page_text.ids, time, page_text.title, page_text.tags, page_text.text)

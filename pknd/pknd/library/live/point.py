@@ -116,9 +116,9 @@ def trees_to_keep(db: sqlite3.Connection, page: Page) -> list[DraftRow]:
     saved_clocks = (
         point.clock for point in map(draft_point_of, private_drafts(db, item)) if not point.has_cowriters
     )
-    covered = merge_clocks((page.published_clock, *saved_clocks))
+    published_or_saved_clock = merge_clocks((page.published_clock, *saved_clocks))
     return [
         row
         for row in draft_rows(db, item)
-        if not clock_covers(merge_clocks((covered, row.published_clock)), row.own_clock)
+        if not clock_covers(merge_clocks((published_or_saved_clock, row.published_clock)), row.own_clock)
     ]

@@ -26,7 +26,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import DraftStatus, delete_drafts, discarded_batches
 
-_DRAFT_WAIT_SECONDS = 2.5
+_PEER_DRAFT_TIMEOUT_SECONDS = 2.5
 """Time to wait for the shared draft to arrive from people who are already editing the page.
 
 After that time this machine starts a draft of its own. The two drafts are merged later.
@@ -80,7 +80,7 @@ class Room:
 
         The authors of those edits may have discarded them in the meantime.
         """
-        self._discarded_clocks: dict[m.Contact, Clock] = {}
+        self._discarded_edits_by_sender: dict[m.Contact, Clock] = {}
         self.draft_keys = {draft.tree.key for draft in drafts}
         """The ids of all shared drafts that this room has held.
 
@@ -97,9 +97,11 @@ class Room:
             max(min_join_time, env.now()),
             self.current_draft.tree if self.current_draft else None,
         )
-        self._draft_deadline = env.monotonic() + (_DRAFT_WAIT_SECONDS if self._other_announcements() else 0)
+        self._peer_draft_deadline = env.monotonic() + (
+            _PEER_DRAFT_TIMEOUT_SECONDS if self._other_announcements() else 0
+        )
         self._connections: dict[DeviceId, Connection] = {}
-        self._greeted: set[Connection] = set()
+        self._greeted_connections: set[Connection] = set()
         self._redial_times: dict[m.Contact, float] = {}
         self._save_lock = asyncio.Lock()
         self._timer: asyncio.TimerHandle | None = None
@@ -146,17 +148,17 @@ class Room:
     async def run(self) -> None:
         """Run the editing session until it ends, reacting to changes of the page, permissions and editors."""
         env = self._env
-        seen_count = -1
+        seen_change_count = -1
         next_announcement = 0.0
         while self.end_reason is None:
-            if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen_count:
-                seen_count = count
+            if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen_change_count:
+                seen_change_count = count
                 self.page = await env.store.read(
                     lambda db: read_page(db, env.store.files, self.item, env.keys.author)
                 )
             is_erased = self.current_draft is not None and self._is_erased(self.current_draft)
-            own_discarded = await env.store.read(lambda db: discarded_batches(db, self.item))
-            self._discarded_clocks[self.colleagues.me] = own_discarded
+            own_discarded_clock = await env.store.read(lambda db: discarded_batches(db, self.item))
+            self._discarded_edits_by_sender[self.colleagues.me] = own_discarded_clock
             # The room may have ended meanwhile, and must not announce itself again.
             if reason := self.end_reason or (
                 "erased" if is_erased else self.page.refusal_reason(self.people.view)
@@ -165,7 +167,7 @@ class Room:
                 return
             if env.monotonic() >= next_announcement:
                 next_announcement = env.monotonic() + REPEAT_SECONDS
-                self._greeted.clear()
+                self._greeted_connections.clear()
                 self._redial_times.clear()
                 self.colleagues.announce(self.item, self.circle)
             self._contact_writers()
@@ -176,7 +178,7 @@ class Room:
             if len(self.drafts) > _MAX_EARLIER_DRAFTS + 1:
                 await self.save()
             wake_time = (
-                min(next_announcement, self._draft_deadline)
+                min(next_announcement, self._peer_draft_deadline)
                 if self.session.tree is None
                 else next_announcement
             )
@@ -186,22 +188,24 @@ class Room:
         """Contact the page's other editors: greet those already connected, and connect to a few more."""
         session = self.session
         connections = self.colleagues.network.connections
-        others = sorted(
+        other_writers = sorted(
             (announcement.writer for announcement in self._other_announcements()),
             key=lambda contact: contact.device,
         )
         for connection in (
-            connections[contact.device] for contact in others if contact.device in connections
+            connections[contact.device] for contact in other_writers if contact.device in connections
         ):
-            is_new = connection.peer.device not in session.peers and connection not in self._greeted
+            is_new = (
+                connection.peer.device not in session.peers and connection not in self._greeted_connections
+            )
             if is_new and self._is_peer_writer(connection):
-                self._greeted.add(connection)
+                self._greeted_connections.add(connection)
                 self.colleagues.send(connection, session.greeting())
         # Each writer calls the first few, so all meet without a connection between every two.
-        for contact in others[:_MAX_DIALLED_WRITERS]:
-            is_due = self._redial_times.get(contact, 0) <= self._env.monotonic()
+        for contact in other_writers[:_MAX_DIALLED_WRITERS]:
+            is_redial_due = self._redial_times.get(contact, 0) <= self._env.monotonic()
             if (
-                is_due
+                is_redial_due
                 and contact.device not in connections
                 and len(self._redial_times) < _MAX_DIALS_PER_ROUND
             ):
@@ -214,18 +218,18 @@ class Room:
         store = self._env.store
         if not self._needs_new_draft():
             return
-        start = await store.read(
+        initial_content = await store.read(
             lambda db: read_draft_start(db, store.files, self.page, tree.start if tree else None)
         )
         if self.session.tree is tree and self._needs_new_draft():
-            if start is not None:
-                self.session.adopt_start(start)
+            if initial_content is not None:
+                self.session.adopt_start(initial_content)
             elif tree is None:
                 self.end("reader")
 
     def _needs_new_draft(self) -> bool:
         if (tree := self.session.tree) is None:
-            return self._env.monotonic() >= self._draft_deadline or not self._other_announcements()
+            return self._env.monotonic() >= self._peer_draft_deadline or not self._other_announcements()
         is_outdated = self.page.is_ahead_of(tree) or tree.size > MAX_TREE_BYTES // 4
         return (
             is_outdated
@@ -239,15 +243,15 @@ class Room:
     def receive(self, connection: Connection, message: m.Message) -> int:
         """Handle a peer's message. Return its cost: the number of tree nodes and clock entries visited."""
         tree = self.session.tree
-        visited_before = tree.visited_nodes if tree else 0
+        old_visited_node_count = tree.visited_nodes if tree else 0
         self._handle_message(connection, message)
-        return tree.visited_nodes - visited_before + tree.clock_entry_count if tree else 0
+        return tree.visited_nodes - old_visited_node_count + tree.clock_entry_count if tree else 0
 
     def _handle_message(self, connection: Connection, message: m.Message) -> None:
         device = connection.peer.device
         peers = self.session.peers
         if isinstance(message, m.Discarded):
-            self._on_discarded(m.Contact(device, connection.peer.author), dict(message.tabs))
+            self._on_edits_discarded(m.Contact(device, connection.peer.author), dict(message.tabs))
             return
         if not self._is_peer_writer(connection) or (device not in peers and len(peers) >= _MAX_PEERS):
             return
@@ -259,26 +263,28 @@ class Room:
         if self._connections.get(device) is not connection:
             self.session.remove_peer(device)
         self._connections[device] = connection
-        was_peer = device in peers
+        was_session_peer = device in peers
         self.session.receive(device, message)
-        if device not in peers and was_peer:
-            self._greeted.discard(connection)
+        if device not in peers and was_session_peer:
+            self._greeted_connections.discard(connection)
         if isinstance(message, m.Steps) and self.current_draft is not None:
             self.current_draft.was_open = True
         self.advance()
 
-    def _on_discarded(self, sender: m.Contact, clock: Clock) -> None:
-        is_within_peer_limit = sender in self._discarded_clocks or len(self._discarded_clocks) < _MAX_PEERS
+    def _on_edits_discarded(self, sender: m.Contact, clock: Clock) -> None:
+        is_within_peer_limit = (
+            sender in self._discarded_edits_by_sender or len(self._discarded_edits_by_sender) < _MAX_PEERS
+        )
         # A writer who has become a reader can still discard.
         if is_within_peer_limit and is_member(self.people.view, self.circle, sender.author):
-            self._discarded_clocks[sender] = clock
+            self._discarded_edits_by_sender[sender] = clock
             self.advance()
 
     def is_discarded(self, tree: StepTree, tab: bytes) -> bool:
         """Tell whether a browser tab's edits in the draft `tree` were all discarded by their author."""
         clocks = (
             clock
-            for sender, clock in self._discarded_clocks.items()
+            for sender, clock in self._discarded_edits_by_sender.items()
             if sender.author == tree.author_of_tab(tab)
         )
         return any(tree.clock[tab] <= clock.get(tab, 0) for clock in clocks)
@@ -332,12 +338,12 @@ class Room:
 
         An edit is unmerged if it is missing from both the published versions and the current draft.
         """
-        others = [draft for draft in self.drafts if draft is not self.current_draft]
-        known = self.known_clock() if others else {}
+        other_drafts = [draft for draft in self.drafts if draft is not self.current_draft]
+        known_edits_clock = self.known_clock() if other_drafts else {}
         unmerged = [
             draft
-            for draft in others
-            if not clock_covers(known, draft.tree.clock) and not self._is_erased(draft)
+            for draft in other_drafts
+            if not clock_covers(known_edits_clock, draft.tree.clock) and not self._is_erased(draft)
         ]
         # A hostile writer could fill the disk with new drafts. All drafts in which the user typed stay.
         return [

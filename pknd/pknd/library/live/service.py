@@ -37,7 +37,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import delete_drafts, draft_rows, mark_batches_published
 from pknd.storage.store.private_drafts import DraftBase
 
-_MERGE_WINDOW_MS = 24 * 3_600_000
+_CONCURRENT_VERSION_WATCH_MS = 24 * 3_600_000
 """How long after publishing a version this machine watches for concurrent versions of the same shared draft.
 
 A concurrent version that arrives within this time is merged with the published one.
@@ -74,9 +74,9 @@ class LiveEditing:
         self._tabs: dict[str, Tab] = {}
         self.rooms_lock = asyncio.Lock()
         """Lock that is held while a `Room` opens or closes, and while a closed page's drafts are deleted."""
-        self._last_published: dict[Cid, tuple[Cid, int]] = {}
+        self._last_publication_by_item: dict[Cid, tuple[Cid, int]] = {}
         """For each item, the last version that this machine published from a shared draft, and its time."""
-        self._has_work = Wakeup()
+        self._publication_wakeup = Wakeup()
         self._changed = env.store.changes.wakeup(Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
 
     async def can_edit_live(self, ref: str) -> bool:
@@ -117,8 +117,8 @@ class LiveEditing:
         async with self.rooms_lock:
             room = await self._open_room(ref, is_reconnecting=is_reconnecting)
             tab = self._tabs[name] = Tab(room, tab_id)
-            if (replaced := room.tabs.get(tab.id)) is not None:
-                replaced.set()
+            if (replaced_tab := room.tabs.get(tab.id)) is not None:
+                replaced_tab.set()
             room.tabs[tab.id] = tab.wakeup
         try:
             yield tab
@@ -186,10 +186,10 @@ class LiveEditing:
                     return item, plan_version(db, store.files, page, draft, head_id, request, me)
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "the shared draft has gone", "edit it again")
 
-        item, planned = await store.read(plan)
-        if isinstance(planned, Record):
-            return await self._items.build_publish_reply(planned, (), unchanged=True)
-        return await self._publish_edit(ref, item, *planned)
+        item, edit_or_unchanged_record = await store.read(plan)
+        if isinstance(edit_or_unchanged_record, Record):
+            return await self._items.build_publish_reply(edit_or_unchanged_record, (), unchanged=True)
+        return await self._publish_edit(ref, item, *edit_or_unchanged_record)
 
     async def publish_detached(
         self, ref: str, base: DraftBase, point: DraftPoint, request: EditRequest
@@ -209,18 +209,22 @@ class LiveEditing:
         return await self._publish_edit(ref, base.item, request, shared)
 
     async def _publish_edit(self, ref: str, item: Cid, request: EditRequest, shared: SharedEdit) -> Published:
-        published = await self._items.edit(ref, request, shared_edit=shared)
+        publish_reply = await self._items.edit(ref, request, shared_edit=shared)
         # The version may be erased before the next sweep sees it.
         await self._env.store.write(
             lambda db: mark_batches_published(db, item, read_draft_clock(shared.draft_field))
         )
-        self._last_published[item] = parse_cid(published.id), self._env.now()
-        self._has_work.set()
-        await self._merge_concurrent(item, is_new=True)
-        return published
+        self._last_publication_by_item[item] = parse_cid(publish_reply.id), self._env.now()
+        self._publication_wakeup.set()
+        await self._merge_concurrent_versions(item, is_new=True)
+        return publish_reply
 
-    async def _merge_concurrent(self, item: Cid, *, is_new: bool = False) -> None:
-        store, me, (own_version, _) = self._env.store, self._env.keys.author, self._last_published[item]
+    async def _merge_concurrent_versions(self, item: Cid, *, is_new: bool = False) -> None:
+        store, me, (own_version, _) = (
+            self._env.store,
+            self._env.keys.author,
+            self._last_publication_by_item[item],
+        )
         draft = await store.read(
             lambda db: plan_merge(
                 db, store.files, read_page(db, store.files, item, me), own_version, me, is_new=is_new
@@ -230,33 +234,35 @@ class LiveEditing:
         with suppress(DomainError):
             if draft is not None:
                 [signed_draft] = await self._publisher.publish([draft])
-                self._last_published[item] = signed_draft.record.id, self._env.now()
+                self._last_publication_by_item[item] = signed_draft.record.id, self._env.now()
 
     async def run(self) -> None:
         """Merge newly published versions with concurrent ones from the same draft. Runs until cancelled."""
         while True:
             now = self._env.now()
-            self._last_published = {
+            self._last_publication_by_item = {
                 item: publication
-                for item, publication in self._last_published.items()
-                if publication[1] + _MERGE_WINDOW_MS > now
+                for item, publication in self._last_publication_by_item.items()
+                if publication[1] + _CONCURRENT_VERSION_WATCH_MS > now
             }
-            for item in list(self._last_published):
-                await self._merge_concurrent(item)
-            await (self._changed if self._last_published else self._has_work).wait(debounce=_DEBOUNCE_SECONDS)
+            for item in list(self._last_publication_by_item):
+                await self._merge_concurrent_versions(item)
+            await (self._changed if self._last_publication_by_item else self._publication_wakeup).wait(
+                debounce=_DEBOUNCE_SECONDS
+            )
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
         room = self._rooms.get(message.item)
-        visits = 0
+        visited_node_count = 0
         if isinstance(message, m.Writing):
             self.colleagues.on_announcement(connection, message)
             if not message.left and message.writer.device == connection.peer.device:
                 await self.colleagues.send_discarded(message.item, [message.writer.device])
         elif room is not None and room.end_reason is None:
-            visits = room.receive(connection, message)
+            visited_node_count = room.receive(connection, message)
         elif isinstance(message, m.Attend) and message.path:
             self.colleagues.send(connection, m.Attend(message.item))
-        await self.colleagues.throttle(connection, message, visits)
+        await self.colleagues.throttle(connection, message, visited_node_count)
 
     def on_connected(self, connection: Connection) -> None:
         self.colleagues.on_connected(connection)

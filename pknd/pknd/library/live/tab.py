@@ -45,8 +45,8 @@ class Tab:
         self.wakeup = Wakeup()
         self._sent_tree: StepTree | None = None
         self._sent_head = b""
-        self._sent_side_branch: tuple[bytes, bytes | None] | None = None
-        self._sent_people: Event | None = None
+        self._sent_head_and_unmerged_tip: tuple[bytes, bytes | None] | None = None
+        self._sent_people_event: Event | None = None
         self._sent_earlier_drafts: list[tuple[StepTree, int, list[Event]]] = []
 
     async def events(self) -> AsyncIterator[Event]:
@@ -56,7 +56,7 @@ class Tab:
         """
         room = self.room
         while room.end_reason is None and room.tabs.get(self.id) is self.wakeup:
-            if events := list(self._pending_events()):
+            if events := list(self._generate_unsent_events()):
                 await room.save()
             for event in events:
                 yield event
@@ -83,13 +83,13 @@ class Tab:
         The changes are submitted under the tab ids and sequence numbers of the older draft's last edits.
         Vector clocks then count the older draft's edits as merged.
         """
-        known = self.room.known_clock()
+        known_edits_clock = self.room.known_clock()
         for draft in self.room.earlier_drafts():
             if draft.tree.head.hex() == key:
                 last_by_tab = {
                     batch.tab: batch
                     for batch in draft.tree.batches(draft.tree.line)
-                    if not batch.is_in(known)
+                    if not batch.is_in(known_edits_clock)
                 }
                 # The user has seen the difference, so the steps count as the user's own.
                 me = self.room.colleagues.me.author
@@ -144,7 +144,7 @@ class Tab:
         author = (tree and tree.authors.get(tab)) or self.room.colleagues.me.author
         return b.Batch(tab, seq, author, _checked_text(fields.get("steps"), b.MAX_STEP_BYTES))
 
-    def _pending_events(self) -> Iterator[Event]:
+    def _generate_unsent_events(self) -> Iterator[Event]:
         if (tree := self.room.session.tree) is None:
             return
         if tree is not self._sent_tree:
@@ -152,14 +152,19 @@ class Tab:
             self._sent_head = b""
             versions = list(map(cid_text, tree.start.versions))
             draft_keys = [key.hex() for key in self.room.draft_keys]
-            yield {"type": "draft", **_start_as_json(tree), "versions": versions, "held": draft_keys}
+            yield {
+                "type": "draft",
+                **_initial_content_as_json(tree),
+                "versions": versions,
+                "held": draft_keys,
+            }
         if tree.head != self._sent_head:
             kept_count = tree.find_fork(self._sent_head)[0]
             self._sent_head = tree.head
             batches = _batches_as_json(tree.batches(tree.line[kept_count:]))
             yield {"type": "batches", "keep": kept_count, "batches": batches, "head": tree.head.hex()}
-        if (side_branch := (tree.head, tree.find_unmerged_tip())) != self._sent_side_branch:
-            self._sent_side_branch = side_branch
+        if (side_branch := (tree.head, tree.find_unmerged_tip())) != self._sent_head_and_unmerged_tip:
+            self._sent_head_and_unmerged_tip = side_branch
             if side_branch[1] is not None:
                 kept_count, node_ids = tree.find_fork(side_branch[1])
                 yield {
@@ -167,8 +172,8 @@ class Tab:
                     "keep": kept_count,
                     "batches": _batches_as_json(tree.batches(node_ids)),
                 }
-        if (people := self._people_event(tree)) != self._sent_people:
-            self._sent_people = people
+        if (people := self._people_event(tree)) != self._sent_people_event:
+            self._sent_people_event = people
             yield people
         yield from self._earlier_draft_events()
 
@@ -224,20 +229,20 @@ class Tab:
 
     def _earlier_draft_events(self) -> Iterator[Event]:
         drafts = self.room.earlier_drafts()
-        known = self.room.known_clock() if drafts else {}
-        states = [
+        known_edits_clock = self.room.known_clock() if drafts else {}
+        draft_states = [
             (
                 draft.tree,
-                _count_known_batches(draft.tree, known),
+                _count_known_batches(draft.tree, known_edits_clock),
                 list(self._describe_typists(draft.tree, ())),
             )
             for draft in drafts
         ]
-        if states != self._sent_earlier_drafts:
-            self._sent_earlier_drafts = states
+        if draft_states != self._sent_earlier_drafts:
+            self._sent_earlier_drafts = draft_states
             # An earlier draft may have the start of the current one, so its head serves as its key.
             descriptions = [
-                _start_as_json(tree)
+                _initial_content_as_json(tree)
                 | {"key": tree.head.hex()}
                 | {"batches": _batches_as_json(tree.batches(tree.line)), "known": count}
                 | {"time": draft.time, "ask": not draft.was_open}
@@ -247,7 +252,7 @@ class Tab:
                     )
                 }
                 | {"discarded": [typist for typist in typists if typist["discarded"]]}
-                for draft, (tree, count, typists) in zip(drafts, states, strict=True)
+                for draft, (tree, count, typists) in zip(drafts, draft_states, strict=True)
             ]
             yield {"type": "earlier", "drafts": descriptions}
 
@@ -257,7 +262,7 @@ def _count_known_batches(tree: StepTree, known: b.Clock) -> int:
     return len(list(takewhile(lambda batch: batch.is_in(known), tree.batches(tree.line))))
 
 
-def _start_as_json(tree: StepTree) -> Event:
+def _initial_content_as_json(tree: StepTree) -> Event:
     start = tree.start
     return {"key": tree.key.hex(), "title": start.title, "tags": list(start.tags), "text": start.text}
 

@@ -93,7 +93,8 @@ def plan_attachments(
             notes = tuple(
                 note
                 for note in linking_notes
-                if note.record.item_id not in deleted and _keeps_file(note.record, audience, people)
+                if note.record.item_id not in deleted
+                and _does_note_protect_file(note.record, audience, people)
             )
             note_audiences = {note.record.audience or PUBLIC for note in notes} | (
                 {copy_audiences[cid]} if cid in copy_audiences else set()
@@ -127,8 +128,8 @@ def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) ->
         state
         for cid, note in linked_from.items()
         if (state := state_of(db, cid)).audience == note.audience
-        and (place := place_of(db, cid)) is not None
-        and place.is_attached
+        and (item_location := place_of(db, cid)) is not None
+        and item_location.is_attached
         and ids.issuperset(record_id for (record_id,) in db.execute(linking_query, (cid,)))
     ]
 
@@ -217,7 +218,7 @@ def _was_attached_to(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -
     )
 
 
-def _keeps_file(note: Record, audience: str, people: PeopleView) -> bool:
+def _does_note_protect_file(note: Record, audience: str, people: PeopleView) -> bool:
     """Tell whether a note that embeds a file is a reason not to delete the file.
 
     Any note by the user is a reason. Another person's note is a reason only if the note is in the same circle

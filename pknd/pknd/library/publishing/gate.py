@@ -102,7 +102,7 @@ def retraction_draft(
 
 def web_page_drafts(version: Record, page: SavedPage) -> list[UnsignedRecord]:
     """Draft the records that store a bookmark's web page. Only the user's own devices get them."""
-    return [_hidden_draft(version, fields) for fields in encode_saved_page(version.id, page)]
+    return [_draft_private_companion(version, fields) for fields in encode_saved_page(version.id, page)]
 
 
 def recognised_word_drafts(
@@ -127,7 +127,7 @@ def recognised_word_drafts(
     return drafts
 
 
-def _hidden_draft(subject: Record, fields: dict[str, Value]) -> UnsignedRecord:
+def _draft_private_companion(subject: Record, fields: dict[str, Value]) -> UnsignedRecord:
     """Draft a private record that belongs to `subject`, and expires with it."""
     return UnsignedRecord(
         HIDDEN, PRIVATE, subject.item_id, extra=fields, expires=subject.expires, preconditions=()
@@ -170,7 +170,7 @@ class Gate:
         self._env = env
         self._view = view
         self._views: dict[str, PeopleView] = {}
-        self._keys: dict[str, EpochKey] = {}
+        self._epoch_key_by_audience: dict[str, EpochKey] = {}
         self.to_announce: list[Record] = []
         """The records to announce after the commit."""
         self.has_changed_team = False
@@ -204,13 +204,13 @@ class Gate:
     ) -> IngestOutcome:
         """Seal and store a record that has no payload."""
         if record.kind == DROP:
-            self._copy_borrowed_content(record)
+            self._copy_inherited_page_or_words(record)
         db = self._db
         now = self._env.now()
         wire_record = self.seal(record, readers_of)
         older_keys = earlier_keys(db, record, except_tag=scope_of(wire_record)) if use_older_keys else []
-        inner = None if wire_record is record else record
-        outcome = ingest(db, wire_record, now=now, inner=inner, near=self._view.trust_network)
+        plaintext_record = None if wire_record is record else record
+        outcome = ingest(db, wire_record, now=now, inner=plaintext_record, near=self._view.trust_network)
         for key in older_keys:
             copy = self._seal_with_key(record, key)
             if ingest(db, copy, now=now, inner=record).status is IngestStatus.ADDED:
@@ -222,19 +222,19 @@ class Gate:
         if not passages:
             return
         for fields in hidden_fields(text.id, passages):
-            self._store_companion(_hidden_draft(text, fields), text)
+            self._store_accompanying_record(_draft_private_companion(text, fields), text)
             # The other devices need this record before the text.
             self.to_announce.insert(0, self.to_announce.pop())
 
     def store_web_page(self, version: Record, page: SavedPage) -> None:
         """Store the web page of a bookmark's version, for the user's devices alone."""
         for draft in web_page_drafts(version, page):
-            self._store_companion(draft, version)
+            self._store_accompanying_record(draft, version)
 
     def store_words(self, version: Record, parts: Iterable[RecognisedPart]) -> None:
         """Store a file's recognised words, for the readers of `version`."""
         for draft in recognised_word_drafts(version, parts):
-            self._store_companion(draft, version)
+            self._store_accompanying_record(draft, version)
 
     def renew_words(self, version: Record) -> None:
         """Store a file's recognised words again for `version`, if the existing ones do not suffice.
@@ -247,7 +247,7 @@ class Gate:
             expires_sooner = subject is not None and subject.record.expires not in (None, version.expires)
             return expires_sooner or bool(self._find_past_key(version.audience or PUBLIC, subject_id))
 
-        self._copy_words(version, needs_copy)
+        self._copy_recognised_words(version, needs_copy)
 
     def _check_role(self, record: Record, audience: str, *, needs_admin: bool) -> None:
         """Raise DomainError unless the user's role in a circle allows a record."""
@@ -259,7 +259,7 @@ class Gate:
         elif audience in view.circles:
             needs_writer = needs_writer_role(db, record)
         else:
-            raise _not_a_member(audience)
+            raise _not_a_member_error(audience)
         if needs_writer:
             check_writer(view, audience)
         if needs_admin and view.me not in view.circles[audience].admins:
@@ -267,30 +267,30 @@ class Gate:
         if record.is_item and record.item is not None:
             check_may_edit(state_of(db, record.item), view)
 
-    def _store_companion(self, draft: UnsignedRecord, subject: Record) -> None:
+    def _store_accompanying_record(self, draft: UnsignedRecord, subject: Record) -> None:
         """Sign and store a record that accompanies `subject`. A refusal is reported as one of `subject`."""
         record = sign_draft(self._env, draft)
         outcome = self.store(record, readers_of=draft.readers_of)
         check_stored(outcome, subject)
 
-    def _copy_words(self, version: Record, needs_copy: Callable[[Cid | None], bool]) -> None:
+    def _copy_recognised_words(self, version: Record, needs_copy: Callable[[Cid | None], bool]) -> None:
         parts = stored_words(self._db, version).parts
         self.store_words(version, [part for part in parts if needs_copy(version_of_part(self._db, part))])
 
-    def _copy_borrowed_content(self, drop: Record) -> None:
+    def _copy_inherited_page_or_words(self, drop: Record) -> None:
         """Copy to the current version the web page or recognised words that it takes from an older one.
 
         The drop may erase that older version.
         """
-        current = current_version(self._db, drop.item_id)
-        if current is None or current.record.id in drop.replaces:
+        head_version = current_version(self._db, drop.item_id)
+        if head_version is None or head_version.record.id in drop.replaces:
             return
-        self._copy_words(current.record, lambda subject_id: subject_id in drop.replaces)
-        if page_of_version(self._db, current.record):
+        self._copy_recognised_words(head_version.record, lambda subject_id: subject_id in drop.replaces)
+        if page_of_version(self._db, head_version.record):
             return
-        borrowed_page = saved_page(self._db, current.record)
+        borrowed_page = saved_page(self._db, head_version.record)
         if borrowed_page:
-            self.store_web_page(current.record, borrowed_page)
+            self.store_web_page(head_version.record, borrowed_page)
 
     def _find_past_key(self, audience: str, version: Cid | None) -> EpochKey | None:
         """Return the older key that sealed a team's version, or None if the current key will do.
@@ -340,12 +340,12 @@ class Gate:
 
     def _current_key(self, audience: str) -> EpochKey:
         """Read an audience's current key, or create it."""
-        if audience not in self._keys:
+        if audience not in self._epoch_key_by_audience:
             if name_in(audience):
-                self._keys[audience] = self._circle_key(audience)
+                self._epoch_key_by_audience[audience] = self._circle_key(audience)
             else:
-                self._keys[audience] = self._own_audience_key(audience)
-        return self._keys[audience]
+                self._epoch_key_by_audience[audience] = self._own_audience_key(audience)
+        return self._epoch_key_by_audience[audience]
 
     def _own_audience_key(self, audience: str) -> EpochKey:
         key, grants = ensure_current_key(self._db, self._env, audience, self._view.readers(audience))
@@ -370,7 +370,7 @@ class Gate:
         membership = stored_membership(self._db, audience)
         key = None if membership is None else membership.last_key(self._db)
         if key is None:
-            raise _not_a_member(audience)
+            raise _not_a_member_error(audience)
         return key
 
 
@@ -380,7 +380,7 @@ def check_writable(view: PeopleView, audience: str) -> None:
     Call it before other records are planned around that version.
     """
     if name_in(audience) and audience not in view.circles:
-        raise _not_a_member(audience)
+        raise _not_a_member_error(audience)
     stale_members = view.stale_members.get(audience)
     if stale_members:
         problem = stale_members_message(view, view.circles[audience], stale_members)
@@ -406,6 +406,6 @@ def check_stored(outcome: IngestOutcome, record: Record) -> None:
         )
 
 
-def _not_a_member(audience: str) -> DomainError:
+def _not_a_member_error(audience: str) -> DomainError:
     problem = f"you are not in the team {name_in(audience)!r}"
     return DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_CIRCLES))

@@ -56,16 +56,16 @@ def not_ended_or_erased(state: ItemState, base: Cid | None = None) -> Preconditi
     """
     item = state.item
     had_heads = bool(state.heads)
-    ended = state.ended
-    levels = (state.level, state.max_level)
+    expected_end_reason = state.ended
+    expected_erasure_levels = (state.level, state.max_level)
 
     def check(db: sqlite3.Connection) -> None:
-        current = state_of(db, item)
-        has_lost_heads = had_heads and not current.heads
-        if current.ended != ended or has_lost_heads:
-            raise _ended_conflict(db, item)
-        has_new_level = (current.level, current.max_level) != levels
-        if has_new_level or _is_base_erased(db, current, base):
+        current_state = state_of(db, item)
+        has_lost_heads = had_heads and not current_state.heads
+        if current_state.ended != expected_end_reason or has_lost_heads:
+            raise _item_ended_error(db, item)
+        has_new_erasure = (current_state.level, current_state.max_level) != expected_erasure_levels
+        if has_new_erasure or _is_base_erased(db, current_state, base):
             raise WriteConflict("words of it have just been erased")
 
     return check
@@ -79,10 +79,10 @@ def same_heads(state: ItemState) -> Precondition:
 
     def check(db: sqlite3.Connection) -> None:
         not_ended_or_erased(state)(db)
-        current = state_of(db, state.item)
-        facts = attrgetter("heads", "late_versions", "position", "trash")
-        if facts(current) != facts(state):
-            raise WriteConflict(f"{current.text_merge.title!r} has just changed")
+        current_state = state_of(db, state.item)
+        get_compared_fields = attrgetter("heads", "late_versions", "position", "trash")
+        if get_compared_fields(current_state) != get_compared_fields(state):
+            raise WriteConflict(f"{current_state.text_merge.title!r} has just changed")
 
     return check
 
@@ -128,13 +128,13 @@ def same_source(path: Path, *known_sources: Source | None) -> Precondition:
     return check
 
 
-def _ended_conflict(db: sqlite3.Connection, item: Cid) -> WriteConflict:
+def _item_ended_error(db: sqlite3.Connection, item: Cid) -> WriteConflict:
     """Build the error for an item that has ended. It names the new item if the audience was changed."""
     new_item = replacement_of(db, item)
     if new_item is None:
         return WriteConflict("it has just been deleted or moved", "publish your text as a new page or note")
-    step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_item)})
-    return WriteConflict("its readers have just been changed", Notice("see who reads it now", step))
+    next_step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new_item)})
+    return WriteConflict("its readers have just been changed", Notice("see who reads it now", next_step))
 
 
 def _is_base_erased(db: sqlite3.Connection, current: ItemState, base: Cid | None) -> bool:

@@ -77,7 +77,7 @@ class Publisher:
         self._env = env
         self._people = people
         self._config = config
-        self._announce = announce  # called with records once they are on disk
+        self._announce_stored_records = announce  # called with records once they are on disk
         self.check_free_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
         # Weak, so that the files of a refused text are forgotten.
@@ -139,7 +139,7 @@ class Publisher:
         if self._would_reveal_hidden(draft):
             draft = replace(draft, uses_legacy_hiding=True)
             [analysis] = self._analyse([draft])
-        content, hidden = draft.split_hidden()
+        content, hidden_comments = draft.split_hidden()
         plan = self._plan_payload(draft, content)
         payload = None if plan is None else plan.payload
 
@@ -151,9 +151,9 @@ class Publisher:
             return self.sign_analysed(relinked_draft, analysis)
         body = self._add_mentions(body, draft, content)
 
-        unsigned = _unsigned_record(draft, content.kind, body)
-        record = sign_draft(self._env, unsigned, time=time, dated=content.dated)
-        return SignedDraft(record, plan, draft, analysis.indexed_text, hidden)
+        unsigned_record = _unsigned_record(draft, content.kind, body)
+        record = sign_draft(self._env, unsigned_record, time=time, dated=content.dated)
+        return SignedDraft(record, plan, draft, analysis.indexed_text, hidden_comments)
 
     def sign_file(self, draft: UnsignedVersion) -> SignedDraft:
         """Sign a draft, and move its large blocks to disk, since a commit may have many files. Blocking."""
@@ -164,11 +164,11 @@ class Publisher:
         small_blocks = tuple((cid, block) for cid, block in signed.plan.blocks if cid not in large_blocks)
         for cid, block in large_blocks.items():
             self._env.store.files.write(cid, block)
-        without_data = replace(signed.draft.parsed, data=b"")
+        content_without_data = replace(signed.draft.parsed, data=b"")
         return replace(
             signed,
             plan=replace(signed.plan, blocks=small_blocks),
-            draft=replace(signed.draft, parsed=without_data),
+            draft=replace(signed.draft, parsed=content_without_data),
             blocks_on_disk=[(cid, len(block)) for cid, block in large_blocks.items()],
         )
 
@@ -178,7 +178,7 @@ class Publisher:
 
     def check_room(self, signed_drafts: Sequence[SignedDraft]) -> None:
         """Raise DomainError if the disk has no room for these records. Call it before `commit`. Blocking."""
-        self.check_free_bytes(sum(_bytes_needed(signed) for signed in signed_drafts))
+        self.check_free_bytes(sum(_estimate_disk_bytes(signed) for signed in signed_drafts))
 
     def _analyse(self, drafts: Sequence[UnsignedVersion]) -> Sequence[TextAnalysis]:
         return analyse_items([analysis_input_of(draft.content, self.default_lang) for draft in drafts])
@@ -240,7 +240,7 @@ class Publisher:
         versions = [record for record in records if isinstance(record, SignedDraft)]
         drafts = [record for record in records if isinstance(record, UnsignedRecord)]
         if not preconditions:
-            _require_own_preconditions(versions)
+            _require_edit_preconditions(versions)
         linked_ids = _linked_ids(versions) if self._deferred_files else ()
         versions += self._deferred_files_among(linked_ids)
 
@@ -253,7 +253,7 @@ class Publisher:
         if gate.has_changed_team:
             await self._people.on_circles_changed(())
         if gate.to_announce:
-            self._announce(gate.to_announce)
+            self._announce_stored_records(gate.to_announce)
         return stored
 
     async def commit_plan(self, plan: Callable[[sqlite3.Connection], Sequence[UnsignedRecord]]) -> None:
@@ -286,19 +286,19 @@ class Publisher:
         Return a function that commits the file by itself if no such version has been stored. The file stays
         deferred only while the caller keeps that function.
         """
-        deferred = _DeferredFile(file)
-        self._deferred_files[file.record.id] = deferred
+        deferred_file = _DeferredFile(file)
+        self._deferred_files[file.record.id] = deferred_file
 
         async def commit_alone() -> None:
             # This use of `deferred` is its only strong reference.
-            if self._deferred_files.pop(deferred.file.record.id, None):
+            if self._deferred_files.pop(deferred_file.file.record.id, None):
                 await self.commit([file], *preconditions)
 
         return commit_alone
 
     def announce_stored(self, records: Sequence[Record]) -> None:
         """Announce records that another service has stored."""
-        self._announce(records)
+        self._announce_stored_records(records)
 
     def _deferred_files_among(self, ids: Collection[Cid]) -> list[SignedDraft]:
         return [deferred.file for cid in ids if (deferred := self._deferred_files.get(cid))]
@@ -328,7 +328,7 @@ def _mark_upload_for_copy(parsed: ParsedContent) -> ParsedContent:
     return replace(parsed, is_copied=True) if parsed.path and is_uploaded(parsed.path) else parsed
 
 
-def _bytes_needed(signed: SignedDraft) -> int:
+def _estimate_disk_bytes(signed: SignedDraft) -> int:
     """Estimate the disk space that a version takes."""
     record_bytes = len(signed.record.block) + sum(len(text) for _, text in signed.hidden)
     # A record's index entries and its pages in SQLite's log take about twice its bytes again.
@@ -343,7 +343,7 @@ def _bytes_needed(signed: SignedDraft) -> int:
     return size
 
 
-def _require_own_preconditions(versions: Sequence[SignedDraft]) -> None:
+def _require_edit_preconditions(versions: Sequence[SignedDraft]) -> None:
     """Raise ValueError if a later version of an item has no preconditions, which is a caller's mistake."""
     for version in versions:
         if version.draft.item and not version.draft.preconditions:

@@ -92,11 +92,11 @@ class Commit:
         for version in versions:
             if version.draft.same_content_as is not None:
                 gate.renew_words(version.record)
-        self._run_further_steps(db)
+        self._run_transaction_callbacks(db)
         return gate, stored
 
     def _admit_versions(self, gate: Gate) -> list[SignedDraft]:
-        admitted = []
+        admitted_versions = []
         for version in self.versions:
             try:
                 gate.admit(version.record, version.draft.preconditions)
@@ -105,8 +105,8 @@ class Commit:
                     raise
                 self.on_refused(version, error)
             else:
-                admitted.append(version)
-        return admitted
+                admitted_versions.append(version)
+        return admitted_versions
 
     def _sign_and_admit_drafts(self, gate: Gate) -> list[Record]:
         records = [sign_draft(self.env, draft) for draft in self.drafts]
@@ -123,7 +123,7 @@ class Commit:
             stored.append((record, outcome))
         return stored
 
-    def _run_further_steps(self, db: sqlite3.Connection) -> None:
+    def _run_transaction_callbacks(self, db: sqlite3.Connection) -> None:
         for draft in self.drafts:
             if draft.in_transaction is not None:
                 draft.in_transaction(db)
@@ -141,12 +141,12 @@ def store_versions(
 ) -> None:
     """Seal and store versions that the gate has admitted. `near` is passed on to `ingest_many`."""
     files = env.store.files
-    sealed = []
+    sealed_records = []
     for version in versions:
         # The web page comes first, so that the index finds it.
         _store_web_page(db, gate, version)
-        sealed.append(_seal(gate, version))
-    outcomes = ingest_many(db, sealed, now=env.now(), near=near)
+        sealed_records.append(_seal_version(gate, version))
+    outcomes = ingest_many(db, sealed_records, now=env.now(), near=near)
 
     blocks: list[tuple[Cid, bytes, int]] = []
     for version, outcome in zip(versions, outcomes, strict=True):
@@ -158,7 +158,7 @@ def store_versions(
     put_blocks(db, files, blocks)
 
     for version, outcome in zip(versions, outcomes, strict=True):
-        _store_further_texts(db, gate, version, outcome.rowid)
+        _store_texts_beside_payload(db, gate, version, outcome.rowid)
         draft = version.draft
         if draft.source is not None and draft.moved_from is not None:
             move_source(db, draft.moved_from, draft.source.path)
@@ -175,7 +175,7 @@ def _store_web_page(db: sqlite3.Connection, gate: Gate, version: SignedDraft) ->
         gate.store_web_page(version.record, page)
 
 
-def _seal(gate: Gate, version: SignedDraft) -> IncomingRecord:
+def _seal_version(gate: Gate, version: SignedDraft) -> IncomingRecord:
     inner = None if version.record.audience is None else version.record
     return IncomingRecord(gate.seal(version.record), inner, version.sketch, complete=version.plan is not None)
 
@@ -186,8 +186,8 @@ def _register_blocks_on_disk(
     """Register the blocks that `Publisher.sign_file` has written. Raise WriteConflict if one is gone."""
     if not version.blocks_on_disk:
         return
-    registered = register_block_files(db, files, version.blocks_on_disk, record=rowid)
-    if len(registered) < len(version.blocks_on_disk):
+    registered_blocks = register_block_files(db, files, version.blocks_on_disk, record=rowid)
+    if len(registered_blocks) < len(version.blocks_on_disk):
         raise WriteConflict("the store has just deleted its unused files")
 
 
@@ -205,7 +205,7 @@ def _register_existing_content(
         put_own_file(db, _as_own_file(plan.reference), record=rowid)
 
 
-def _store_further_texts(db: sqlite3.Connection, gate: Gate, version: SignedDraft, rowid: int) -> None:
+def _store_texts_beside_payload(db: sqlite3.Connection, gate: Gate, version: SignedDraft, rowid: int) -> None:
     """Store the texts beside a version's payload: private comments, a document's text, recognised words."""
     draft = version.draft
     gate.store_hidden(version.record, version.hidden)

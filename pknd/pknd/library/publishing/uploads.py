@@ -13,7 +13,7 @@ from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 _MAX_STEM_BYTES, _MAX_SUFFIX_CHARS = 160, 16
 """Maximum lengths of a file name's stem and suffix, chosen so that every file system accepts the name."""
 _FORBIDDEN_CHARS = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
-_EMBED_START = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
+_OPEN_IMAGE_ALT_TEXT_PATTERN = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
 _MAX_ALT_TEXT_CHARS = 1000
 UPLOAD_PREFIX = "pkn-upload-"
 """Start of the name of the temporary folder that holds a browser upload."""
@@ -45,7 +45,9 @@ def embedded_names(text: str) -> list[str]:
     def is_embedded(link: FoundLink) -> bool:
         if link.form is LinkForm.INLINE:
             return bool(
-                _EMBED_START.search(text, max(link.link_start - _MAX_ALT_TEXT_CHARS, 0), link.link_start)
+                _OPEN_IMAGE_ALT_TEXT_PATTERN.search(
+                    text, max(link.link_start - _MAX_ALT_TEXT_CHARS, 0), link.link_start
+                )
             )
         return text.startswith("![[", link.link_start - 1) or text.startswith("<img", link.link_start)
 

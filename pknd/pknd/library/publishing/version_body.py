@@ -67,7 +67,7 @@ class BodyCompleter:
 
     def _complete_first_version(self, body: Item) -> Item:
         """Add the editors and links, and read the store only if a link needs it."""
-        body = self._with_editors(body, kind_before="")
+        body = self._with_edit_accepting_device(body, kind_before="")
         if targets := self._resolved_targets():
             return with_link_table(body, targets, None)
         if not self._hrefs:
@@ -79,7 +79,7 @@ class BodyCompleter:
         draft = self._draft
         state = state_of(db, item)
         time = version_time(db, state, draft.replaces, self._now)
-        body = self._with_editors(body, kind_before=state.kind)
+        body = self._with_edit_accepting_device(body, kind_before=state.kind)
         body = with_inherited_fields(body, state, time)
         erasure_level = draft.fields.cleaned or level_of(db, state, draft.replaces)
         body = replace(body, cleaned=erasure_level or None)
@@ -90,7 +90,7 @@ class BodyCompleter:
         body, relinked_text = self._add_links(db, body)
         return CompletedBody(body, time, relinked_text)
 
-    def _with_editors(self, body: Item, *, kind_before: str) -> Item:
+    def _with_edit_accepting_device(self, body: Item, *, kind_before: str) -> Item:
         """When an item becomes a page for trusted people to edit, let this device accept their edits."""
         becomes_page = self._draft.parsed.kind == ItemKind.PAGE and kind_before != ItemKind.PAGE
         if becomes_page and self._draft.audience == TRUSTED:

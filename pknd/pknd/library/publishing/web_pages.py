@@ -43,10 +43,10 @@ _MAX_HTML_BYTES = 4 * 1024 * 1024
 The parse tree takes about fifty times as much memory as the HTML.
 """
 _URL_OR_MARKUP = re.compile(r"\]\(https?://[^)\s]*\)?|https?://\S+|[\[*\\]")
-_PARAGRAPH_START = re.compile(r"^.{60}", re.MULTILINE)
+_LONG_LINE_START_PATTERN = re.compile(r"^.{60}", re.MULTILINE)
 _PARAGRAPH_SEARCH_CHARS = 400
 _HTML_TYPES = ("text/html", "application/xhtml+xml")
-_ACCEPTED_TYPES = (*_HTML_TYPES, "text/plain", "text/markdown", PDF)
+_ACCEPTED_MEDIA_TYPES = (*_HTML_TYPES, "text/plain", "text/markdown", PDF)
 
 
 @value_class
@@ -79,19 +79,19 @@ class WebPageFetcher:
     async def fetch(self, url: str) -> WebPage:
         """Fetch a web page and extract its title and text. Raises FetchError if `url` is no web address."""
         host = parse_web_address(url).host or ""
-        is_private = scope_of_host(host, self._client.intranet()) is not NetworkScope.INTERNET
+        is_private_host = scope_of_host(host, self._client.intranet()) is not NetworkScope.INTERNET
         try:
-            response = await self._client.fetch(url, types=_ACCEPTED_TYPES, limits=_FETCH_LIMITS)
+            response = await self._client.fetch(url, types=_ACCEPTED_MEDIA_TYPES, limits=_FETCH_LIMITS)
         except FetchError as error:
             problem = "; ".join(filter(None, (error.message, error.hint)))
-            return WebPage(problem=problem, is_private=is_private or error.is_private)
-        extracted, is_markdown = await asyncio.to_thread(self._extract_text, response)
-        text = truncate_utf8(extracted.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
+            return WebPage(problem=problem, is_private=is_private_host or error.is_private)
+        extracted_content, is_markdown = await asyncio.to_thread(self._extract_text, response)
+        text = truncate_utf8(extracted_content.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
         title = truncate_utf8(
-            " ".join(extracted.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES
+            " ".join(extracted_content.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES
         ).strip()
         text_problem = None if text else "the page has no readable text"
-        return WebPage(title, text, text_problem, is_private or response.is_private, is_markdown)
+        return WebPage(title, text, text_problem, is_private_host or response.is_private, is_markdown)
 
     def close(self) -> None:
         """End the child process that parses HTML."""
@@ -128,7 +128,7 @@ def with_web_page(item: Item, text: str) -> Item:
     Search can then find the bookmark by the page's words.
     """
     # Bylines and captions often precede the first paragraph.
-    first_paragraph = _PARAGRAPH_START.search(text, 0, _PARAGRAPH_SEARCH_CHARS)
+    first_paragraph = _LONG_LINE_START_PATTERN.search(text, 0, _PARAGRAPH_SEARCH_CHARS)
     return replace(
         item,
         excerpt=truncate_utf8(

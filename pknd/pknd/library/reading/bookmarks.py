@@ -28,7 +28,7 @@ from pknd.storage.store.records.remarks import remarks_on
 
 _NOTE_EXCERPT_BYTES = 4096
 """Number of bytes of a bookmark's note that are read to make an excerpt."""
-_FARTHEST_DISTANCE = 99
+_FALLBACK_TRUST_DISTANCE = 99
 """Trust distance given to a person who is known only through a circle (team), so that they sort last."""
 
 
@@ -52,11 +52,11 @@ class BookmarkList:
         """List bookmarked URLs, newest or most popular first. Strangers' bookmarks do not count."""
         author = None if request.author is None else find_person(db, view, request.author)
         record_filter = ItemFilter(clean_tags(request.tags), author, ItemKind.BOOKMARK, now=now)
-        matching = {row for row, _, _ in _select_rows(db, record_filter)}
+        matching_rowids = {row for row, _, _ in _select_rows(db, record_filter)}
         groups = [
             group
             for group in self._group_by_address(db, view, now)
-            if any(bookmark.row in matching for bookmark in group)
+            if any(bookmark.row in matching_rowids for bookmark in group)
         ]
         groups.sort(key=max, reverse=True)
         if request.popular:
@@ -86,7 +86,7 @@ class BookmarkList:
         bookmark_owners = []
         for bookmark in sorted(
             newest.values(),
-            key=lambda bookmark: (view.distances.get(bookmark.author, _FARTHEST_DISTANCE), bookmark),
+            key=lambda bookmark: (view.distances.get(bookmark.author, _FALLBACK_TRUST_DISTANCE), bookmark),
         ):
             stored = get_by_rowid(db, bookmark.row)
             if stored is None or not isinstance(item := stored.record.body, Item):
@@ -129,4 +129,4 @@ def _added_tags(db: sqlite3.Connection, record: Record, view: PeopleView, now: i
     """List the tags that an item's author added later with `pkn tag`."""
     author = identify_person(view, record.author)[0]
     tags = describe_tags(remarks_on(db, record.item_id, now=now).taggings, view)
-    return [added.tag for added in tags if added.author == author]
+    return [added_tag.tag for added_tag in tags if added_tag.author == author]

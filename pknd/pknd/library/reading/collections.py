@@ -53,7 +53,7 @@ from pknd.storage.store.records.trees import (
     sort_children,
 )
 
-_TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
+_TREE_CHANGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
 _CACHE_LIFETIME_MS = 60_000
 """Lifetime of cached folder listings. Items can expire without any change of the store."""
 _MAX_CACHED_LISTINGS = 256
@@ -112,7 +112,7 @@ class Collections:
 
     def change_count(self) -> int:
         """Return a counter that grows whenever a folder tree may have changed, to invalidate caches."""
-        return self._env.store.changes.count(*_TREE_TOPICS)
+        return self._env.store.changes.count(*_TREE_CHANGE_TOPICS)
 
     def circle_names(self) -> list[str]:
         """List the names of the user's circles (teams), without reading the database."""
@@ -175,15 +175,15 @@ class Collections:
         With `include_circles`, the user's own tree includes the items that the user created in circles. The
         web interface turns that off, and shows such items only in the circle's tree.
         """
-        top = checked_folder(request.folder)
-        top_depth = len(names_in(top))
+        root_folder = checked_folder(request.folder)
+        top_depth = len(names_in(root_folder))
 
         def read_tree(db: sqlite3.Connection) -> Tree:
             reader = self._tree_reader(db, request, include_circles=include_circles)
-            counts = reader.item_counts(top)
+            counts = reader.item_counts(root_folder)
             totals = Counter[str]()
-            if not counts and top != TOP:
-                raise no_such_folder_error(top)
+            if not counts and root_folder != TOP:
+                raise no_such_folder_error(root_folder)
             for path, count in counts.items():
                 totals.update(
                     dict.fromkeys(trail(path)[top_depth + 1 : top_depth + 1 + request.depth], count)
@@ -210,9 +210,9 @@ class Collections:
                     add_folder(folder.path)
 
             parents = {split_path(path)[0] for path in totals}
-            add_folder(top)
+            add_folder(root_folder)
             is_truncated = sum(counts[path] for path in expanded) > len(entries)
-            return Tree(top, tuple(folders), tuple(entries), is_truncated)
+            return Tree(root_folder, tuple(folders), tuple(entries), is_truncated)
 
         return await self._env.store.read(read_tree)
 
@@ -231,16 +231,16 @@ class Collections:
             stored = find_item(db, ref)
             # An attachment is shown in the folder of the note that embeds it.
             record = (find_embedding_note(db, stored.record.item_id) or stored).record
-            place = place_of(db, record.item_id)
-            folder = TOP if place is None else place.path or TOP
+            item_location = place_of(db, record.item_id)
+            folder = TOP if item_location is None else item_location.path or TOP
             if record.audience in view.circles:
                 return self._read_branch(
                     db, listings, TreeRequest(record.audience, folder=folder, limit=limit)
                 )
-            if place is None:
+            if item_location is None:
                 return None
             return self._read_branch(
-                db, listings, TreeRequest(author=did_key(place.owner), folder=folder, limit=limit)
+                db, listings, TreeRequest(author=did_key(item_location.owner), folder=folder, limit=limit)
             )
 
         return await self._env.store.read(read_branch)
@@ -299,12 +299,12 @@ class Collections:
         plan = await store.read(lambda db: plan_move(db, view, request, now))
         notes = [*plan.notes, *await save_folder_settings(store, self._publisher, plan.folders)]
         unmoved_items = []
-        async with aclosing(place_items(store, self._publisher, plan.items)) as steps:
-            async for step in steps:
-                if isinstance(step, Progress):
-                    yield step
+        async with aclosing(place_items(store, self._publisher, plan.items)) as progress_events:
+            async for progress_event in progress_events:
+                if isinstance(progress_event, Progress):
+                    yield progress_event
                 else:
-                    unmoved_items.append(step)
+                    unmoved_items.append(progress_event)
         moved = set(map(cid_text, plan.moved_items)).difference(unmoved.id for unmoved in unmoved_items)
         yield MoveSummary(plan.destination, len(moved), tuple(unmoved_items), tuple(notes))
 
@@ -328,9 +328,9 @@ class Collections:
 
         The cache matters because every page of the web interface shows folder listings.
         """
-        stamp = self.change_count(), self._env.now() // _CACHE_LIFETIME_MS
-        if stamp != self._listing_cache[0] or len(self._listing_cache[1]) > _MAX_CACHED_LISTINGS:
-            self._listing_cache = stamp, WordDict()
+        cache_validity_key = self.change_count(), self._env.now() // _CACHE_LIFETIME_MS
+        if cache_validity_key != self._listing_cache[0] or len(self._listing_cache[1]) > _MAX_CACHED_LISTINGS:
+            self._listing_cache = cache_validity_key, WordDict()
         return self._listing_cache[1]
 
     def _read_listing(
@@ -349,14 +349,14 @@ class Collections:
         self, db: sqlite3.Connection, listings: _ListingCache, request: TreeRequest, skip: int = 0
     ) -> Branch:
         folder = checked_folder(request.folder)
-        levels = [
+        listings_along_path = [
             self._read_listing(db, listings, replace(request, folder=path), skip if path == folder else 0)
             for path in trail(folder)
         ]
         view = self._publisher.people
         audience = None if request.circle is None else find_audience(view, request.circle)
         circle = None if audience is None else audience_label(view, audience)
-        return Branch(circle, request.author, levels, has_reader_role(view, audience))
+        return Branch(circle, request.author, listings_along_path, has_reader_role(view, audience))
 
     def _tree_reader(
         self, db: sqlite3.Connection, request: TreeRequest, *, include_circles: bool = False

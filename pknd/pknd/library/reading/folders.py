@@ -158,7 +158,7 @@ class Folders:
         audience = None if circle is None else find_circle(view, circle).id
         return await self._env.store.read(
             lambda db: [
-                self._describe_trashed(db, key, items)
+                self._describe_trashed_folder(db, key, items)
                 for key, items in self._trashed_batches(db, audience).items()
             ]
         )
@@ -170,7 +170,7 @@ class Folders:
             if (items := self._trashed_batches(db, None).get(key)) is None:
                 raise DomainError(ErrorCode.NO_SUCH_FOLDER, "this folder is no longer in the trash")
             check_writer(self._publisher.people, state_of(db, items[0]).circle)
-            return self._describe_trashed(db, key, items), items
+            return self._describe_trashed_folder(db, key, items), items
 
         return await self._env.store.read(read_trashed_folder)
 
@@ -188,7 +188,7 @@ class Folders:
 
         def find_unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
             return [
-                _as_unmoved(
+                _to_unmoved_item(
                     state,
                     "it has just changed"
                     if state.trash.heads == placements[state.item].trash
@@ -203,8 +203,8 @@ class Folders:
         for number, items in enumerate(slice_into_batches(list(placements), _RECORDS_PER_COMMIT)):
             yield Progress(number * _RECORDS_PER_COMMIT, len(placements))
             await publisher.commit_plan(partial(draft_placements, items=items))
-            for unmoved in await store.read(partial(find_unmoved, items=items)):
-                yield unmoved
+            for unmoved_item in await store.read(partial(find_unmoved, items=items)):
+                yield unmoved_item
 
     def _read_trash_plan(self, db: sqlite3.Connection, tree: str, path: str) -> TrashPlan:
         to_trash = dict[Cid, ItemState]()
@@ -213,7 +213,7 @@ class Folders:
             if state.is_trashed:
                 continue
             if reason := reason_not_movable(state, self._publisher.people):
-                staying.append(_as_unmoved(state, reason))
+                staying.append(_to_unmoved_item(state, reason))
             else:
                 to_trash[state.item] = state
         if not (to_trash or staying):
@@ -228,7 +228,9 @@ class Folders:
                     "SELECT 1 FROM item_state WHERE item = ? AND picture", (state.item,)
                 ).fetchone()
             ):
-                staying.append(_as_unmoved(to_trash.pop(state.item), f"“{min(pages.values())}” shows it"))
+                staying.append(
+                    _to_unmoved_item(to_trash.pop(state.item), f"“{min(pages.values())}” shows it")
+                )
             else:
                 linking_titles |= pages
         return TrashPlan(
@@ -263,7 +265,9 @@ class Folders:
             batches.setdefault(f"{batch[:BATCH_BYTES].hex()}{tree or ''}", []).append(item)
         return batches
 
-    def _describe_trashed(self, db: sqlite3.Connection, key: str, items: Sequence[Cid]) -> TrashedFolder:
+    def _describe_trashed_folder(
+        self, db: sqlite3.Connection, key: str, items: Sequence[Cid]
+    ) -> TrashedFolder:
         view = self._publisher.people
         first = state_of(db, items[-1])
         contents = [item for item in reversed(items) if not is_blank_front_page(db, item)]
@@ -297,7 +301,7 @@ class Folders:
         return TreeReader(db, ItemFilter(audience=tree, now=now), None)
 
 
-def _as_unmoved(state: ItemState, reason: str) -> UnmovedItem:
+def _to_unmoved_item(state: ItemState, reason: str) -> UnmovedItem:
     return UnmovedItem(cid_text(state.item), state.text_merge.title, reason)
 
 

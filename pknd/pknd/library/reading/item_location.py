@@ -15,17 +15,17 @@ _MAX_LINKING_NOTES = 20
 
 
 def folder_of(db: sqlite3.Connection, item: Cid) -> str:
-    place = place_of(db, item)
-    return TOP if place is None else place.path or TOP
+    item_location = place_of(db, item)
+    return TOP if item_location is None else item_location.path or TOP
 
 
 def find_embedding_note(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
     """Find a note that embeds an attachment, preferring one by the same author."""
-    place = place_of(db, item)
-    if place is None or not place.is_attached:
+    item_location = place_of(db, item)
+    if item_location is None or not item_location.is_attached:
         return None
     notes = backlinks(db, item, limit=_MAX_LINKING_NOTES)
-    return min(notes, key=lambda note: note.record.author != place.owner, default=None)
+    return min(notes, key=lambda note: note.record.author != item_location.owner, default=None)
 
 
 def parent_note(db: sqlite3.Connection, item: Cid) -> ParentNote | None:

@@ -50,14 +50,14 @@ def last_read_versions(db: sqlite3.Connection, item: str) -> list[list[str]]:
 
     Each text is given as the list of the ids of the versions that it was merged from.
     """
-    texts: dict[int, list[str]] = {}
-    for age, version in db.execute(
+    version_ids_by_recency: dict[int, list[str]] = {}
+    for recency_index, version in db.execute(
         "SELECT age, id FROM read_mark CROSS JOIN record ON record.rowid = read_mark.record"
         " WHERE read_mark.item = ? ORDER BY age, position",
         (parse_cid(item),),
     ):
-        texts.setdefault(age, []).append(cid_text(version))
-    return list(texts.values())
+        version_ids_by_recency.setdefault(recency_index, []).append(cid_text(version))
+    return list(version_ids_by_recency.values())
 
 
 def _store_marks(db: sqlite3.Connection, item: str, texts: Sequence[Sequence[str]]) -> None:
@@ -66,8 +66,8 @@ def _store_marks(db: sqlite3.Connection, item: str, texts: Sequence[Sequence[str
     db.executemany(
         "INSERT INTO read_mark SELECT ?, ?, ?, rowid FROM record WHERE id = ?",
         [
-            (cid, age, position, parse_cid(version))
-            for age, version_ids in enumerate(texts)
+            (cid, recency_index, position, parse_cid(version))
+            for recency_index, version_ids in enumerate(texts)
             for position, version in enumerate(version_ids)
         ],
     )

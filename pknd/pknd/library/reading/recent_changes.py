@@ -47,7 +47,7 @@ RESTORED = "restored"
 IMPORTED = "imported"
 _MAX_RECORDS_PER_ITEM = 20
 """Maximum number of an item's latest records that are read to find its editors."""
-_MAX_SORTED_ITEMS = 200
+_TIME_INDEX_ITEM_THRESHOLD = 200
 """Largest number of items for which sorting the items is faster than scanning all records by time."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
@@ -115,20 +115,20 @@ def list_recent_changes(
         in_collection = f"circle IN ({', '.join('?' * len(collection))})"
         values = [*collection]
     # No author's key is empty, so without `since` the user's own changes count too.
-    news_values = [-1, b""] if since is None else [since, view.me]
+    newly_received_values = [-1, b""] if since is None else [since, view.me]
     is_visible, visible_values = filter_clauses(ItemFilter(now=now))
     # An edit stays news, even if its folder has been in the trash since.
     is_single_item = f"live AND NOT attached AND {'batch IS NULL' if since is None else f'NOT {IS_IMPORTED}'}"
     # A team's latest texts are near the end of the index by time, so that way is shorter than all its items.
     has_many_query = (
         f"SELECT 1 FROM item_state WHERE {in_collection} AND {is_single_item} LIMIT 1 "
-        f"OFFSET {_MAX_SORTED_ITEMS}"
+        f"OFFSET {_TIME_INDEX_ITEM_THRESHOLD}"
     )
     uses_time_index = (
         since is None and not isinstance(collection, bytes) and db.execute(has_many_query, values).fetchone()
     )
-    tables_by_time = "record INDEXED BY record_listed CROSS JOIN item_state"
-    usual_tables = tables_by_time if uses_time_index else "item_state CROSS JOIN record"
+    time_indexed_from_clause = "record INDEXED BY record_listed CROSS JOIN item_state"
+    from_clause = time_indexed_from_clause if uses_time_index else "item_state CROSS JOIN record"
     columns = "record.item, time, record.rowid AS row"
     is_news = f"received > ? AND author <> ? AND {_NOT_BLOCKED}"
     max_time = now + REFUSED_AHEAD_MS
@@ -137,9 +137,9 @@ def list_recent_changes(
         f" ON record.rowid = item_state.record WHERE {is_single_item} AND {in_collection} AND received > ?"
         f" AND (author <> ? OR state NOT NULL) AND {is_visible} AND {time_range}"
         " ORDER BY time DESC, row DESC LIMIT ?)"
-        for tables, time_range in ((usual_tables, "+time <= ?"), (tables_by_time, "time > ?"))
+        for tables, time_range in ((from_clause, "+time <= ?"), (time_indexed_from_clause, "time > ?"))
     )
-    texts_values = (*values, *news_values, *visible_values, max_time, skip + limit + 1)
+    texts_values = (*values, *newly_received_values, *visible_values, max_time, skip + limit + 1)
     rows = db.execute(
         f"SELECT item, max(row), pages, first, last FROM ({texts_query}"
         f" UNION ALL SELECT {columns}, 1, NULL, NULL FROM record CROSS JOIN item_state USING (item)"
@@ -155,9 +155,9 @@ def list_recent_changes(
             *texts_values,
             *texts_values,
             *values,
-            *news_values,
+            *newly_received_values,
             *values,
-            *news_values,
+            *newly_received_values,
             *visible_values,
             max_time,
             limit + 1,
@@ -170,8 +170,8 @@ def list_recent_changes(
         else _describe_batch(db, view, row, count, posixpath.commonpath([first or TOP, last or TOP]))
         for item, row, count, first, last in rows[:limit]
     )
-    ordered = sorted(filter(None, changes), key=lambda change: (change.time > max_time, -change.time))
-    return Changes(ordered, len(rows) > limit)
+    sorted_changes = sorted(filter(None, changes), key=lambda change: (change.time > max_time, -change.time))
+    return Changes(sorted_changes, len(rows) > limit)
 
 
 def _describe_batch(
@@ -186,7 +186,7 @@ def _describe_batch(
     record = stored.record
     state = state_of(db, stored.record.item_id)
     action = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
-    blank_front_pages, files, listed_files = db.execute(
+    blank_front_page_count, file_count, listed_file_count = db.execute(
         f"SELECT count(*) FILTER (WHERE {IS_BLANK_FRONT}), sum(kind = 'file'),"
         " sum(kind = 'file' AND NOT attached)"
         " FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
@@ -204,8 +204,8 @@ def _describe_batch(
         is_moved=False,
         excerpt="",
         batch_size=count,
-        blank_front_pages=blank_front_pages,
-        amount_text=pages_and_files(count - blank_front_pages - listed_files, files),
+        blank_front_pages=blank_front_page_count,
+        amount_text=pages_and_files(count - blank_front_page_count - listed_file_count, file_count),
     )
 
 
@@ -269,10 +269,10 @@ def _summarise_records(
     old_folder = next(filter(None, map(_folder_in_record, old_records)), folder)
     moves = [record for record in new_records if old_folder != folder and _folder_in_record(record) == folder]
     edits = [record for record in new_records if _is_edit(db, record)]
-    trashing = [record for record in new_records if record.id == state.trash.id]
+    trash_records = [record for record in new_records if record.id == state.trash.id]
     if state.is_trashed:
         action = TRASHED
-        action_records = trashing
+        action_records = trash_records
     elif any(record.id == state.item for record in new_records):
         action = ADDED
         action_records = [record for record in new_records if record.id == state.item]
@@ -280,9 +280,9 @@ def _summarise_records(
         # A daemon joins two edits by itself, under its user's name.
         action = EDITED
         action_records = [record for record in edits if len(record.replaces) < 2] or edits
-    elif trashing and not state.trash.heads:
+    elif trash_records and not state.trash.heads:
         action = RESTORED
-        action_records = trashing
+        action_records = trash_records
     else:
         action = MOVED
         action_records = moves
@@ -317,8 +317,8 @@ def _is_edit(db: sqlite3.Connection, record: Record) -> bool:
     """
     if not isinstance(new := record.body, Item):
         return False
-    previous = get_record(db, record.replaces[0]) if record.replaces else None
-    old = previous and previous.record.body
+    previous_version = get_record(db, record.replaces[0]) if record.replaces else None
+    old = previous_version and previous_version.record.body
     if not isinstance(old, Item) or old.path == new.path:
         return True
     return (old.payload, old.title, old.tags) != (new.payload, new.title, new.tags)

@@ -22,15 +22,15 @@ from pknd.library.links.tables import current_items
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull, StoreDamaged
 
-_DATABASE_SIZE_DIVISOR = 40
+_DATABASE_TO_CACHE_SIZE_RATIO = 40
 """Ratio of the database's size to the cache's maximum size.
 
 In a wiki of 1,000 pages, the cache then holds about 150 pages.
 """
 _MIN_CACHE_BYTES = 256 * 1024
 _MAX_CACHE_BYTES = 16 * 1024 * 1024
-_SOURCE_ROW_BYTES = 250
-_TOUCH_INTERVAL_MS = 3 * 24 * 3_600_000
+_BYTES_PER_SOURCE_ITEM_ROW = 250
+_LAST_USED_UPDATE_INTERVAL_MS = 3 * 24 * 3_600_000
 """Minimum time between updates of a cache entry's "last used" time, so that most page views write nothing."""
 
 
@@ -65,7 +65,7 @@ class RenderingCache:
             return None, now
 
         rendering, last_used = await self._env.store.read(read)
-        if abs(now - last_used) > _TOUCH_INTERVAL_MS:
+        if abs(now - last_used) > _LAST_USED_UPDATE_INTERVAL_MS:
             await self._write(
                 lambda db: db.execute("UPDATE rendering SET used = ? WHERE item = ?", (now, cid)).close()
             )
@@ -88,10 +88,10 @@ class RenderingCache:
             body = zlib.compress(cbor2.dumps([rendering.html, rendering.contents, rendering.embedded]))
             sources = _source_items(db, [item, *embedded], quoted)
             capacity = _cache_capacity(db)
-            size = len(body) + _SOURCE_ROW_BYTES * len(sources)
+            size = len(body) + _BYTES_PER_SOURCE_ITEM_ROW * len(sources)
             if not sources or size > capacity:
                 return
-            _evict_down_to(db, capacity - size)
+            _shrink_cache_to(db, capacity - size)
             db.execute("INSERT INTO rendering VALUES (?, ?, ?, ?, ?)", (cid, inputs_digest, now, size, body))
             db.executemany(
                 "INSERT INTO rendering_source VALUES (?, ?)", [(source, cid) for source in sources]
@@ -121,19 +121,19 @@ def _source_items(
     versions = {version for text in texts for version in (text.id, *text.shown)}
     if not all(db.execute(query, (parse_cid(version),)).fetchone() for version in versions):
         return set()
-    titles = {(parse_cid(linked.id), linked.title) for linked in quoted}
-    current = current_items(db, {cid for cid, _ in titles})
-    if any(cid not in current or current[cid].title != title for cid, title in titles):
+    titles = {(parse_cid(quoted_item.id), quoted_item.title) for quoted_item in quoted}
+    current_bodies = current_items(db, {cid for cid, _ in titles})
+    if any(cid not in current_bodies or current_bodies[cid].title != title for cid, title in titles):
         return set()
-    return {*current, *(parse_cid(text.item) for text in texts)}
+    return {*current_bodies, *(parse_cid(text.item) for text in texts)}
 
 
 def _cache_capacity(db: sqlite3.Connection) -> int:
     [(size,)] = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
-    return min(max(int(size) // _DATABASE_SIZE_DIVISOR, _MIN_CACHE_BYTES), _MAX_CACHE_BYTES)
+    return min(max(int(size) // _DATABASE_TO_CACHE_SIZE_RATIO, _MIN_CACHE_BYTES), _MAX_CACHE_BYTES)
 
 
-def _evict_down_to(db: sqlite3.Connection, max_bytes: int) -> None:
+def _shrink_cache_to(db: sqlite3.Connection, max_bytes: int) -> None:
     [(total,)] = db.execute("SELECT total(size) FROM rendering")
     while total > max_bytes:
         [(row, size)] = db.execute("SELECT rowid, size FROM rendering ORDER BY used LIMIT 1")

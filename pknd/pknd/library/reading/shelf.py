@@ -41,7 +41,7 @@ folder `/.templates/<item id>` has a title.
 """
 MAX_FAVOURITES = 100
 MAX_VIEWED_PAGES = 50
-_MAX_MARKED_PAGES = {PINS_FOLDER: 24, TEMPLATES_FOLDER: 100}
+_MAX_PINS_AND_TEMPLATES = {PINS_FOLDER: 24, TEMPLATES_FOLDER: 100}
 _SAVE_DELAY_SECONDS = 30.0
 """Delay for saving page views in one batch. Each commit syncs the disk and wakes all open browser tabs."""
 _VISIT_GAP_MS = 30 * 60_000
@@ -107,12 +107,12 @@ class Shelf:
         state = await self._load_state()
         now = self._env.now()
         audience = find_circle(self._publisher.people, circle).id
-        previous_end, last_view = state.visits.get(audience, (0, 0))
-        previous_end = last_view if now - last_view > _VISIT_GAP_MS else previous_end
+        previous_visit_end, last_view = state.visits.get(audience, (0, 0))
+        previous_visit_end = last_view if now - last_view > _VISIT_GAP_MS else previous_visit_end
         if record_visit:
-            state.visits[audience] = [previous_end, now]
+            state.visits[audience] = [previous_visit_end, now]
             self._changed.set()
-        return previous_end or None
+        return previous_visit_end or None
 
     async def marks(self, item: str) -> Marks:
         """Look up whether an item is a favourite, a pinned page or a template."""
@@ -157,7 +157,7 @@ class Shelf:
     async def pinned(self, circle: str) -> list[Shelved]:
         """List a circle's pinned pages in the order of pinning."""
         audience = find_circle(self._publisher.people, circle).id
-        return await self._env.store.read(lambda db: self._read_marked(db, audience, PINS_FOLDER))
+        return await self._env.store.read(lambda db: self._read_pins_or_templates(db, audience, PINS_FOLDER))
 
     async def templates(self, circle: str) -> list[Shelved]:
         """List a circle's templates, sorted by title.
@@ -167,10 +167,10 @@ class Shelf:
         """
         templates: list[Shelved] = []
         for audience in self.template_sources(circle).values():
-            marked = await self._env.store.read(
-                partial(self._read_marked, circle=audience, mark_folder=TEMPLATES_FOLDER)
+            circle_templates = await self._env.store.read(
+                partial(self._read_pins_or_templates, circle=audience, mark_folder=TEMPLATES_FOLDER)
             )
-            templates += sorted(marked, key=lambda template: template.title.casefold())
+            templates += sorted(circle_templates, key=lambda template: template.title.casefold())
         return templates
 
     def template_sources(self, circle: str) -> dict[str, str]:
@@ -203,13 +203,15 @@ class Shelf:
             check_writer(view, state.circle)
             if enabled and state.is_trashed:
                 raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
-            others = [
+            other_marked_pages = [
                 page
-                for page in self._read_marked(db, state.circle, mark_folder)
+                for page in self._read_pins_or_templates(db, state.circle, mark_folder)
                 if page.id != cid_text(state.item)
             ]
-            if enabled and len(others) >= _MAX_MARKED_PAGES[mark_folder]:
-                message = f"the team already has {_MAX_MARKED_PAGES[mark_folder]} {mark_name}s, the maximum"
+            if enabled and len(other_marked_pages) >= _MAX_PINS_AND_TEMPLATES[mark_folder]:
+                message = (
+                    f"the team already has {_MAX_PINS_AND_TEMPLATES[mark_folder]} {mark_name}s, the maximum"
+                )
                 raise DomainError(ErrorCode.CONFLICT, message, "remove one first")
             return state.circle, cid_text(state.item)
 
@@ -221,7 +223,7 @@ class Shelf:
             raise DomainError(ErrorCode.CONFLICT, message, "try again later")
         return await self.marks(item)
 
-    def _read_marked(self, db: sqlite3.Connection, circle: str, mark_folder: str) -> list[Shelved]:
+    def _read_pins_or_templates(self, db: sqlite3.Connection, circle: str, mark_folder: str) -> list[Shelved]:
         ids = []
         for name, setting in sorted(
             subfolder_settings(db, circle, mark_folder).items(), key=lambda pair: pair[1].title_time
@@ -232,7 +234,7 @@ class Shelf:
         label = audience_label(self._publisher.people, circle)
         marked = set(map(cid_text, ids))
         pages = [page for page in self._read_items(db, ids) if page.audience == label and page.id in marked]
-        return pages[: _MAX_MARKED_PAGES[mark_folder]]
+        return pages[: _MAX_PINS_AND_TEMPLATES[mark_folder]]
 
     async def describe_items(self, items: Iterable[Cid]) -> list[Shelved]:
         ids = tuple(items)

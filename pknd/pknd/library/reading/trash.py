@@ -47,12 +47,12 @@ def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:
     ancestors = trail(state.path or TOP)
     depth = (read_placement(trash_record.record).below if trash_record else 0) or 0
     path = ancestors[max(len(ancestors) - 1 - depth, 0)]
-    front_titles = db.execute(
+    front_page_titles = db.execute(
         "SELECT title FROM item_state WHERE circle IS ? AND folder = ? AND position < ?"
         " AND batch = (SELECT batch FROM item_state WHERE item = ?) ORDER BY position",
         (state.circle, folder_key(path), AFTER_FRONT_PAGES, state.item),
     )
-    title = next((title for (title,) in front_titles if title.casefold() not in FRONT_PAGE_NAMES), "")
+    title = next((title for (title,) in front_page_titles if title.casefold() not in FRONT_PAGE_NAMES), "")
     return Folder(path, folder_setting_of(db, state.circle or OWN_TREE, path).title or title)
 
 

@@ -41,16 +41,16 @@ class Corrections:
 
         Only whole words match. All matches are replaced, because a name is often misheard more than once.
         """
-        wrong = collapse_whitespace(request.wrong)
+        wrong_words = collapse_whitespace(request.wrong)
         right = collapse_whitespace(request.right)
-        if not wrong:
+        if not wrong_words:
             raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")
         await asyncio.to_thread(check_no_secret, right, PUBLIC)
-        word_boundaries = (f"(?<!{_WORD_CHAR})", wrong[0]), (f"(?!{_WORD_CHAR})", wrong[-1])
-        before, after = (
+        word_boundaries = (f"(?<!{_WORD_CHAR})", wrong_words[0]), (f"(?!{_WORD_CHAR})", wrong_words[-1])
+        start_boundary, end_boundary = (
             word_boundary if re.match(_WORD_CHAR, char) else "" for word_boundary, char in word_boundaries
         )
-        pattern = re.compile(before + re.escape(wrong) + after, re.IGNORECASE)
+        pattern = re.compile(start_boundary + re.escape(wrong_words) + end_boundary, re.IGNORECASE)
 
         async def attempt() -> Corrected:
             result, drafts = await self._store.read(lambda db: self._plan_correction(db, ref, pattern, right))

@@ -23,7 +23,7 @@ from pknd.storage.store.index.index import language_totals
 from pknd.storage.store.store import Store
 
 T = TypeVar("T")
-_MIN_LANGUAGE_TEXTS, _MIN_LANGUAGE_SHARE, _MAX_LANGUAGES = 3, 0.1, 3
+_MIN_TEXTS_PER_LANGUAGE, _MIN_LANGUAGE_LENGTH_FRACTION, _MAX_LANGUAGES = 3, 0.1, 3
 """Thresholds for choosing the OCR languages from the languages of the stored texts.
 
 A language needs a minimum number of texts, and a minimum share of all stored text. The number of languages is
@@ -38,7 +38,7 @@ class RecognitionEngines:
         self._store = store
         self._config = config
         self._thread = background_threads(1, "pkn-recognise")
-        self._runner = ProgramRunner()
+        self._program_runner = ProgramRunner()
         self._reader = MediaReader(raises_kills=True)
         self._tesseract: Tesseract | None = None
         self._whisper: Whisper | None = None
@@ -54,7 +54,7 @@ class RecognitionEngines:
         """
         if kind == SPEECH and self._whisper is None:
             self._whisper = Whisper(
-                self._runner, await self._in_thread(find_ffmpeg), await self._fetch_speech_model()
+                self._program_runner, await self._in_thread(find_ffmpeg), await self._fetch_speech_model()
             )
         steps = self._recognise_blocking(kind, payload, start, stop)
         try:
@@ -65,7 +65,7 @@ class RecognitionEngines:
             self._thread.submit(steps.close)
 
     async def close(self) -> None:
-        self._runner.close()
+        self._program_runner.close()
         workers = [component.worker for component in (self._whisper, self.download) if component is not None]
         for close in (self._reader.close, *(worker.close for worker in workers), self._thread.shutdown):
             await asyncio.to_thread(close)
@@ -92,17 +92,17 @@ class RecognitionEngines:
 
     def _find_tesseract(self) -> Tesseract:
         languages = self._config().scan_languages or self._store.read_blocking(self._choose_languages)
-        self._tesseract = Tesseract(self._runner, self._reader, languages)
+        self._tesseract = Tesseract(self._program_runner, self._reader, languages)
         return self._tesseract
 
     def _choose_languages(self, db: sqlite3.Connection) -> tuple[str, ...]:
         """List the languages for OCR: first the setting `lang`, then languages common in the stored texts."""
-        totals = language_totals(db)
-        min_length = _MIN_LANGUAGE_SHARE * sum(length for _, _, length in totals)
+        totals_per_language = language_totals(db)
+        min_length = _MIN_LANGUAGE_LENGTH_FRACTION * sum(length for _, _, length in totals_per_language)
         common_languages = [
             lang
-            for lang, text_count, length in totals
-            if lang and text_count >= _MIN_LANGUAGE_TEXTS and length >= min_length
+            for lang, text_count, length in totals_per_language
+            if lang and text_count >= _MIN_TEXTS_PER_LANGUAGE and length >= min_length
         ]
         return tuple(dict.fromkeys((self._config().lang, *common_languages)))[:_MAX_LANGUAGES]
 

@@ -115,7 +115,7 @@ class TeamErasures:
         self._view = view
 
     @cached_property
-    def _drops(self) -> list[StoredRecord]:
+    def _word_erasure_records(self) -> list[StoredRecord]:
         query = f"SELECT {COLUMNS} FROM record WHERE kind = ? AND understood AND instr(audience, '/')"  # noqa: S608
         drops = map(stored_from_row, self._db.execute(query, (DROP,)))
         return [drop for drop in drops if _may_erase_words(read_drop(drop.record))]
@@ -123,7 +123,7 @@ class TeamErasures:
     @property
     def digest(self) -> str:
         """A hash of all erasures, in hex, or "none". It changes whenever another erasure arrives."""
-        return _digest_drops(self._drops).hex() or "none"
+        return _hash_erasure_records(self._word_erasure_records).hex() or "none"
 
     def digest_after(self, version: Record) -> bytes:
         """Return a hash of the erasures that may have happened after a file was added, or b"" if none did."""
@@ -133,28 +133,32 @@ class TeamErasures:
         ]
         if None in earlier:
             # A moved file does not tell its age, or the team that it came from.
-            return _digest_drops(self._drops)
+            return _hash_erasure_records(self._word_erasure_records)
         known = list(filter(None, (first, *earlier)))
         teams = {self._team_of(record) for record in (version, *(stored.record for stored in known))}
         if not any("/" in (team or "") for team in teams):
             return b""
-        drops = [drop for drop in self._drops if self._team_of(drop.record) in teams]
-        return _digest_drops(_drops_after(drops, known) if first else drops)
+        drops = [drop for drop in self._word_erasure_records if self._team_of(drop.record) in teams]
+        return _hash_erasure_records(_drops_after(drops, known) if first else drops)
 
     def is_new_upload(self, version: Record) -> bool:
         """Tell whether a file's content was uploaded as a new version after all erasures in its team."""
-        same_content = _versions_with_same_content(self._db, version)
-        drops = [drop for drop in self._drops if self._team_of(drop.record) == self._team_of(version)]
+        same_content_versions = _versions_with_same_content(self._db, version)
+        drops = [
+            drop
+            for drop in self._word_erasure_records
+            if self._team_of(drop.record) == self._team_of(version)
+        ]
         # A dropped predecessor may have had the same content.
-        earlier = [
+        pre_move_versions = [
             get_record(self._db, earlier_id)
-            for stored in same_content
+            for stored in same_content_versions
             for earlier_id in stored.record.replaces
         ]
         return (
-            all(stored.record.item for stored in same_content)
-            and None not in earlier
-            and not _drops_after(drops, same_content)
+            all(stored.record.item for stored in same_content_versions)
+            and None not in pre_move_versions
+            and not _drops_after(drops, same_content_versions)
         )
 
     def _team_of(self, record: Record) -> str | None:
@@ -170,7 +174,7 @@ def _drops_after(drops: Iterable[StoredRecord], versions: Sequence[StoredRecord]
     ]
 
 
-def _digest_drops(drops: Iterable[StoredRecord]) -> bytes:
+def _hash_erasure_records(drops: Iterable[StoredRecord]) -> bytes:
     ids = sorted(drop.record.id for drop in drops)
     return blake2b(b"".join(ids), digest_size=16).digest() if ids else b""
 
@@ -181,13 +185,13 @@ def uncorrected_ranges(words: RecognisedText, kind: str | None) -> Iterator[tupl
     An end of None means the end of the file. In a scan each stretch covers whole pages, because two OCR runs
     number the paragraphs of a page differently.
     """
-    unit = POSITIONS_PER_PAGE if kind == SCAN else 1
+    position_granularity = POSITIONS_PER_PAGE if kind == SCAN else 1
     start = 0
     for part in words.parts:
         if part.edits:
-            if start < (stop := part.start // unit * unit):
+            if start < (stop := part.start // position_granularity * position_granularity):
                 yield start, stop
             if part.is_last:
                 return
-            start = -(-part.end // unit) * unit
+            start = -(-part.end // position_granularity) * position_granularity
     yield start, None

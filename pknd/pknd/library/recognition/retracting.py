@@ -25,7 +25,7 @@ async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
     The deletion was caused by a drop, a record that deletes other records. Some peers treat these comments as
     ordinary comments, and delete them only on a retraction.
     """
-    changed = store.changes.wakeup(Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
+    change_wakeup = store.changes.wakeup(Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
     while True:
         for cid, audience in await store.read(
             lambda db: db.execute("SELECT id, audience FROM dropped_part").fetchall()
@@ -38,7 +38,7 @@ async def retract_dropped_parts(store: Store, publisher: Publisher) -> None:
             except DomainError as error:
                 # A team's section may be waiting for a member's removal. The next iteration tries again.
                 log.event("recognition.not_retracted", LogLevel.INFO, part=cid_text(cid), error=error.code)
-        await changed.wait()
+        await change_wakeup.wait()
 
 
 def _forget_dropped_part(db: sqlite3.Connection, part: Cid) -> None:

@@ -47,7 +47,7 @@ _ERASURE_WARNING = (
     "an admin has erased words or comments in a team, and {files} may be older than that: {titles}."
     " A new reading can find erased words there, and then all readers find them by search"
 )
-_MISSING_PACK_WARNING = "{lack}, so a new reading may replace right words by wrong ones in {titles}"
+_MISSING_LANGUAGE_PACK_WARNING = "{lack}, so a new reading may replace right words by wrong ones in {titles}"
 
 
 class RecognitionService:
@@ -65,14 +65,14 @@ class RecognitionService:
     async def run(self) -> None:
         store = self._env.store
         tasks = Tasks()
-        changed = store.changes.wakeup(Topic.SETTINGS)
+        settings_wakeup = store.changes.wakeup(Topic.SETTINGS)
         while True:
             settings = _RECOGNITION_SETTINGS(self._config.config)
             try:
                 if self._config.config.recognise != OFF:
                     tasks.begin(run_with_restarts("recognition", self._run_session))
                 while settings == _RECOGNITION_SETTINGS(self._config.config):
-                    await changed.wait()
+                    await settings_wakeup.wait()
             finally:
                 await tasks.stop()
                 self._session = None
@@ -81,11 +81,15 @@ class RecognitionService:
         from pknd.library.recognition.session import RecognitionSession
 
         self._session = RecognitionSession(
-            self._env, lambda: self._config.config, self._publisher, self._contents, self._queue_scope
+            self._env,
+            lambda: self._config.config,
+            self._publisher,
+            self._contents,
+            self._build_recognition_scope,
         )
         await self._session.run()
 
-    def _queue_scope(self) -> queue.RecognitionScope:
+    def _build_recognition_scope(self) -> queue.RecognitionScope:
         """Describe which files this machine runs OCR and transcription on.
 
         These are the files that this machine published. If the setting `recognise` says so, the other files
@@ -100,7 +104,7 @@ class RecognitionService:
     async def state(self) -> RecognitionState:
         setting = self._config.config.recognise
         session = self._session
-        scope = self._queue_scope()
+        scope = self._build_recognition_scope()
         if setting == OFF:
             return RecognitionState(OFF)
 
@@ -118,28 +122,28 @@ class RecognitionService:
             return queue.count_progress(db, scope), len(problems), failed
 
         (
-            (done, total, awaiting_content, without_words, offered),
+            (done_count, total_count, awaiting_content_count, wordless_file_count, rerun_offer_count),
             failure_count,
-            failed,
+            failed_files,
         ) = await self._env.store.read(read)
         title, fraction_done = (session and session.current_file) or (None, None)
         download = session and session.engines.download
         return RecognitionState(
             setting,
-            done,
-            total,
-            awaiting_content,
+            done_count,
+            total_count,
+            awaiting_content_count,
             title,
             None if fraction_done is None else int(100 * fraction_done),
             (download.received_bytes or None) if download and title else None,
-            self._obstacles(),
+            self._list_recognition_obstacles(),
             failure_count,
-            failed,
-            without_words,
-            offered,
+            failed_files,
+            wordless_file_count,
+            rerun_offer_count,
         )
 
-    def _obstacles(self) -> tuple[Obstacle, ...]:
+    def _list_recognition_obstacles(self) -> tuple[Obstacle, ...]:
         """List the problems that hinder recognition, such as a missing program or language pack."""
         session = self._session
         return tuple(filter(None, (*session.obstacles.values(), session.missing_pack))) if session else ()
@@ -154,17 +158,17 @@ class RecognitionService:
                 ErrorCode.CONFLICT, "this computer recognises no files", "change the setting recognise"
             )
         store = self._env.store
-        scope = self._queue_scope()
+        scope = self._build_recognition_scope()
         view = self._publisher.people
-        to_queue = dict[Cid, bytes]()
-        closed_offers = list[Cid]()
+        versions_to_queue = dict[Cid, bytes]()
+        rerun_offers_to_close = list[Cid]()
         titles_by_notice = defaultdict[str, list[str]](list)
         missing_pack = self._session and self._session.missing_pack
 
         def plan(db: sqlite3.Connection) -> str:
             rows = queue.queued_rows(db, scope, offered=not (request.item or request.all))
             erasures = TeamErasures(db, view)
-            is_confirmed = request.confirmed and request.warning_id in (None, erasures.digest)
+            has_user_confirmed = request.confirmed and request.warning_id in (None, erasures.digest)
             if request.item and not (rows := [*{find_item(db, request.item).rowid}.intersection(rows)]):
                 hint = "name a current scan, picture or recording that the setting recognise covers"
                 raise DomainError(ErrorCode.CONFLICT, "this computer does not recognise that file", hint)
@@ -174,25 +178,25 @@ class RecognitionService:
                 words, later_erasures = stored_words(db, version), erasures.digest_after(version)
                 may_be_worse = missing_pack and words.paragraphs and recognition_kind_of(version) == SCAN
                 if request.decline:
-                    closed_offers.append(version.id)
+                    rerun_offers_to_close.append(version.id)
                 elif refusal := repeat_refusal_reason(db, stored, words):
                     if request.item:
                         raise DomainError(ErrorCode.CONFLICT, refusal)
-                    closed_offers.append(version.id)
+                    rerun_offers_to_close.append(version.id)
                     titles_by_notice[f"left out {{titles}}: {refusal}"].append(title)
-                elif (later_erasures or may_be_worse) and not is_confirmed:
+                elif (later_erasures or may_be_worse) and not has_user_confirmed:
                     for warning in compress(
-                        (_ERASURE_WARNING, _MISSING_PACK_WARNING), (later_erasures, may_be_worse)
+                        (_ERASURE_WARNING, _MISSING_LANGUAGE_PACK_WARNING), (later_erasures, may_be_worse)
                     ):
                         titles_by_notice[warning].append(title)
                 else:
-                    to_queue[version.id] = later_erasures
+                    versions_to_queue[version.id] = later_erasures
                     if any(part.edits for part in words.parts):
                         titles_by_notice[_CORRECTIONS_NOTICE].append(title)
             return erasures.digest
 
         warning_id = await store.read(plan)
-        await store.write(lambda db: queue.requeue_versions(db, to_queue, closed_offers))
+        await store.write(lambda db: queue.requeue_versions(db, versions_to_queue, rerun_offers_to_close))
         store.changes.notify(Topic.FILE_USES)
         notices = {
             template: template.format(
@@ -204,16 +208,16 @@ class RecognitionService:
         }
         warning = ". Besides, ".join(
             notices.pop(template)
-            for template in (_ERASURE_WARNING, _MISSING_PACK_WARNING)
+            for template in (_ERASURE_WARNING, _MISSING_LANGUAGE_PACK_WARNING)
             if template in notices
         )
         return AgainQueued(
-            len(to_queue), tuple(notices.values()), warning or None, warning_id if warning else None
+            len(versions_to_queue), tuple(notices.values()), warning or None, warning_id if warning else None
         )
 
     async def can_recognise_again(self, version: str) -> bool:
         """Tell whether `recognise_again` would accept a file's version."""
-        scope = self._queue_scope()
+        scope = self._build_recognition_scope()
 
         def read(db: sqlite3.Connection) -> bool:
             stored = get_record(db, parse_cid(version))
@@ -225,14 +229,14 @@ class RecognitionService:
 
     async def alerts(self) -> list[Alert]:
         retry_advice = "pkn tries again later, and at once when you change recognise, speech_model or proxy"
-        missing_pack = self._session and self._session.missing_pack
+        missing_language_pack = self._session and self._session.missing_pack
         alerts = []
-        for obstacle in self._obstacles():
+        for obstacle in self._list_recognition_obstacles():
             advice = f"run `{obstacle.command}`" if obstacle.command else retry_advice
             # Recognition continues without a language pack, so a missing one is no fault.
             alerts.append(
                 Alert("recognition", obstacle.problem, hint=advice)
-                if obstacle is missing_pack
+                if obstacle is missing_language_pack
                 else Alert("recognition", obstacle.problem, advice)
             )
         return alerts

@@ -54,19 +54,19 @@ from pknd.storage.store.records.states import state_of
 
 _FETCH_TIMEOUT_SECONDS = 60.0
 _DEBOUNCE_SECONDS = 1.0
-_RECHECK_SECONDS = 60.0
+_OBSTACLE_RECHECK_SECONDS = 60.0
 """Delay before checking again for a missing program or a file's missing content."""
 _MAX_FILE_BACKOFF_SECONDS, _MAX_MODEL_BACKOFF_SECONDS = 3600.0, 24 * 3600.0
 """Longest delays before retrying a file, and before retrying the speech model.
 
 The model's delay is longer, because each retry may download the whole model.
 """
-_MAX_KILLS = 4
+_MAX_PROCESS_KILLS_PER_FILE = 4
 """Number of times that the process which reads a file may be killed before the file is given up.
 
 The attempts span 21 minutes. That many kills mean that the machine has too little memory for the file.
 """
-_KILLED_MESSAGE = "its reader was killed again and again, perhaps for lack of memory"
+_PROCESS_KILLED_MESSAGE = "its reader was killed again and again, perhaps for lack of memory"
 _WAKEUP_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.CONNECTIONS)
 _UNSUPPORTED_TYPE_MESSAGES = {
     **dict.fromkeys(("image/heic", "image/heif"), "pkn cannot decode HEIC; upload it as JPEG"),
@@ -74,7 +74,7 @@ _UNSUPPORTED_TYPE_MESSAGES = {
 }
 
 
-class _NeedsConsent(RecognitionFailed):
+class _ConsentNeededError(RecognitionFailed):
     """Error that OCR or transcription may run on a file only after the user has agreed."""
 
 
@@ -93,34 +93,34 @@ class RecognitionSession:
         self._store = env.store
         self._publisher = publisher
         self._contents = contents
-        self._scope = scope
+        self._get_recognition_scope = scope
         self.engines = RecognitionEngines(env.store, config)
         self.obstacles = dict[str, Obstacle]()
         """For each kind of file (scan or speech), the problem that currently blocks its recognition."""
         self.current_file: tuple[str, float | None] | None = None
         """The title of the file in progress, and the fraction of it that is done."""
-        self._paused_until = dict[str | int, float]()
+        self._backoff_end_times = dict[str | int, float]()
         """The time at which each backoff ends. A key is a kind of file, or one file's row id.
 
         A whole kind (scan or speech) backs off after a general problem, such as a missing program. A single
         file backs off if its content is missing, or if the process that read it was killed.
         """
-        self._kill_counts = Counter[int]()
+        self._process_kills_by_file = Counter[int]()
         self._failure_counts = Counter[str | int]()
         self._seen_change_count = -1
-        self._model = config().speech_model
+        self._speech_model = config().speech_model
         self.missing_pack: Obstacle | None = None
-        self._next_pack_check = 0.0
+        self._next_language_check_time = 0.0
 
     async def run(self) -> None:
-        changed = self._store.changes.wakeup(*_WAKEUP_TOPICS, Topic.FILE_USES)
+        change_wakeup = self._store.changes.wakeup(*_WAKEUP_TOPICS, Topic.FILE_USES)
         try:
             while True:
                 while (file := await self._next_file()) is not None:
                     await self._store.pause.wait()
                     await self._process_file(file)
-                await changed.wait(
-                    _RECHECK_SECONDS if self._paused_until or self.missing_pack else None,
+                await change_wakeup.wait(
+                    _OBSTACLE_RECHECK_SECONDS if self._backoff_end_times or self.missing_pack else None,
                     debounce=_DEBOUNCE_SECONDS,
                 )
         finally:
@@ -128,19 +128,23 @@ class RecognitionSession:
 
     async def _next_file(self) -> StoredRecord | None:
         store = self._store
-        scope = self._scope()
+        scope = self._get_recognition_scope()
         now = self._env.monotonic()
         if self._seen_change_count != (change_count := store.changes.count(*_WAKEUP_TOPICS)):
             self._seen_change_count = change_count
             while new_files := await store.read(partial(queue.list_unqueued_files, scope=scope)):
                 await store.write(partial(queue.enqueue, files=new_files))
-        self._paused_until = paused = {key: end for key, end in self._paused_until.items() if end > now}
+        self._backoff_end_times = paused = {
+            key: end for key, end in self._backoff_end_times.items() if end > now
+        }
         kinds = {SCAN, SPEECH} - paused.keys()
         paused_rows = [key for key in paused if isinstance(key, int)]
-        killed_rows = [row for row in paused_rows if row in self._kill_counts]
+        killed_rows = [row for row in paused_rows if row in self._process_kills_by_file]
         file = await store.read(lambda db: queue.next_file(db, scope, kinds, paused_rows, killed_rows))
         # The languages follow the user's texts, and a pack may be installed at any time.
-        if now >= self._next_pack_check and (file or self.missing_pack or not self._next_pack_check):
+        if now >= self._next_language_check_time and (
+            file or self.missing_pack or not self._next_language_check_time
+        ):
             await self._check_language_packs()
         if file is None:
             self.obstacles = {kind: obstacle for kind, obstacle in self.obstacles.items() if kind in paused}
@@ -152,8 +156,8 @@ class RecognitionSession:
         If the packs or the speech model have changed, suggest to the user that the finished files be
         recognised again.
         """
-        self._next_pack_check = self._env.monotonic() + _RECHECK_SECONDS / 2
-        engine_names = {SPEECH: self._model}
+        self._next_language_check_time = self._env.monotonic() + _OBSTACLE_RECHECK_SECONDS / 2
+        engine_names = {SPEECH: self._speech_model}
         missing_packs = list[str]()
         with suppress(MissingDependency, ProcessKilled):  # The first scan reports it.
             tesseract = await self.engines.find_tesseract()
@@ -169,18 +173,21 @@ class RecognitionSession:
             if await self._store.write(
                 partial(queue.record_engines, names=engine_names, missing_packs=missing_packs)
             ):
-                refused = await self._store.read(self._find_refused_offers)
-                await self._store.write(partial(queue.withdraw_offers, versions=refused))
+                forbidden_reruns = await self._store.read(self._find_forbidden_rerun_offers)
+                await self._store.write(partial(queue.withdraw_offers, versions=forbidden_reruns))
         except DomainError as error:
             if error.code != ErrorCode.NO_ROOM:  # The next file reports that.
                 raise
 
-    def _find_refused_offers(self, db: sqlite3.Connection) -> dict[Cid, bool]:
+    def _find_forbidden_rerun_offers(self, db: sqlite3.Connection) -> dict[Cid, bool]:
         """Find the files that pkn offers to recognise again, although the rules forbid a new run.
 
         Return a map from the id of each such file version to whether the file has a transcript.
         """
-        files = (get_by_rowid(db, row) for row in queue.queued_rows(db, self._scope(), offered=True))
+        files = (
+            get_by_rowid(db, row)
+            for row in queue.queued_rows(db, self._get_recognition_scope(), offered=True)
+        )
         return {
             file.record.id: has_transcript(db, file)
             for file in files
@@ -189,26 +196,26 @@ class RecognitionSession:
 
     def _back_off(self, kind_or_row: str | int, max_seconds: float) -> None:
         """Postpone one file, or all files of one kind. The delay grows fourfold with each failure."""
-        seconds = min(_RECHECK_SECONDS * 4 ** self._failure_counts[kind_or_row], max_seconds)
+        seconds = min(_OBSTACLE_RECHECK_SECONDS * 4 ** self._failure_counts[kind_or_row], max_seconds)
         self._failure_counts[kind_or_row] += seconds < max_seconds
-        self._paused_until[kind_or_row] = self._env.monotonic() + seconds
+        self._backoff_end_times[kind_or_row] = self._env.monotonic() + seconds
 
     async def _process_file(self, file: StoredRecord) -> None:
         """Recognise one file and store the outcome, or back off if the failure may be temporary."""
         kind = recognition_kind_of(file.record) or SCAN
         job = await self._store.read(partial(queue.read_job, version=file))
-        empty_reason = None
+        no_words_reason = None
         needs_consent = False
         try:
-            problem, empty_reason = await self._recognise(file, job)
+            problem, no_words_reason = await self._recognise(file, job)
         except NoSound:
             problem = None
-            empty_reason = "it has no sound"
+            no_words_reason = "it has no sound"
         except WriteConflict:
             return
         except MissingDependency as error:
             self.obstacles[kind] = Obstacle(str(error), error.command)
-            self._back_off(kind, _RECHECK_SECONDS)
+            self._back_off(kind, _OBSTACLE_RECHECK_SECONDS)
             return
         except ModelError as error:
             self.obstacles[kind] = Obstacle(str(error))
@@ -217,13 +224,13 @@ class RecognitionSession:
             return
         except ProcessKilled:
             log.event("recognition.killed", LogLevel.WARNING, item=cid_text(file.record.item_id))
-            self._kill_counts[file.rowid] += 1
-            if self._kill_counts[file.rowid] < _MAX_KILLS:
+            self._process_kills_by_file[file.rowid] += 1
+            if self._process_kills_by_file[file.rowid] < _MAX_PROCESS_KILLS_PER_FILE:
                 self._back_off(file.rowid, _MAX_FILE_BACKOFF_SECONDS)
                 return
-            problem = _KILLED_MESSAGE
+            problem = _PROCESS_KILLED_MESSAGE
         except RecognitionFailed as error:
-            problem, needs_consent = str(error), isinstance(error, _NeedsConsent)
+            problem, needs_consent = str(error), isinstance(error, _ConsentNeededError)
         except (LookupError, OriginalChanged, BadManifest, BadChunk):
             problem = "its content has changed or is damaged on this computer"
         except DomainError as error:
@@ -236,7 +243,9 @@ class RecognitionSession:
                 return
             # The user's role may change back, or a member's removal may finish. Until then the queue skips
             # the file.
-            if not await self._store.read(partial(queue.is_in_scope, version=file, scope=self._scope())):
+            if not await self._store.read(
+                partial(queue.is_in_scope, version=file, scope=self._get_recognition_scope())
+            ):
                 return
             problem = error.message
         except Exception as error:  # A bug must not stop the queue at this file.
@@ -246,7 +255,7 @@ class RecognitionSession:
             self.current_file = None
         if problem is not None:
             log.event("recognition.failed", LogLevel.INFO, item=cid_text(file.record.item_id), why=problem)
-        job = job._replace(problem=problem, no_words=empty_reason)
+        job = job._replace(problem=problem, no_words=no_words_reason)
         await self._store.write(partial(queue.finish_job, version=file, job=job, offer=needs_consent))
 
     async def _recognise(
@@ -274,7 +283,7 @@ class RecognitionSession:
                 job.agreed is None and erasures.is_new_upload(version)
             ):
                 refusal = repeat_refusal_reason(db, file, stored_words(db, version))
-                raise RecognitionFailed(refusal) if refusal else _NeedsConsent(NEEDS_CONSENT_MESSAGE)
+                raise RecognitionFailed(refusal) if refusal else _ConsentNeededError(NEEDS_CONSENT_MESSAGE)
 
         state, words, is_transcribed = await self._store.read(read)
         if version.id not in state.heads:

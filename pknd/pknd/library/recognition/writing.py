@@ -58,7 +58,9 @@ async def write_words(
     pending_part, gaps = RecognisedPart(start, start + 1, ()), list[int]()
     try:
         async for step in steps:
-            *full_parts, rest = _split_part(_append_step(pending_part, step, gaps, on_secret), gaps, version)
+            *full_parts, rest = _split_part(
+                _append_recognised_words(pending_part, step, gaps, on_secret), gaps, version
+            )
             if full_parts:
                 await write(*full_parts)
             pending_part = rest
@@ -103,7 +105,7 @@ async def replace_words(
                     # Another computer may have had the right language, or a better model.
                     is_poor_result = step.problem or not any(text.strip() for _, text in step.paragraphs)
                     old_paragraphs = old_part.clipped(part.end, step.end).paragraphs if is_poor_result else ()
-                    part = _append_step(
+                    part = _append_recognised_words(
                         part, step._replace(paragraphs=old_paragraphs or step.paragraphs), gaps, on_secret
                     )
         except RecognitionFailed as error:
@@ -139,7 +141,7 @@ async def replace_words(
         raise failure
 
 
-def _append_step(
+def _append_recognised_words(
     part: RecognisedPart, step: RecognitionStep, gaps: list[int], on_secret: Callable[[str], None]
 ) -> RecognisedPart:
     """Return `part` extended by the words of `step`, which covers one page or one window of sound.

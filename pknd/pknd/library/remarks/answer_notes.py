@@ -43,12 +43,12 @@ def describe_answer_note(
     if note is None:
         return None
     kept_copy = next((copy for copy in kept_notes(db, note, side.owner) if copy.head and copy.shown), None)
-    readable = _find_enclosure(db, post) or kept_copy
-    if readable is not None:
+    readable_note = _find_enclosure(db, post) or kept_copy
+    if readable_note is not None:
         return AnswerNote(
             HERE,
-            cid_text(readable.record.item_id),
-            body_of(readable.record).title,
+            cid_text(readable_note.record.item_id),
+            body_of(readable_note.record).title,
             for_readers=post.comment.for_readers,
             can_keep=not kept_copy and not reason_cannot_keep(db, view, side, answer),
             kept=cid_text(kept_copy.record.item_id) if kept_copy else None,
@@ -127,19 +127,19 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     if not (is_enclosure(version) or is_kept_note(version)):
         return None
     item = body_of(version)
-    speaker = speaker_of(db, version)
+    speaker_name = speaker_of(db, version)
     sender = owner_of(db, version.item_id) or version.author
     if is_kept_note(version):
         answer = enclosing_comment(db, item.links[0]) if item.links else None
     else:
         answer = enclosing_comment(db, version.item_id, sender)
     question = current_version(db, answer.item_id) if answer else None
-    writer = speaker or _display_name(view, sender)
-    forwarder_name = _display_name(view, sender) if speaker else None
+    writer = speaker_name or _display_name(view, sender)
+    forwarder_name = _display_name(view, sender) if speaker_name else None
     if answer is None or question is None:
         return NoteOrigin(writer, forwarder_name, kept=is_kept_note(version))
     other_party = read_other_side(db, view, question.record, first_version_id(answer))
-    can_reply = answer.author != view.me and not (speaker and other_party and other_party.problem)
+    can_reply = answer.author != view.me and not (speaker_name and other_party and other_party.problem)
     return NoteOrigin(
         writer,
         forwarder_name,
@@ -194,16 +194,16 @@ def warn_of_lost_notes(
         advice = "; to keep it, make a private copy first" if is_for_me else ""
         yield f"{_note_label(db, view, side, answer)} {deletion_text}{advice}"
         for kept_copy in kept_notes(db, answer.enclosure, side.owner):
-            yield _describe_kept_deletion(view, side, kept_copy, deletion_text)
+            yield _describe_kept_copy_deletion(view, side, kept_copy, deletion_text)
 
 
 def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Iterator[str]:
     """Warn that the people to whom a friend forwarded a question still have it after it is trashed."""
-    if state_of(db, item).kind != "question" or (side := read_side(db, item)).referral:
+    if state_of(db, item).kind != "question" or (conversation_side := read_side(db, item)).referral:
         return
-    for answer in thread_of(side).values():
+    for answer in thread_of(conversation_side).values():
         if answer.enclosure and answer.carrier:
-            note = _note_label(db, view, side, answer)
+            note = _note_label(db, view, conversation_side, answer)
             yield f"the people to whom it was passed on keep the question, since {note} would go with it"
             return
 
@@ -226,7 +226,9 @@ def _describe_deletion(side: Side, answer: ThreadEntry, dropped: Collection[Reco
     return "may be deleted too"
 
 
-def _describe_kept_deletion(view: PeopleView, side: Side, kept_copy: StoredRecord, deletion_text: str) -> str:
+def _describe_kept_copy_deletion(
+    view: PeopleView, side: Side, kept_copy: StoredRecord, deletion_text: str
+) -> str:
     audience = kept_copy.record.audience or ""
     note = (
         f"the note {body_of(kept_copy.record).title!r} that was kept for {describe_audience(view, audience)}"

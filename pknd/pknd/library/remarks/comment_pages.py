@@ -21,7 +21,7 @@ from pknd.storage.store.records.comment_lists import CommentList
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.remarks import first_version_id
 
-_MAX_EXTRA_COMMENTS = 2 * PAGE_LENGTH
+_MAX_COMMENTS_FROM_OTHER_PAGES = 2 * PAGE_LENGTH
 """Maximum number of comments that are added from other pages to complete a page's threads.
 
 The limit applies once to parent comments, and once to replies.
@@ -105,21 +105,21 @@ def _find_ancestors(comment_list: CommentList, comments: list[StoredRecord]) -> 
     """Find the comments to which `comments` reply, and their parents in turn, up to a limit."""
     ancestors = list[StoredRecord]()
     seen_ids = set[Cid]()
-    while comments and len(ancestors) < _MAX_EXTRA_COMMENTS:
+    while comments and len(ancestors) < _MAX_COMMENTS_FROM_OTHER_PAGES:
         seen_ids.update(first_version_id(comment.record) for comment in comments)
         new_ids = _parent_ids(comments) - seen_ids
         seen_ids |= new_ids
         comments = [parent for cid in sorted(new_ids) for parent in comment_list.find_by_id(cid)]
         ancestors += comments
-    return ancestors[:_MAX_EXTRA_COMMENTS]
+    return ancestors[:_MAX_COMMENTS_FROM_OTHER_PAGES]
 
 
 def _find_replies(comment_list: CommentList, comments: list[StoredRecord]) -> list[StoredRecord]:
     seen_ids = {first_version_id(comment.record) for comment in comments}
     replies = list[StoredRecord]()
     queue = deque(first_version_id(comment.record) for comment in comments)
-    while queue and len(replies) < _MAX_EXTRA_COMMENTS:
-        for reply in comment_list.replies(queue.popleft(), _MAX_EXTRA_COMMENTS - len(replies)):
+    while queue and len(replies) < _MAX_COMMENTS_FROM_OTHER_PAGES:
+        for reply in comment_list.replies(queue.popleft(), _MAX_COMMENTS_FROM_OTHER_PAGES - len(replies)):
             if (reply_id := first_version_id(reply.record)) not in seen_ids:
                 seen_ids.add(reply_id)
                 queue.append(reply_id)
@@ -136,7 +136,7 @@ def _find_open_threads(
     """
     older = (
         comment
-        for comment in comment_list.with_quotes(_MAX_EXTRA_COMMENTS + PAGE_LENGTH)
+        for comment in comment_list.with_quotes(_MAX_COMMENTS_FROM_OTHER_PAGES + PAGE_LENGTH)
         if comment.rowid not in known_rows
     )
     still_open = (comment for comment in older if not is_resolved(thread_marks(db, comment.record, view)))

@@ -33,9 +33,9 @@ from pknd.storage.store.settings import SKIPPED_QUESTION
 
 def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) -> Conversation:
     """Summarise the state of a question: its status, the answer that solved it, and who has forwarded it."""
-    choice = solution_choice_of(side)
+    solution_choice = solution_choice_of(side)
     solution = solution_of(side)
-    edited_answer = choice.answer if choice and not choice.is_valid else None
+    edited_answer = solution_choice.answer if solution_choice and not solution_choice.is_valid else None
     forwardings = [
         PassedOn(
             did_key(referral_progress.carrier),
@@ -51,14 +51,14 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         question_status_of(side, view).value,
         own=side.owner == view.me and side.referral is None,
         solution=cid_text(solution.comment_id) if solution else None,
-        solved_by=_credit_line(view, solution) if solution else None,
+        solved_by=_format_answer_author(view, solution) if solution else None,
         edited_solution=cid_text(edited_answer.comment_id) if edited_answer else None,
-        progress=_unique_by_go_between(forwardings),
+        progress=_keep_one_per_forwarder(forwardings),
         referrals=tuple(
             cid_text(referral.item) for referral in referrals if referral.version and not referral.has_ended
         ),
         skipped=SKIPPED_QUESTION.of(side.item).exists(db),
-        connected=side.referral is not None and _is_connected(view, side.referral.asker),
+        connected=side.referral is not None and _has_private_channel_with(view, side.referral.asker),
     )
 
 
@@ -151,11 +151,11 @@ def _describe_comment(
         reply_name=other_party.name if other_party and (can_reply or can_accept) else None,
         reply_problem=other_party.problem if other_party else "",
         introduces=can_accept,
-        connected=_is_connected(view, contribution.speaker),
+        connected=_has_private_channel_with(view, contribution.speaker),
     )
 
 
-def _is_connected(view: PeopleView, name: str | None) -> bool:
+def _has_private_channel_with(view: PeopleView, name: str | None) -> bool:
     """Tell whether the user has a private channel (a "team of two") with a person of this name.
 
     Names are compared, because a forwarded question or answer carries only its writer's name.
@@ -181,21 +181,21 @@ def _not_forwarded_label(view: PeopleView, side: Side, post: Post) -> str:
     )
     return (
         f"Not passed on to {other_party.name}"
-        if other_party and _stops_at_go_between(other_party, post)
+        if other_party and _does_post_stop_at_forwarder(other_party, post)
         else ""
     )
 
 
-def _stops_at_go_between(other_party: OtherSide, post: Post) -> bool:
+def _does_post_stop_at_forwarder(other_party: OtherSide, post: Post) -> bool:
     return not post.comment.onward or other_party.crossing.obstacle is ForwardingObstacle.LIMIT
 
 
-def _credit_line(view: PeopleView, answer: Post) -> str:
+def _format_answer_author(view: PeopleView, answer: Post) -> str:
     author = "you" if answer.author == view.me else view.name(answer.author)[0]
     return f"{answer.comment.speaker}, through {author}" if answer.comment.speaker else author
 
 
-def _unique_by_go_between(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:
+def _keep_one_per_forwarder(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:
     """Keep one entry for each go-between, a person who has forwarded the question.
 
     A go-between may have forwarded the question several times. An entry that is still active is preferred to

@@ -50,8 +50,8 @@ class QuoteFilter:
         )
 
     def _text_contains(self, words: str) -> bool:
-        letters = _alphanumerics(words)
-        return bool(letters) and any(letters in text for text in self._comparable_texts)
+        alphanumeric_words = _alphanumerics(words)
+        return bool(alphanumeric_words) and any(alphanumeric_words in text for text in self._comparable_texts)
 
     @cached_property
     def _has_erasure(self) -> bool:
@@ -59,8 +59,8 @@ class QuoteFilter:
 
     @cached_property
     def _text(self) -> str:
-        current = None if self._files is None else current_text(self._db, self._files, self._item)
-        return "" if current is None else current.text
+        item_text = None if self._files is None else current_text(self._db, self._files, self._item)
+        return "" if item_text is None else item_text.text
 
     @cached_property
     def _passages(self) -> QuotableText:

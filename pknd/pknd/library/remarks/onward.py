@@ -103,9 +103,9 @@ def is_enclosure_recipient(db: sqlite3.Connection, person: AuthorId, copy: Recor
         and (note := get_record(db, comment.encloses))
     ):
         return only_member(note.record.audience or "") == person
-    side = read_side(db, copy.item_id, [copy])
-    post = side.posts.get(first_version_id(copy))
-    return post is not None and addressee_of(side, post) == person
+    conversation_side = read_side(db, copy.item_id, [copy])
+    post = conversation_side.posts.get(first_version_id(copy))
+    return post is not None and addressee_of(conversation_side, post) == person
 
 
 def onward_notices(

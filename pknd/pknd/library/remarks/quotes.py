@@ -19,7 +19,7 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.html.passages import text_of_html
 from pknd.formats.html.renderer import Renderer
 
-_MEMO_CHARS = 4_000_000
+_CACHE_CAPACITY_CHARS = 4_000_000
 """Size of the cache of rendered texts and located quotes, in characters."""
 _MAX_SELECTION_CHARS = 20_000
 """Maximum length of the selected text in a comment request, and of the context on each side of it.
@@ -48,7 +48,7 @@ class QuoteService:
     def __init__(self, load_detail: Callable[[Sequence[str]], Awaitable[ItemDetail]]) -> None:
         self._load_detail = load_detail
         self._renderer = Renderer(idle_seconds=_RENDERER_IDLE_SECONDS)
-        self.memo = Memo(_MEMO_CHARS)
+        self.memo = Memo(_CACHE_CAPACITY_CHARS)
 
     async def build_quote(self, versions: Sequence[str], request: CommentRequest) -> model.Quote:
         """Build the quote for a new comment, by finding the requested passage in the text of `versions`.
@@ -62,11 +62,11 @@ class QuoteService:
             raise DomainError(ErrorCode.BAD_REQUEST, "the quote is empty", "give some words of the text")
         if (passages := await self._load_passages(await self._load_detail(versions))) is None:
             raise DomainError(ErrorCode.CONFLICT, "it has no text on this computer", "leave the quote out")
-        before = request.before[-_MAX_SELECTION_CHARS:]
-        after = request.after[:_MAX_SELECTION_CHARS]
+        context_before = request.before[-_MAX_SELECTION_CHARS:]
+        context_after = request.after[:_MAX_SELECTION_CHARS]
 
         def find_quote() -> model.Quote:
-            spans = passages.occurrences(selection, before, after) or passages.occurrences(
+            spans = passages.occurrences(selection, context_before, context_after) or passages.occurrences(
                 plain_prose(selection)
             )
             label = repr(_shorten(selection))
@@ -76,10 +76,10 @@ class QuoteService:
                     ErrorCode.CONFLICT, f"the text does not have {label}", "quote its words"
                 )
             if not (1 <= number <= len(spans) if number is not None else len(spans) == 1):
-                times = "once" if len(spans) == 1 else f"{len(spans)} times"
+                occurrence_count_text = "once" if len(spans) == 1 else f"{len(spans)} times"
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    f"the text has {label} {times}",
+                    f"the text has {label} {occurrence_count_text}",
                     "quote more words, or say which occurrence you mean",
                 )
             return passages.quote(spans[(number or 1) - 1])
@@ -123,24 +123,24 @@ class QuoteService:
             )
             return await asyncio.to_thread(QuotableText, "\n".join(lines))
         if item.text is None:
-            plain = item.document_text or (item.excerpt if item.has_page else "")
-            return await asyncio.to_thread(QuotableText, plain) if plain else None
+            plain_text = item.document_text or (item.excerpt if item.has_page else "")
+            return await asyncio.to_thread(QuotableText, plain_text) if plain_text else None
         slot: Slot[str] = self.memo.slot(("markup", item.text, item.media_type, item.title))
         if (markup := slot.value) is None:
             # A client may have asked for the text with the user's hidden comments.
             shared_text = await asyncio.to_thread(without_comments, item.text, item.media_type)
             markup = await self._renderer.render_text(shared_text, item.media_type, item.title, slot=slot)
-        passages_slot: Slot[QuotableText] = self.memo.slot(("words", markup))
+        passages_cache_slot: Slot[QuotableText] = self.memo.slot(("words", markup))
 
         def extract_passages() -> QuotableText:
             from pknd.formats.html.sanitizer import sanitize_html  # A daemon starts without nh3.
 
             # Links keep the words that were written. The title of a target may be a secret of this reader.
-            return passages_slot.store(
+            return passages_cache_slot.store(
                 QuotableText(text_of_html(sanitize_html(markup, lambda _: None))), 10 * len(markup)
             )
 
-        return passages_slot.value or await asyncio.to_thread(extract_passages)
+        return passages_cache_slot.value or await asyncio.to_thread(extract_passages)
 
     async def close(self) -> None:
         await self._renderer.close()

@@ -46,12 +46,12 @@ class RemarkRelay:
         announce: Callable[[Sequence[Record]], None],
     ) -> None:
         self._env = env
-        self._announce = announce
+        self._announce_records = announce
         self._people = people
 
     async def run(self) -> None:
         """Keep forwarding readers' comments and ratings until the daemon stops."""
-        changed = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
+        change_wakeup = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         while True:
             # Pending work is derived from the stored records, so a restart neither repeats nor loses any.
             while await self._env.store.read(self._has_pending_work):
@@ -59,8 +59,8 @@ class RemarkRelay:
                 records = await self._env.store.write(self._write_batch)
                 if not records:
                     break
-                self._announce(records)
-            await changed.wait(debounce=_DEBOUNCE_SECONDS)
+                self._announce_records(records)
+            await change_wakeup.wait(debounce=_DEBOUNCE_SECONDS)
 
     def _has_pending_work(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author
@@ -70,22 +70,22 @@ class RemarkRelay:
         """Prepare the next batch of comments and ratings to forward. Return the records to send to peers."""
         me = self._env.keys.author
         gate = Gate(db, self._env, self._people.view)
-        for pending in remarks_to_relay(db, me, limit=_BATCH_SIZE):
-            self._forward(db, gate, pending)
-        for outdated in outdated_relays(db, me, limit=_BATCH_SIZE):
-            retraction = outdated.retraction
+        for pending_relay in remarks_to_relay(db, me, limit=_BATCH_SIZE):
+            self._store_forwarded_remark(db, gate, pending_relay)
+        for outdated_relay in outdated_relays(db, me, limit=_BATCH_SIZE):
+            retraction = outdated_relay.retraction
             if retraction is not None and not is_relayed_by_user(db, me, retraction.record.id):
-                self._forward(db, gate, retraction)
-            record = sign_draft(self._env, retraction_draft(outdated.audience, outdated.id))
+                self._store_forwarded_remark(db, gate, retraction)
+            record = sign_draft(self._env, retraction_draft(outdated_relay.audience, outdated_relay.id))
             if not (outcome := gate.store(record, use_older_keys=True)).removed_count:
                 raise RuntimeError(f"a passed-on remark was not removed: {outcome.status}")
         return gate.to_announce
 
-    def _forward(self, db: sqlite3.Connection, gate: Gate, pending: PendingRelay) -> None:
-        extra = carried(pending.record, supporting_records(db, pending.record))
+    def _store_forwarded_remark(self, db: sqlite3.Connection, gate: Gate, pending: PendingRelay) -> None:
+        extra_fields = carried(pending.record, supporting_records(db, pending.record))
         # No preconditions are needed, since the record is planned inside its own transaction.
         draft = UnsignedRecord(
-            KIND, pending.audience, pending.item, (), extra, pending.record.expires, preconditions=()
+            KIND, pending.audience, pending.item, (), extra_fields, pending.record.expires, preconditions=()
         )
         record = sign_draft(self._env, draft)
         if open_relay_cached(record.block) is None:

@@ -45,20 +45,20 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
 
     Raises DomainError if `comment` is not a comment, or if the thread is about a suggested edit.
     """
-    first = None
+    first_comment = None
     for _ in range(_MAX_THREAD_DEPTH):
         stored = get_record(db, comment) or find_edited_comment(db, comment, comment)
         if stored is None or not isinstance(body := stored.record.body, Comment):
             break
         if body.patch is not None:
             raise DomainError(ErrorCode.CONFLICT, "a suggestion cannot be resolved", "accept or decline it")
-        first = stored.record
+        first_comment = stored.record
         comment = body.about
-    if first is None:
+    if first_comment is None:
         raise DomainError(
             ErrorCode.CONFLICT, "only a comment can be resolved or reopened", "name the comment"
         )
-    return first
+    return first_comment
 
 
 def latest_mark_ids(marks: list[Record]) -> tuple[Cid, ...]:

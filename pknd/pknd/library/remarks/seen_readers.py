@@ -19,7 +19,7 @@ from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import state_of
 
-_MAX_WRITING_MS = 12 * 3600 * 1000
+_MAX_EDITOR_OPEN_MS = 12 * 3600 * 1000
 """Longest time that an editor is assumed to stay open."""
 
 
@@ -63,7 +63,7 @@ def check_readers_unchanged(
         and not seen_versions
         and state.earlier_items
         and not _is_id_of_item(db, typed_ref, item)
-        and _was_recently_widened(db, view, item, now)
+        and _was_audience_widened_lately(db, view, item, now)
     ):
         code = ErrorCode.WIDENS
     else:
@@ -86,7 +86,7 @@ def _is_id_of_item(db: sqlite3.Connection, typed_ref: str, item: Cid) -> bool:
     return any(cid_text(cid).startswith(id_prefix) for (cid,) in rows)
 
 
-def _was_recently_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, now: int) -> bool:
+def _was_audience_widened_lately(db: sqlite3.Connection, view: PeopleView, item: Cid, now: int) -> bool:
     """Tell whether another person has recently widened an item's audience.
 
     Recently means that the user may already have been writing a remark for the old audience.
@@ -94,17 +94,17 @@ def _was_recently_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, n
     audience = state_of(db, item).audience or PUBLIC
     old_states = [state_of(db, old_item) for old_item in earlier_items(db, item)]
     # A retracted item has no audience left. An item that was never stored here had no reader on this machine.
-    is_wider = any(
+    is_audience_wider = any(
         widens_audience(old_state.audience or PUBLIC, audience, view)
         if old_state.kind
         else _is_retracted(db, old_state.item)
         for old_state in old_states
     )
-    first_version = get_record(db, first_stored_version(db, item)) if is_wider else None
+    first_version = get_record(db, first_stored_version(db, item)) if is_audience_wider else None
     return (
         first_version is not None
         and first_version.record.author != view.me
-        and now - first_version.received < _MAX_WRITING_MS
+        and now - first_version.received < _MAX_EDITOR_OPEN_MS
     )
 
 

@@ -75,7 +75,7 @@ from pknd.storage.store.records.supplied import copy_of
 
 VALID_RATINGS = range(1, 6)
 _MAX_TITLE_CHARS = 60
-_DOUBLE_CLICK_MS = 60_000
+_DUPLICATE_VERDICT_WINDOW_MS = 60_000
 """Time within which a repeated verdict, such as "Still true", counts as a double click and is ignored."""
 
 
@@ -167,8 +167,8 @@ class RemarkService:
         base = request.base
         store = self._env.store
         if not base and split_version(ref)[1] is None:
-            merged = await store.read(lambda db: merged_text(db, store.files, target))
-            base = tuple(map(cid_text, merged.ids)) if merged else ()
+            item_text = await store.read(lambda db: merged_text(db, store.files, target))
+            base = tuple(map(cid_text, item_text.ids)) if item_text else ()
         if request.mark is not None:
             return await self._post_verdict(state, target, body, request.mark, base, extra_versions)
         quoted_versions = await store.read(lambda db: _quoted_version_ids(db, target, base))
@@ -219,15 +219,15 @@ class RemarkService:
     async def _resolve_thread(self, state: ItemState, target: StoredRecord, body: Comment) -> Remark:
         """Post the reply that resolves a thread, or reopens it."""
         view = self._people.view
-        first = await self._env.store.read(lambda db: first_of_thread(db, body.about))
-        marks = await self._env.store.read(lambda db: thread_marks(db, first, view))
+        first_comment = await self._env.store.read(lambda db: first_of_thread(db, body.about))
+        marks = await self._env.store.read(lambda db: thread_marks(db, first_comment, view))
         if is_resolved(marks) == (body.mark == RESOLVED) and body.text in THREAD_MARK_TEXTS.values():
-            return self.build_reply(first, target, unchanged=True)
+            return self.build_reply(first_comment, target, unchanged=True)
         return await self._write(
             state,
             target,
             "comment",
-            replace(body, about=first_version_id(first), base=latest_mark_ids(marks)),
+            replace(body, about=first_version_id(first_comment), base=latest_mark_ids(marks)),
         )
 
     async def _post_verdict(
@@ -248,7 +248,9 @@ class RemarkService:
             last_verdict = next(iter(verdicts_on(db, target, view, base)), None)
             recent = (
                 get_record(db, parse_cid(last_verdict.id))
-                if last_verdict and last_verdict.own and now - last_verdict.time < _DOUBLE_CLICK_MS
+                if last_verdict
+                and last_verdict.own
+                and now - last_verdict.time < _DUPLICATE_VERDICT_WINDOW_MS
                 else None
             )
             return replace(body, mark=mark, base=base), recent
@@ -324,7 +326,9 @@ class RemarkService:
             lambda db: self._read_own_remarks(db, ref, "rating")
         )
         if value is None:
-            return await self._retract_own(target, existing, f"you have not rated {_quoted_title(target)}")
+            return await self._retract_own_remarks(
+                target, existing, f"you have not rated {_quoted_title(target)}"
+            )
         await self._env.store.read(lambda db: self._check_readers(db, ref, target, shown_ids))
         current = _current_remark(existing)
         if current is not None and isinstance(current.body, Rating) and current.body.value == value:
@@ -333,26 +337,28 @@ class RemarkService:
 
     async def tag(self, ref: str, request: TagRequest) -> Remark:
         """Change the user's own tags on an item."""
-        add = clean_tags(request.add)
-        remove = clean_tags(request.remove)
+        tags_to_add = clean_tags(request.add)
+        tags_to_remove = clean_tags(request.remove)
         state, target, existing = await self._env.store.read(
             lambda db: self._read_own_remarks(db, ref, "tagging")
         )
-        if add:
+        if tags_to_add:
             await self._env.store.read(lambda db: self._check_readers(db, ref, target, request.shown))
         current = _current_remark(existing)
         old_tags = current.body.tags if current is not None and isinstance(current.body, Tagging) else ()
         remaining_tags = {} if request.clear else {tag.casefold(): tag for tag in old_tags}
-        for tag in remove:
+        for tag in tags_to_remove:
             if remaining_tags.pop(tag.casefold(), None) is None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     f"you have not tagged {_quoted_title(target)} with {tag!r}",
                     "only tags that you gave it yourself can be removed",
                 )
-        tags = tuple((remaining_tags | {tag.casefold(): tag for tag in add}).values())
+        tags = tuple((remaining_tags | {tag.casefold(): tag for tag in tags_to_add}).values())
         if not tags:
-            return await self._retract_own(target, existing, f"you have not tagged {_quoted_title(target)}")
+            return await self._retract_own_remarks(
+                target, existing, f"you have not tagged {_quoted_title(target)}"
+            )
         if len(tags) > limits.TAGS:
             raise DomainError(
                 ErrorCode.TOO_MANY, f"one person can give it at most {limits.TAGS} tags", "remove some first"
@@ -371,7 +377,7 @@ class RemarkService:
                 "use trusted, public, a team or a person",
             )
         note = validate_text(request.note, "note") if request.note else ""
-        state, target, existing = await self._env.store.read(
+        state, target, own_shares = await self._env.store.read(
             lambda db: self._read_own_remarks(db, ref, "share")
         )
         if isinstance(item := target.record.body, Item) and await self._env.store.read(
@@ -379,8 +385,8 @@ class RemarkService:
         ):
             return await self._share_feed_entry(target, item, request.audience, note)
         if is_own(state, self._env.keys.author) and target.record.audience is not None:
-            step = NextStep(Step.CHANGE_READERS, {"item": ref})
-            raise DomainError(ErrorCode.CONFLICT, f"{_quoted_title(target)} is your own", step)
+            next_step = NextStep(Step.CHANGE_READERS, {"item": ref})
+            raise DomainError(ErrorCode.CONFLICT, f"{_quoted_title(target)} is your own", next_step)
         # A share lets its readers fetch the item from anybody.
         if widens_audience(target.record.audience or PUBLIC, PUBLIC):
             raise DomainError(
@@ -391,7 +397,7 @@ class RemarkService:
         if target.record.author == self._env.keys.author:
             raise DomainError(ErrorCode.CONFLICT, f"{_quoted_title(target)} is your own, and public already")
         body = Share(target.record.id, note)
-        current = _current_remark(existing)
+        current = _current_remark(own_shares)
         if current is not None and current.body == body and (current.audience or PUBLIC) == audience:
             return self.build_reply(current, target, unchanged=True)
         return await self._write(state, target, "share", body, previous=current, audience=audience)
@@ -411,12 +417,12 @@ class RemarkService:
         )
         # The new bookmark takes nothing from an earlier one that was for other readers.
         request = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)
-        prepared = await asyncio.to_thread(
+        prepared_publication = await asyncio.to_thread(
             prepare_publication, store, self._publisher, request, web_page, default_audience=audience
         )
-        if isinstance(prepared, UnchangedItem):
-            return self.build_reply(prepared.record, target, unchanged=True)
-        await self._publisher.commit([signed_draft := prepared[1]])
+        if isinstance(prepared_publication, UnchangedItem):
+            return self.build_reply(prepared_publication.record, target, unchanged=True)
+        await self._publisher.commit([signed_draft := prepared_publication[1]])
         return self.build_reply(signed_draft.record, target)
 
     def _check_readers(
@@ -478,14 +484,14 @@ class RemarkService:
             else None
         )
         if copy and copy.author != copy.supplier:
-            author, supplier = map(self._people.view.peer_label, (copy.author, copy.supplier))
-            warnings += (f"this is public: {supplier} sees it, but {author} may never get it",)
+            author, supplier_label = map(self._people.view.peer_label, (copy.author, copy.supplier))
+            warnings += (f"this is public: {supplier_label} sees it, but {author} may never get it",)
         if isinstance(body, Comment):
-            mentioned, mention_warnings = await self._env.store.read(
+            mentioned_people, mention_warnings = await self._env.store.read(
                 partial(comment_mentions, view=self._people.view, item=target.record.item_id, text=body.text)
             )
             quote_lines = quote_prefix(body.quote)
-            body = replace(body, mentions=mentioned, text=quote_lines + body.text)
+            body = replace(body, mentions=mentioned_people, text=quote_lines + body.text)
             if body.quote is not None:
                 _check_size(body.text, "comment with its quote")
                 hidden = [(offset + len(quote_lines.encode()), data) for offset, data in hidden]
@@ -522,7 +528,7 @@ class RemarkService:
             warnings = notes + warnings
         return replace(reply, warnings=(*reply.warnings, *warnings))
 
-    async def _retract_own(
+    async def _retract_own_remarks(
         self, target: StoredRecord, existing: Sequence[StoredRecord], error_message: str
     ) -> Remark:
         """Retract the user's remarks on an item. If there are none, fail with `error_message`."""
@@ -541,11 +547,11 @@ class RemarkService:
         warnings = [] if audience == PRIVATE or unchanged else [self._clock_warning()]
         view = self._people.view
         author = only_member(audience)
-        is_passed_on = (
+        is_relayed_by_author = (
             author is not None and author == target.record.author and target.record.audience is not None
         )
-        is_passed_on &= referral_in(target.record) is None
-        if author is not None and is_passed_on and record.kind != "retraction" and not unchanged:
+        is_relayed_by_author &= referral_in(target.record) is None
+        if author is not None and is_relayed_by_author and record.kind != "retraction" and not unchanged:
             text = f"{view.name(author)[0]} gets it, and passes it on with your name to the page's readers"
             warnings.append(Notice(text, code=NoticeCode.PASSED_ON))
         return Remark(
@@ -554,7 +560,7 @@ class RemarkService:
             item=cid_text(target.record.item_id),
             title=target.record.body.title if isinstance(target.record.body, Item) else "",
             time=record.time,
-            audience=audience if is_passed_on else audience_label(view, audience),
+            audience=audience if is_relayed_by_author else audience_label(view, audience),
             readers=None if audience == PUBLIC else len(view.readers(audience)),
             warnings=tuple(warning for warning in warnings if warning is not None),
             unchanged=unchanged,
@@ -579,10 +585,10 @@ def _prefix_with_mark(text: str, mark: str) -> str:
 
     Older releases ignore the `mark` field and show only the text.
     """
-    marks = MARK_TEXTS | THREAD_MARK_TEXTS | {CLOSED: CLOSED_TEXT}
-    if (prefix := marks.get(mark)) is None:
-        known = ", ".join(marks)
-        raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {known}")
+    text_by_mark = MARK_TEXTS | THREAD_MARK_TEXTS | {CLOSED: CLOSED_TEXT}
+    if (prefix := text_by_mark.get(mark)) is None:
+        known_mark_names = ", ".join(text_by_mark)
+        raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {known_mark_names}")
     return f"{prefix} {text.removeprefix(prefix).strip()}"
 
 
@@ -628,10 +634,10 @@ def validate_text(text: str, kind: str) -> str:
     text = text.replace("\r\n", "\n").strip()
     if all(category(char)[0] in "CZ" for char in text):
         raise DomainError(ErrorCode.BAD_REQUEST, f"the {kind} is empty", "write something")
-    if control := next((char for char in text if category(char) == "Cc" and char not in "\n\t"), None):
+    if control_char := next((char for char in text if category(char) == "Cc" and char not in "\n\t"), None):
         raise DomainError(
             ErrorCode.BAD_REQUEST,
-            f"the {kind} has the control character U+{ord(control):04X}",
+            f"the {kind} has the control character U+{ord(control_char):04X}",
             "leave it out",
         )
     _check_size(text, kind)

@@ -56,12 +56,12 @@ def build_signature_file(
     record that certifies a signer's device.
     """
     check_content_size(versions)
-    keys = env.keys
+    own_keys = env.keys
     circle = versions[0].audience
     sign_off_records = [sign_off.record for sign_off in sorted(sign_offs, key=sign_off_sort_key)]
     signers = [(record.author, record.by) for record in (*versions, *sign_off_records)]
     devices = []
-    for author, device in dict.fromkeys([*signers, (keys.author, keys.device)]):
+    for author, device in dict.fromkeys([*signers, (own_keys.author, own_keys.device)]):
         if (device_proof := device_record(db, author, device)) is None:
             message = f"this machine lacks the record of a machine of {view.name(author)[0]}"
             raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and try again")
@@ -70,8 +70,8 @@ def build_signature_file(
     lines = proof_lines(
         [(version, _read_content(db, env, version)) for version in versions], sign_off_records, devices, names
     )
-    name = public_name(view, circle, keys.author)
-    return seal_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
+    name = public_name(view, circle, own_keys.author)
+    return seal_proof(lines, exporter=own_keys.author, name=name, key=own_keys.device_key, time=env.now())
 
 
 def _read_content(db: sqlite3.Connection, env: Environment, version: Record) -> bytes | None:

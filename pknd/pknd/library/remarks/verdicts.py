@@ -54,7 +54,7 @@ def verdicts_on(
     if version.record.kind == "question":
         return _solved_verdicts(db, item, view)
     # Only verdicts on the displayed versions count.
-    origins = find_text_origins(db, shown_ids or _displayed_version_ids(db, version))
+    text_origin_ids = find_text_origins(db, shown_ids or _displayed_version_ids(db, version))
     copy = copy_of(db, item)
     newest: dict[AuthorId, Verdict] = {}
     for comment in sorted(
@@ -69,7 +69,7 @@ def verdicts_on(
             continue
         if not (
             body.mark in (STILL_TRUE, OUT_OF_DATE)
-            and find_text_origins(db, body.base) == origins
+            and find_text_origins(db, body.base) == text_origin_ids
             and (
                 author in view.neighbours or record.audience in view.circles or (copy and copy.covers(record))
             )
@@ -119,25 +119,25 @@ def find_text_origins(db: sqlite3.Connection, versions: Collection[Cid]) -> set[
 
 def _first_written_time(db: sqlite3.Connection, comment: StoredRecord) -> int:
     """Return the time of a comment's first version."""
-    first = (comment.record.replaces and get_record(db, first_version_id(comment.record))) or comment
-    return min(first.record.time, first.received)
+    first_version = (comment.record.replaces and get_record(db, first_version_id(comment.record))) or comment
+    return min(first_version.record.time, first_version.received)
 
 
 def _solved_verdicts(db: sqlite3.Connection, question: Cid, view: PeopleView) -> tuple[Verdict, ...]:
-    side = read_side(db, question)
-    choice = solution_choice_of(side)
-    if choice is None or choice.answer is None or not choice.is_valid:
+    conversation_side = read_side(db, question)
+    solution_choice = solution_choice_of(conversation_side)
+    if solution_choice is None or solution_choice.answer is None or not solution_choice.is_valid:
         return ()
-    mark = choice.mark
+    mark = solution_choice.mark
     verdict = Verdict(
         cid_text(mark.comment_id),
         did_key(mark.author),
         *view.name(mark.author),
         own=mark.author == view.me,
-        time=effective_time_of(side, mark),
+        time=effective_time_of(conversation_side, mark),
         mark=SOLVED,
         note=mark_note(mark.comment.text, SOLVED),
-        answer=cid_text(choice.answer.comment_id),
+        answer=cid_text(solution_choice.answer.comment_id),
     )
     return (verdict,)
 
@@ -200,13 +200,13 @@ def find_texts_to_review(
         values = [*values, *before]
 
     def needs_review(version: StoredRecord) -> bool:
-        newest = next(iter(verdicts_on(db, version, view)), None)
-        if newest is None:
-            origins = load_versions(db, find_text_origins(db, _displayed_version_ids(db, version))) or [
-                version
-            ]
-            return max(origin.record.time for origin in origins) < cutoff
-        return newest.mark == OUT_OF_DATE or newest.time < cutoff
+        newest_verdict = next(iter(verdicts_on(db, version, view)), None)
+        if newest_verdict is None:
+            text_origin_versions = load_versions(
+                db, find_text_origins(db, _displayed_version_ids(db, version))
+            ) or [version]
+            return max(origin.record.time for origin in text_origin_versions) < cutoff
+        return newest_verdict.mark == OUT_OF_DATE or newest_verdict.time < cutoff
 
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE {clause}"  # noqa: S608

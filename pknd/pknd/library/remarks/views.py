@@ -129,11 +129,11 @@ def with_remark_details(
         # No clock is available here, so use the time at which the newest record arrived.
         [now] = db.execute("SELECT received FROM record ORDER BY rowid DESC LIMIT 1").fetchone()
         for suggestion in find_open_suggestions(db, earlier_items(db, state.item), now):
-            added = describe_comments(
+            suggestion_comments = describe_comments(
                 db, load_versions(db, [suggestion.record.id]), view, versions=suggestion.base
             )
-            detail = replace(detail, comments=tuple(dict.fromkeys((*added, *detail.comments))))
-    mentioned = {
+            detail = replace(detail, comments=tuple(dict.fromkeys((*suggestion_comments, *detail.comments))))
+    mentioned_people = {
         person
         for stored in shown_versions
         if isinstance(stored.record.body, model.Item)
@@ -146,7 +146,7 @@ def with_remark_details(
         conversation=describe_conversation(db, view, read_side(db, state.item)) if is_question else None,
         speaker=speaker_of(db, version),
         origin=origin_of(db, view, version),
-        mentions=mentions_in(view, detail.text, mentioned, shown_versions[0].record.audience),
+        mentions=mentions_in(view, detail.text, mentioned_people, shown_versions[0].record.audience),
         verdicts=verdicts_on(db, shown_versions[0], view, [stored.record.id for stored in shown_versions]),
     )
 

@@ -31,7 +31,7 @@ from pknd.library.versions.item_text import load_versions, plan_version_merge
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import StoredRecord
 
-_COLUMNS = (
+_CSV_COLUMN_HEADINGS = (
     *("Name", "State", "Signed (UTC, as the signer claims)", "Reached this machine (UTC)", "Version"),
     *("Page", "Team", "Asked by", "Due", "Key", "Version id", "Signature id"),
 )
@@ -79,7 +79,7 @@ def export_table(record: SignOffRecord, ledger: SignOffLedger) -> Exported:
 
     buffer = io.StringIO()
     table = csv.writer(buffer, quoting=csv.QUOTE_ALL)
-    table.writerow(_COLUMNS)
+    table.writerow(_CSV_COLUMN_HEADINGS)
     for signer in record.signers:
         state = (
             "signed" if signer.signature else "cannot open it" if signer.state == SHUT_OUT else "not signed"
@@ -154,13 +154,13 @@ def export_proof(env: Environment, ledger: SignOffLedger, versions: list[StoredR
     base = {version.record.id for version in versions}
     all_sign_offs = ledger.list_marks(READ) + ledger.approvals
     signatures = [sign_off for sign_off in all_sign_offs if set(sign_off.base) == base]
-    request_marks = [
+    request_comments = [
         request.first
         for request in ledger.requests
         if request.first.starts_request and set(request.first.base) == base
     ]
     data = build_signature_file(
-        ledger.db, env, ledger.view, [version.record for version in versions], signatures + request_marks
+        ledger.db, env, ledger.view, [version.record for version in versions], signatures + request_comments
     )
     text = ledger.describe_text(base)
     other_bases: set[frozenset[Cid]] = {frozenset(sign_off.base) for sign_off in all_sign_offs} - {

@@ -72,8 +72,8 @@ class SignOffLedger:
         self.is_admin = self.circle is not None and view.me in self.circle.admins
         self.current_ids = state.text_merge.merged or state.heads[:1]
         self.is_signable = self.circle is not None and bool(state.heads) and not state.is_trashed
-        self._shown_ids = shown_ids or self.current_ids
-        self._stored_by_id: dict[Cid, StoredRecord] = {}
+        self._displayed_version_ids = shown_ids or self.current_ids
+        self._stored_comments_by_id: dict[Cid, StoredRecord] = {}
         self._texts: dict[frozenset[Cid], SignedText] = {}
 
     def list_marks(
@@ -83,7 +83,7 @@ class SignOffLedger:
         if self.state.circle is None:
             return []
         comments = marked_comments(self.db, self.state.item, mark, author=author, request_id=request_id)
-        self._stored_by_id |= {comment.record.id: comment for comment in comments}
+        self._stored_comments_by_id |= {comment.record.id: comment for comment in comments}
         sign_offs = (
             parse_sign_off(comment.record)
             for comment in comments
@@ -93,9 +93,9 @@ class SignOffLedger:
 
     @cached_property
     def requests(self) -> list[SignOffRequest]:
-        request_marks = self.list_marks(PLEASE_READ)
-        end_marks = self.list_marks(REQUEST_ENDED) if request_marks else []
-        requests = find_requests(request_marks + end_marks, partial(has_admin_right, self.db))
+        request_comments = self.list_marks(PLEASE_READ)
+        request_end_comments = self.list_marks(REQUEST_ENDED) if request_comments else []
+        requests = find_requests(request_comments + request_end_comments, partial(has_admin_right, self.db))
         return [request for request in requests if request.first.asker not in self.view.blocked]
 
     @cached_property
@@ -151,7 +151,9 @@ class SignOffLedger:
 
     def members_shut_out(self, request: SignOffRequest, people: Collection[AuthorId]) -> set[AuthorId]:
         """Return those of the given members who cannot decrypt a read request or the current text."""
-        request_epochs = {self._stored_by_id[sign_off.record.id].scope for sign_off in request.sign_offs}
+        request_epochs = {
+            self._stored_comments_by_id[sign_off.record.id].scope for sign_off in request.sign_offs
+        }
         without_request = {
             person for person, epochs in self._readable_epochs(people) if request_epochs.isdisjoint(epochs)
         }
@@ -221,7 +223,7 @@ class SignOffLedger:
             self._texts[key] = SignedText(
                 tuple(map(cid_text, sorted(key))),
                 tuple(numbers) if len(versions) == len(key) and all(numbers) else (),
-                key == set(self._shown_ids) or self._has_same_text(key),
+                key == set(self._displayed_version_ids) or self._has_same_text(key),
             )
         return self._texts[key]
 
@@ -231,11 +233,11 @@ class SignOffLedger:
         The history between the signed and the displayed versions may contain merges and folder moves, but no
         edits.
         """
-        if find_text_origins(self.db, base) != find_text_origins(self.db, self._shown_ids):
+        if find_text_origins(self.db, base) != find_text_origins(self.db, self._displayed_version_ids):
             return False
         # Any writer can label a version as a mere merge, so the contents are compared.
         content = self._comparable_content(base)
-        return content is not None and content == self._comparable_content(self._shown_ids)
+        return content is not None and content == self._comparable_content(self._displayed_version_ids)
 
     def _comparable_content(self, versions: Collection[Cid]) -> object:
         """Return a value by which the content of `versions` can be compared with that of other versions.
@@ -253,25 +255,25 @@ class SignOffLedger:
     def describe_signature(self, record: Record) -> Signature:
         body = record.body if isinstance(record.body, Comment) else Comment(record.id, "")
         signer = self.describe_person(record.author)
-        received = self._stored_by_id[record.id].received
+        received = self._stored_comments_by_id[record.id].received
         return Signature(
             cid_text(record.id), signer, body.mark or "", record.time, received, self.describe_text(body.base)
         )
 
     def describe_request(self, request: SignOffRequest) -> ReadRequest:
-        first = request.first
-        newest = request.newest
+        first_request = request.first
+        newest_request = request.newest
         description = ReadRequest(
             cid_text(request.request_id),
             cid_text(self.state.item),
             self.state.text_merge.title,
             "" if self.circle is None else self.circle.name,
-            self.describe_person(first.asker),
-            first.record.time,
-            self.describe_text(first.base),
-            self.describe_people(newest.people),
-            newest.due,
-            newest.note,
+            self.describe_person(first_request.asker),
+            first_request.record.time,
+            self.describe_text(first_request.base),
+            self.describe_people(newest_request.people),
+            newest_request.due,
+            newest_request.note,
             None if request.ended_by is None else request.ended_by.record.time,
             self.is_awaiting_user(request),
             request.last_reminder_time(self.view.me),
@@ -305,7 +307,7 @@ class SignOffLedger:
             for verdict in marked_comments(self.db, self.state.item, STILL_TRUE, author=self.view.me)
             if verdict.shown
         ]
-        self._stored_by_id |= {verdict.record.id: verdict for verdict in confirmations}
+        self._stored_comments_by_id |= {verdict.record.id: verdict for verdict in confirmations}
         own_signature = self._pick_signature(sign_off.record for sign_off in self.own_reads)
         if own_signature is None or not own_signature.text.is_current:
             versioned_confirmations = [
@@ -338,8 +340,8 @@ class SignOffLedger:
         """
         self.check_may_see()
         request = self.choose_request(id_prefix, self.requests)
-        reads = self.list_marks(READ)
-        latest_reads = {sign_off.record.author: sign_off for sign_off in reads}
+        read_confirmations = self.list_marks(READ)
+        latest_reads = {sign_off.record.author: sign_off for sign_off in read_confirmations}
         signed = latest_reads if request is None else self.answers_to(request)
         missing = set() if request is None else self.asked_members(request) - signed.keys()
         shut_out = self.members_shut_out(request, missing) if request and request.ended_by is None else set()
@@ -359,7 +361,7 @@ class SignOffLedger:
         ]
         texts = dict.fromkeys(
             self.describe_text(sign_off.base)
-            for sign_off in sorted(reads + self.approvals, key=sign_off_sort_key)[::-1]
+            for sign_off in sorted(read_confirmations + self.approvals, key=sign_off_sort_key)[::-1]
         )
         return SignOffRecord(
             cid_text(self.state.item),

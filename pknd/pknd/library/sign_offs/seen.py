@@ -31,15 +31,15 @@ def known_texts(ledger: SignOffLedger) -> list[tuple[Cid, ...]]:
 
 def has_seen_current_text(ledger: SignOffLedger, now: int) -> bool:
     """Tell whether the user has read the item's current text, or wrote every change since last reading it."""
-    known = known_texts(ledger)
-    if any(ledger.describe_text(text_ids).is_current for text_ids in known):
+    known_version_sets = known_texts(ledger)
+    if any(ledger.describe_text(text_ids).is_current for text_ids in known_version_sets):
         return True
     # The user's own version may contain a suggestion that was accepted automatically.
     if len(ledger.current_ids) > 1 or CommentList(ledger.db, ledger.state.item, now=now).with_patches():
         return False
     base = ledger.current_ids
     for _ in range(_MAX_OWN_VERSIONS):
-        if not base or any(set(base) == set(text_ids) for text_ids in known):
+        if not base or any(set(base) == set(text_ids) for text_ids in known_version_sets):
             return True
         if len(base) > 1 or not (versions := load_versions(ledger.db, base)):
             return False

@@ -101,7 +101,7 @@ class SignOffService:
         self._env = env
         self._publisher = publisher
         self._contents = contents
-        self._clock_warning = clock_warning
+        self._get_clock_warning = clock_warning
         self._inbox_cache = Memo(1)
         # A double click must find the first click's record.
         self._write_lock = asyncio.Lock()
@@ -109,8 +109,8 @@ class SignOffService:
     async def inbox_requests(self) -> ToRead:
         """List the read requests for the inbox. The list is cached, because every view shows its count."""
         store = self._env.store
-        slot: Slot[ToRead] = self._inbox_cache.slot(None, stamp=store.changes.count(*_INBOX_TOPICS))
-        return slot.value or slot.store(
+        cache_slot: Slot[ToRead] = self._inbox_cache.slot(None, stamp=store.changes.count(*_INBOX_TOPICS))
+        return cache_slot.value or cache_slot.store(
             await store.read(partial(list_inbox_requests, files=store.files, view=self._publisher.people))
         )
 
@@ -136,7 +136,10 @@ class SignOffService:
         version_ids = set((request.version or "").split())
         if not version_ids:
             version_ids = set(
-                map(cid_text, await self._query_ledger(ref, lambda ledger: _named_version(ledger, ref)))
+                map(
+                    cid_text,
+                    await self._query_ledger(ref, lambda ledger: _version_ids_named_by_ref(ledger, ref)),
+                )
             )
         versions = await self._query_ledger(ref, lambda ledger: choose_signed_versions(ledger, version_ids))
         for version in versions:
@@ -160,12 +163,12 @@ class SignOffService:
         texts = []
         for ids in (list(map(parse_cid, signature.text.versions)), state.text_merge.merged):
             versions = await store.read(partial(load_versions, ids=ids))
-            is_complete_set = len(versions) == len(ids) and all(
+            are_all_versions_stored = len(versions) == len(ids) and all(
                 version.record.item_id == state.item for version in versions
             )
             text = (
                 await fetch_merged_text(store, self._contents, versions, _FETCH_TIMEOUT_SECONDS)
-                if is_complete_set
+                if are_all_versions_stored
                 else None
             )
             if text is None:
@@ -188,7 +191,7 @@ class SignOffService:
         def describe(ledger: SignOffLedger) -> TextToSign:
             item = ledger.state.item
             base = _versions_to_sign(ledger, ref, ())
-            is_named = bool(_named_version(ledger, ref)) or is_exact_version_ref(ref, item, base)
+            is_named = bool(_version_ids_named_by_ref(ledger, ref)) or is_exact_version_ref(ref, item, base)
             other_texts = (
                 ledger.describe_text(text_ids)
                 for text_ids in known_texts(ledger)
@@ -206,9 +209,9 @@ class SignOffService:
         """
 
         def is_read(ledger: SignOffLedger) -> bool:
-            known = [set(map(cid_text, text_ids)) for text_ids in known_texts(ledger)]
+            known_version_sets = [set(map(cid_text, text_ids)) for text_ids in known_texts(ledger)]
             is_current = set(text.shown) == set(map(cid_text, ledger.current_ids))
-            return is_current and (not text.since or set(text.since) in known)
+            return is_current and (not text.since or set(text.since) in known_version_sets)
 
         item, counts_as_read = await self._query_ledger(
             ref, lambda ledger: (ledger.state.item, is_read(ledger))
@@ -225,12 +228,12 @@ class SignOffService:
 
         def plan(ledger: SignOffLedger) -> _SignOffDraft | Cid:
             base = _versions_to_sign(ledger, ref, request.shown)
-            waiting = [
+            requests_awaiting_user = [
                 read_request for read_request in ledger.open_requests if ledger.is_awaiting_user(read_request)
             ]
             answers: list[Value] = [
                 CidLink(read_request.request_id)
-                for read_request in waiting
+                for read_request in requests_awaiting_user
                 if _fulfils_request(ledger, base, read_request)
             ]
             existing = [sign_off for sign_off in ledger.own_reads if set(sign_off.base) == set(base)]
@@ -272,7 +275,7 @@ class SignOffService:
             return existing_id or _SignOffDraft(ledger.state, APPROVED, base, MARK_TEXTS[APPROVED], {})
 
         async with self._write_lock:
-            base = await self._merge_into_one(ref, await self._query_ledger(ref, check))
+            base = await self._publish_merged_version(ref, await self._query_ledger(ref, check))
             return await self._write(ref, APPROVED, await self._query_ledger(ref, plan))
 
     async def ask_to_read(self, ref: str, request: AskRequest) -> SignOffWritten:
@@ -294,7 +297,7 @@ class SignOffService:
             return base, _resolve_members(ledger, request.people)
 
         def plan(ledger: SignOffLedger) -> tuple[_SignOffDraft | Cid, Cid | None, list[_SignOffDraft]]:
-            superseded = [
+            superseded_requests = [
                 read_request
                 for read_request in ledger.open_requests
                 if (read_request.first.asker == ledger.view.me or (request.again and ledger.is_admin))
@@ -303,7 +306,7 @@ class SignOffService:
             existing = next(
                 (
                     read_request
-                    for read_request in superseded
+                    for read_request in superseded_requests
                     if ledger.describe_text(read_request.first.base).is_current
                 ),
                 None,
@@ -312,7 +315,7 @@ class SignOffService:
                 return (
                     _draft_read_request(ledger, base, people, due, note),
                     None,
-                    [_draft_request_end(ledger, read_request) for read_request in superseded],
+                    [_draft_request_end(ledger, read_request) for read_request in superseded_requests],
                 )
             new_terms = (people, due or existing.newest.due, note or existing.newest.note)
             newest = existing.newest
@@ -326,7 +329,7 @@ class SignOffService:
 
         async with self._write_lock:
             base, people = await self._query_ledger(ref, check)
-            base = await self._merge_into_one(ref, base)
+            base = await self._publish_merged_version(ref, base)
             mark, request_id, end_marks = await self._query_ledger(ref, plan)
             reply = await self._write(ref, PLEASE_READ, mark)
             for end_mark in end_marks:
@@ -342,13 +345,13 @@ class SignOffService:
         def plan(ledger: SignOffLedger) -> tuple[_SignOffDraft, SignOffRequest, set[AuthorId], bool]:
             request = _find_open_request(ledger, reminder.request)
             people = _resolve_members(ledger, reminder.people)
-            missing = ledger.asked_members(request) - ledger.answers_to(request).keys()
-            if others := set(people) - missing:
-                message = f"the request does not wait for {ledger.view.join_names(others)}"
+            pending_signers = ledger.asked_members(request) - ledger.answers_to(request).keys()
+            if people_not_awaited := set(people) - pending_signers:
+                message = f"the request does not wait for {ledger.view.join_names(people_not_awaited)}"
                 raise DomainError(ErrorCode.CONFLICT, message)
-            if not missing:
+            if not pending_signers:
                 raise DomainError(ErrorCode.CONFLICT, "everybody has signed")
-            if not (reminded := (set(people) or missing) - {ledger.view.me}):
+            if not (reminded := (set(people) or pending_signers) - {ledger.view.me}):
                 message = "you cannot remind yourself" if people else "everybody but you has signed"
                 raise DomainError(ErrorCode.CONFLICT, message)
             newest = request.newest
@@ -359,8 +362,8 @@ class SignOffService:
             return mark, request, reminded, reminder.share and bool(ledger.members_without_key(reminded))
 
         async with self._write_lock:
-            mark, request, people, must_share = await self._query_ledger(ref, plan)
-            if must_share and await self._republish(ref) is None:
+            mark, request, people, must_republish_text = await self._query_ledger(ref, plan)
+            if must_republish_text and await self._republish_current_text(ref) is None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
                     "this computer cannot publish it again for the members who joined without the past",
@@ -418,7 +421,9 @@ class SignOffService:
             preconditions=[not_ended_or_erased(state)],
         )
         [(record, _)] = await self._publisher.commit([replace(draft, needs_admin=mark.mark == APPROVED)])
-        return replace(reply, id=cid_text(record.id), warnings=tuple(filter(None, [self._clock_warning()])))
+        return replace(
+            reply, id=cid_text(record.id), warnings=tuple(filter(None, [self._get_clock_warning()]))
+        )
 
     async def _add_pending_signers(
         self, reply: SignOffWritten, request_id: Cid, people: Collection[AuthorId]
@@ -445,16 +450,16 @@ class SignOffService:
 
         return await self._query_ledger(reply.item, add_counts)
 
-    async def _merge_into_one(self, ref: str, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
+    async def _publish_merged_version(self, ref: str, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
         """Publish the merge of the concurrent `base` versions, so that later signers all sign one version."""
         # A new version would reveal the text to members without history access. That needs consent.
         should_merge = len(base) > 1 and not await self._query_ledger(
             ref, lambda ledger: ledger.members_without_key(ledger.members)
         )
-        merged_id = await self._republish(ref, base) if should_merge else None
+        merged_id = await self._republish_current_text(ref, base) if should_merge else None
         return base if merged_id is None else (merged_id,)
 
-    async def _republish(self, ref: str, expected_ids: Collection[Cid] = ()) -> Cid | None:
+    async def _republish_current_text(self, ref: str, expected_ids: Collection[Cid] = ()) -> Cid | None:
         """Publish an item's current text as a new version, and return the new version's id.
 
         Return None if the user cannot publish the text. If `expected_ids` is given, publish only if the
@@ -507,7 +512,7 @@ class SignOffService:
         return validate_text(note, "note") if note.strip() else ""
 
 
-def _named_version(ledger: SignOffLedger, ref: str) -> list[Cid]:
+def _version_ids_named_by_ref(ledger: SignOffLedger, ref: str) -> list[Cid]:
     """Return the id of the version that `ref` names, in a list. Return [] if `ref` names the whole item."""
     version_id = find_item(ledger.db, ref).record.id
     return (
@@ -531,7 +536,7 @@ def _versions_to_sign(ledger: SignOffLedger, ref: str, shown_ids: Sequence[str])
     if not ledger.is_signable:
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
     version_ids = shown_ids or [
-        cid_text(version_id) for version_id in _named_version(ledger, ref) or ledger.current_ids
+        cid_text(version_id) for version_id in _version_ids_named_by_ref(ledger, ref) or ledger.current_ids
     ]
     base = choose_mark_base(
         db, version, version.record.id, READ, version_ids[: limits.REPLACES + 1], ledger.view.me

@@ -15,7 +15,7 @@ source path in this folder.
 """
 ZIPPED_FOLDERS = (EXPORTS_ROOT / "obsidian", EXPORTS_ROOT / "notes")
 """The fake folders for the source paths of files that were imported from a zip archive."""
-_WIKI_FOLDERS = (EXPORTS_ROOT / "confluence", EXPORTS_ROOT / "mediawiki", EXPORTS_ROOT / "team")
+_WIKI_EXPORT_FOLDERS = (EXPORTS_ROOT / "confluence", EXPORTS_ROOT / "mediawiki", EXPORTS_ROOT / "team")
 
 
 def are_distinct_entries(left: Path, right: Path) -> bool:
@@ -32,7 +32,7 @@ def are_distinct_entries(left: Path, right: Path) -> bool:
         ""
     ) == right.with_suffix(""):
         return False
-    if left.parent in _WIKI_FOLDERS or right.parent in _WIKI_FOLDERS:
+    if left.parent in _WIKI_EXPORT_FOLDERS or right.parent in _WIKI_EXPORT_FOLDERS:
         return True
     left_hashes = left.stem.split("-")
     right_hashes = right.stem.split("-")

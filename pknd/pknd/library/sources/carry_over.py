@@ -30,7 +30,7 @@ from pknd.storage.store.contents.reading import read_payload
 
 _TITLED_MEDIA_TYPES = ("text/markdown", "text/html")
 """Media types that can state a title. Other texts are titled by their first line or their file name."""
-_ANY_HEADING = re.compile(r"^#{1,6}[ \t]+(.+?)[ \t]*#*[ \t]*$", re.MULTILINE)
+_LEGACY_HEADING_PATTERN = re.compile(r"^#{1,6}[ \t]+(.+?)[ \t]*#*[ \t]*$", re.MULTILINE)
 """The pattern by which earlier releases found a title. It also matches a heading inside a code block."""
 _MAX_HASHED_BYTES = 4 * 1024 * 1024
 """Most bytes that `_reconstruct_old_file` hashes, summed over its guesses at a file's old metadata."""
@@ -119,14 +119,14 @@ def _guess_old_metadata(old_text: ParsedContent, file_version: Record, item: Ite
     """Yield guesses at the metadata that a file had when it was last published. The best guess is first."""
     media_type = old_text.media_type if item.payload is None else item.payload.type
     text = old_text.text or ""
-    heading = _ANY_HEADING.search(text)
+    heading = _LEGACY_HEADING_PATTERN.search(text)
     titles = (
         item.title,
         old_text.title,
         Path(item.name or "").stem,
         heading[1].strip() if heading else first_line(text),
     )
-    tag_guesses = [item.tags[:length] for length in range(len(item.tags), -1, -1)]
+    tag_guesses = [item.tags[:tag_count] for tag_count in range(len(item.tags), -1, -1)]
     for kind, dated, title, lang, tags in product(
         dict.fromkeys((ItemKind(file_version.kind), old_text.kind)),
         dict.fromkeys((file_version.dated, old_text.dated, None)),
@@ -164,8 +164,8 @@ def _chosen_language(old_text: ParsedContent, item: Item, default_lang: str) -> 
     """Return the language that the user chose for a version. A detected language does not count."""
     if old_text.text is None or item.lang is None:
         return item.lang
-    detected = guess_language(
+    detected_language = guess_language(
         item_text(item.title, analysed_part(without_comments(old_text.text, old_text.media_type)), item.url),
         default_lang,
     )
-    return None if detected == item.lang else item.lang
+    return None if detected_language == item.lang else item.lang

@@ -46,11 +46,11 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     rows = db.execute(_PRIVATE_ITEMS_SQL if circle == PRIVATE else _CIRCLE_ITEMS_SQL, (circle,)).fetchall()
     if not rows:
         return {}
-    is_live = {item: live for item, _, _, live in rows}
-    hashes = {key: source_hash(*path) for key, path in files.items()}
+    is_live = {item: is_item_live for item, _, _, is_item_live in rows}
+    path_hashes = {key: source_hash(*path) for key, path in files.items()}
     by_source = defaultdict[bytes, list[Cid]](list)
     by_name = defaultdict[bytes, list[Cid]](list)
-    for item, source in _find_by_source_hash(db, circle, set(hashes.values())):
+    for item, source in _find_by_source_hash(db, circle, set(path_hashes.values())):
         by_source[source].append(item)
     for item, folder, name, _ in rows:
         if name:
@@ -58,14 +58,14 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     matches: dict[int, Cid] = {}
     matched_items = set[Cid]()
     for index in (by_source, by_name):
-        for key, path_hash in hashes.items():
-            unmatched = [
+        for key, path_hash in path_hashes.items():
+            unmatched_items = [
                 item for item in index.get(path_hash, ()) if item in is_live and item not in matched_items
             ]
-            best = [item for item in unmatched if is_live[item]] or unmatched
-            if key not in matches and len(best) == 1:
-                matches[key] = best[0]
-                matched_items.add(best[0])
+            preferred_items = [item for item in unmatched_items if is_live[item]] or unmatched_items
+            if key not in matches and len(preferred_items) == 1:
+                matches[key] = preferred_items[0]
+                matched_items.add(preferred_items[0])
     return matches
 
 
@@ -126,12 +126,12 @@ def link_to_existing_item(
     ):
         if (payload := body_of(version).payload) and payload.size in sizes and has_content(version, parsed):
             return Source(file, state.item, version.id)
-    base = last_imported_version(db, state.item) or _last_by_owner(state, records)
+    base = last_imported_version(db, state.item) or _newest_owner_only_version(state, records)
     # A new member may have stored only colleagues' edits. They must stay current.
     return Source(replace(file, digest=b"", content=b""), state.item, state.item if base is None else base.id)
 
 
-def _last_by_owner(state: ItemState, records: list[Record]) -> Record | None:
+def _newest_owner_only_version(state: ItemState, records: list[Record]) -> Record | None:
     """Find the newest version that the item's owner wrote alone, with all earlier versions stored here.
 
     An imported file replaces this version, so it must contain no colleague's edit. A missing earlier version,

@@ -60,7 +60,7 @@ class DuplicateItems:
         for done_count, pair in enumerate(candidates):
             yield Progress(done_count, len(candidates), format_path(pair.source.path))
             items = {pair.source.item, pair.other.item_id}
-            if paired_items.isdisjoint(items) and await asyncio.to_thread(_both_match_file, pair):
+            if paired_items.isdisjoint(items) and await asyncio.to_thread(_both_items_match_file, pair):
                 paired_items |= items
                 confirmed.append(pair)
         reasons = await store.read(lambda db: _reasons_to_keep(db, confirmed))
@@ -120,7 +120,7 @@ def _match_key(record: Record) -> object:
     return record.kind, record.audience, record.expires, item.name, item.title, item.tags, item.payload.size
 
 
-def _both_match_file(pair: _DuplicatePair) -> bool:
+def _both_items_match_file(pair: _DuplicatePair) -> bool:
     try:
         parsed = capture_file(pair.source.path)
     except (DomainError, OSError):
@@ -133,12 +133,12 @@ def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_DuplicatePair]) -> lis
     query = f"SELECT item FROM record WHERE {LINKS_TO_ITEM} AND head"  # noqa: S608
     backlinks = {item: [other for (other,) in db.execute(query, (item,))] for item in reasons}
     # A copy that stays keeps the copies that it links to.
-    while linked := [
+    while linked_items := [
         item
         for item, reason in reasons.items()
         if not reason and any(reasons.get(linking_item, True) for linking_item in backlinks[item])
     ]:
-        reasons |= dict.fromkeys(linked, "another text links to it")
+        reasons |= dict.fromkeys(linked_items, "another text links to it")
     return [reasons[pair.source.item] for pair in pairs]
 
 
@@ -162,6 +162,8 @@ def _reason_to_keep(db: sqlite3.Connection, pair: _DuplicatePair) -> str | None:
     )
     # An import may write a second version that only adds links.
     for record in [decode_stored(block) for (block,) in rows]:
-        if _match_key(record) != _match_key(pair.local) or not _both_match_file(replace(pair, other=record)):
+        if _match_key(record) != _match_key(pair.local) or not _both_items_match_file(
+            replace(pair, other=record)
+        ):
             return "it has edits or remarks"
     return None

@@ -35,7 +35,7 @@ class ExistingItemMatcher:
 
         The versions of one size are loaded only when a file of that size is matched.
         """
-        self._by_size_and_name: dict[tuple[int, str | None], list[Record]] = {}
+        self._records_by_size_name: dict[tuple[int, str | None], list[Record]] = {}
         self._me = me
         self._matched_items: set[Cid] = set()
         self._has_other_devices = has_met_other_device(db)
@@ -57,7 +57,7 @@ class ExistingItemMatcher:
 
     def match_file(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
         """Find a published item that has the same name and content as a file. This call blocks."""
-        if not self._rows_by_size and not self._by_size_and_name:
+        if not self._rows_by_size and not self._records_by_size_name:
             return None
         candidates = [
             record
@@ -68,7 +68,7 @@ class ExistingItemMatcher:
         for record in sorted(candidates, key=lambda candidate: not _has_same_metadata(candidate, parsed)):
             if record.item_id not in self._matched_items and has_content(record, parsed):
                 self._matched_items.add(record.item_id)
-                self._by_size_and_name[_size_and_name(record)].remove(record)
+                self._records_by_size_name[_size_and_name(record)].remove(record)
                 # Without a digest the file counts as changed, so the next version gets the file's metadata.
                 digest = file.digest if _may_come_from_file(record, parsed) else b""
                 source = Source(replace(file, digest=digest), record.item_id, record.id)
@@ -124,8 +124,8 @@ class ExistingItemMatcher:
         for row in self._rows_by_size.pop(size, ()):
             stored = get_by_rowid(db, row)
             if stored is not None and isinstance(stored.record.body, Item):
-                self._by_size_and_name.setdefault(_size_and_name(stored.record), []).append(stored.record)
-        return self._by_size_and_name.get((size, name), [])
+                self._records_by_size_name.setdefault(_size_and_name(stored.record), []).append(stored.record)
+        return self._records_by_size_name.get((size, name), [])
 
 
 def may_lack_sources(db: sqlite3.Connection) -> bool:

@@ -79,8 +79,8 @@ def source_hash_of(db: sqlite3.Connection, state: ItemState) -> bytes | None:
         return None
     if (version := last_imported_version(db, state.item)) is not None:
         return body_of(version).source
-    names = (body_of(head.record).name for head in load_versions(db, state.heads))
-    return next((source_hash(state.path or TOP, name) for name in names if name), None)
+    file_names = (body_of(head.record).name for head in load_versions(db, state.heads))
+    return next((source_hash(state.path or TOP, name) for name in file_names if name), None)
 
 
 def with_source_hash(draft: UnsignedVersion) -> UnsignedVersion:
@@ -109,13 +109,13 @@ def stable_source_hash(
     """
     if state.circle is None or not name:
         return None
-    previous = body_of(
+    previous_body = body_of(
         file_version
         if body_of(file_version).source
         else last_imported_version(db, state.item) or file_version
     )
-    if previous.source is not None and previous.name == name:
-        return previous.source
+    if previous_body.source is not None and previous_body.name == name:
+        return previous_body.source
     return source_hash(state.path or TOP, name)
 
 

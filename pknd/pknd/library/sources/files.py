@@ -59,36 +59,36 @@ def find_source(
     db: sqlite3.Connection, file: SourceFile, matched_paths: Collection[Path] = frozenset()
 ) -> Source | None:
     """Find the item that was published from a file. The file may have moved since."""
-    known = source_at(db, file.path) or _find_republished_source(db, file)
-    return find_moved_source(db, file, matched_paths) if known is None else known
+    known_source = source_at(db, file.path) or _find_republished_source(db, file)
+    return find_moved_source(db, file, matched_paths) if known_source is None else known_source
 
 
 def find_moved_source(
     db: sqlite3.Connection, file: SourceFile, matched_paths: Collection[Path]
 ) -> Source | None:
     """Find the item of a moved file by its content. Skip `matched_paths`, which other files have claimed."""
-    same_digest = [
+    same_digest_sources = [
         source
         for source in sources_with_digest(db, file.digest)
         if _may_have_moved(source, file.path, matched_paths)
     ]
-    if same_digest:
-        return max(same_digest, key=lambda source: _common_tail_length(source.path, file.path))
+    if same_digest_sources:
+        return max(same_digest_sources, key=lambda source: _common_tail_length(source.path, file.path))
     # Entries of exports have ids, and two of them may have one text. Only files in a zip can be renamed.
     if not file.content or (
         file.path.is_relative_to(EXPORTS_ROOT) and file.path.parent not in ZIPPED_FOLDERS
     ):
         return None
-    same_content = [
+    same_content_sources = [
         source
         for source in sources_with_content(db, file.content)
         if _may_have_moved(source, file.path, matched_paths)
     ]
-    same_name = [source for source in same_content if source.path.name == file.path.name]
+    same_name = [source for source in same_content_sources if source.path.name == file.path.name]
     if same_name or not is_distinctive(file.content):
         return max(same_name, key=lambda source: _common_tail_length(source.path, file.path), default=None)
     # If several files had this content, there is no way to tell which one this was.
-    return same_content[0] if len(same_content) == 1 else None
+    return same_content_sources[0] if len(same_content_sources) == 1 else None
 
 
 def _find_republished_source(db: sqlite3.Connection, file: SourceFile) -> Source | None:

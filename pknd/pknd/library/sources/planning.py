@@ -204,7 +204,7 @@ def plan_file(
     if audience != old_audience:
         return make_plan(file, audience, reason, source, left=old_audience, is_erased=is_erased)
     is_locked = state.circle in people.circles and not may_edit(state, people)
-    is_fixed = is_locked or is_erased or state.is_trashed
+    is_item_unchangeable = is_locked or is_erased or state.is_trashed
     file_version = current if current.record.id == source.record else get_record(db, source.record)
     trash_warning = _STAYS_TRASHED_WARNING
     if (
@@ -215,15 +215,15 @@ def plan_file(
         # Keep the old digests, so that the item gets the change once it is restored.
         file = replace(source.file, path=file.path)
         trash_warning = _RESTORE_FIRST_WARNING
-    is_same = source.digest == file.digest and (
-        is_fixed
+    is_file_unchanged = source.digest == file.digest and (
+        is_item_unchangeable
         or not _needs_version(db, file, source, file_version, current, people.me, keep_metadata=keep_metadata)
     )
     # A followed folder gets here only after the file was touched, so a large file is read just once.
-    if is_same and rules.keeps_existing and not is_fixed and file_version is not None:
-        is_same = not _has_hidden_change(file.path, file_version.record)
+    if is_file_unchanged and rules.keeps_existing and not is_item_unchangeable and file_version is not None:
+        is_file_unchanged = not _has_change_behind_mtime(file.path, file_version.record)
     # A reader's file is refused when it is signed.
-    if is_locked and not is_same and not has_reader_role(people, state.circle):
+    if is_locked and not is_file_unchanged and not has_reader_role(people, state.circle):
         owner = people.name(state.creator or people.me)[0]
         caution = f"only {owner} and admins can edit its {state.kind}, so the file is published beside it"
         return make_plan(file, audience, reason, is_erased=is_erased, caution=caution)
@@ -233,10 +233,10 @@ def plan_file(
         reason,
         source,
         current.record.id,
-        is_same=is_same,
-        is_fixed=is_fixed,
+        is_same=is_file_unchanged,
+        is_fixed=is_item_unchangeable,
         is_erased=is_erased,
-        caution=(trash_warning if is_same else LEAVES_TRASH_WARNING) if state.is_trashed else None,
+        caution=(trash_warning if is_file_unchanged else LEAVES_TRASH_WARNING) if state.is_trashed else None,
     )
 
 
@@ -280,7 +280,7 @@ def _needs_version(
     return keep_metadata and _lacks_camera_metadata(item, file.path)
 
 
-def _has_hidden_change(path: Path, version: Record) -> bool:
+def _has_change_behind_mtime(path: Path, version: Record) -> bool:
     """Tell whether a large file's content has changed, although its size and mtime have not.
 
     The digest of a large file cannot show this, because it is computed from the size and the mtime instead of
@@ -289,8 +289,8 @@ def _has_hidden_change(path: Path, version: Record) -> bool:
     payload = body_of(version).payload
     try:
         stat = path.stat()
-        is_suspect = stat.st_size > REFERENCE_ABOVE_BYTES and stat.st_ctime * 1000 >= version.time
-        if payload is None or not is_suspect or payload.size != stat.st_size:
+        is_large_and_touched = stat.st_size > REFERENCE_ABOVE_BYTES and stat.st_ctime * 1000 >= version.time
+        if payload is None or not is_large_and_touched or payload.size != stat.st_size:
             return False
         parsed = capture_file(path)
         return not any(
@@ -338,18 +338,18 @@ def draft_file_version(
     title = parsed.title
     if file_version.id in state.late_versions:
         file_version = current.record
-    newest = own_versions[0] if own_versions else file_version
+    newest_version = own_versions[0] if own_versions else file_version
     parsed = carry_over_metadata(
         db,
         files,
         parsed,
         source.path,
         file_version=file_version,
-        newest=newest,
+        newest=newest_version,
         digest=source.digest,
         default_lang=default_lang,
     )
-    if state.kind and (parsed.kind == newest.kind or not controls_item(state, people)):
+    if state.kind and (parsed.kind == newest_version.kind or not controls_item(state, people)):
         parsed = replace(parsed, kind=ItemKind(state.kind))
     draft = replace(
         draft_next_version(state, current.record, parsed, ()),
@@ -363,10 +363,10 @@ def draft_file_version(
     )
     warning: str | None = None
     if source.digest == MERGED_BOOKMARK_DIGEST:
-        parsed, warning = _merge_bookmark(db, files, newest, parsed, title=title)
+        parsed, warning = _merge_bookmark(db, files, newest_version, parsed, title=title)
     elif source.digest == LOCATION_LEAK_DIGEST:
-        step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
-        warning = Notice("its earlier version still names the place", step)
+        next_step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
+        warning = Notice("its earlier version still names the place", next_step)
     elif parsed.text is not None and (
         plan.as_page or plan.is_exported or not is_own(state, people.me) or merges_edits(db, item)
     ):
@@ -376,11 +376,11 @@ def draft_file_version(
             )
             if text != parsed.text:
                 parsed = replace(parsed, text=text, data=(data := text.encode()), size=len(data))
-        replaces = versions_replaced_by_file(db, files, state, source, people.me)
-        return replace(draft, parsed=parsed, replaces=replaces), None
-    elif own_versions and not is_published_from_file(db, item, newest.id):
-        step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
-        warning = Notice("it replaces a version that you edited here", step)
+        replaced_ids = versions_replaced_by_file(db, files, state, source, people.me)
+        return replace(draft, parsed=parsed, replaces=replaced_ids), None
+    elif own_versions and not is_published_from_file(db, item, newest_version.id):
+        next_step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
+        warning = Notice("it replaces a version that you edited here", next_step)
     # An item without heads ends in a notice.
     bases = [
         file_version.id,
@@ -449,7 +449,7 @@ def draft_with_links(
     if not isinstance(item, Item) or not has_content(record, parsed):
         return None
     state = state_of(db, record.item_id)
-    same_content = replace(
+    parsed_with_same_content = replace(
         parsed,
         kind=ItemKind(state.kind or record.kind),
         title=item.title,
@@ -458,7 +458,7 @@ def draft_with_links(
         dated=record.dated,
     )
     return replace(
-        draft_next_version(state, record, same_content, find_replaced_ids(db, [record.id])),
+        draft_next_version(state, record, parsed_with_same_content, find_replaced_ids(db, [record.id])),
         preconditions=(*plan.preconditions, same_heads(state)),
         source=plan.file,
         targets=links,

@@ -111,12 +111,12 @@ def capture_input(request: PublishRequest) -> PublishInput:
         parsed = capture_markdown(request.text, fallback_title="")
         # Take the title from the text only after the front matter has been split off.
         title = parsed.title or derive_title(parsed.excerpt or parsed.text or "")
-        titled = replace(parsed, title=title, is_title_given=bool(parsed.stated_title))
-        return PublishInput(apply_request_fields(titled, request))
+        parsed_with_title = replace(parsed, title=title, is_title_given=bool(parsed.stated_title))
+        return PublishInput(apply_request_fields(parsed_with_title, request))
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
 
-def _with_circles(
+def _resolve_stated_audience(
     publish_input: PublishInput, view: PeopleView, requested_audience: str | None
 ) -> PublishInput:
     """Resolve the audience that the input's own text states, against the user's circles."""
@@ -160,7 +160,8 @@ def prepare_publication(
     Return `UnchangedItem` instead if no new version is needed. This call blocks.
     """
     publish_input = replace(
-        _with_circles(capture_input(request), publisher.people, request.audience), web_page=web_page
+        _resolve_stated_audience(capture_input(request), publisher.people, request.audience),
+        web_page=web_page,
     )
     lang = publisher.default_lang
     planned = store.read_blocking(
@@ -324,9 +325,9 @@ def _update_bookmark(
         web_page = WebPage()
     elif not request.replace_page and is_much_shorter(web_page, record):
         web_page = WebPage()
-        facts = {"url": request.url or "", "audience": audience_label(people, old_audience)}
+        next_step_arguments = {"url": request.url or "", "audience": audience_label(people, old_audience)}
         problem = "the page is much shorter now, as behind a paywall, so the saved text stays"
-        warnings.append(Notice(problem, NextStep(Step.REPLACE_PAGE, facts)))
+        warnings.append(Notice(problem, NextStep(Step.REPLACE_PAGE, next_step_arguments)))
     if (
         web_page.text
         and old_audience != PRIVATE
@@ -354,8 +355,8 @@ def _update_bookmark(
         request,
     )
     state = state_of(db, record.item_id)
-    replaces = find_replaced_ids(db, [record.id, *state.text_merge.merged])
-    draft = draft_next_version(state, record, parsed, replaces, has_new_text=has_new_text)
+    replaced_ids = find_replaced_ids(db, [record.id, *state.text_merge.merged])
+    draft = draft_next_version(state, record, parsed, replaced_ids, has_new_text=has_new_text)
     return PlannedWrite(replace(draft, expires=None, web_page=web_page.saved_page), tuple(warnings))
 
 

@@ -45,8 +45,8 @@ def with_hidden_comments(
         if isinstance(version_or_text, ItemText)
         else restore_own_comments(db, files, version_or_text, detail.text, me)
     )
-    slot = cache_slot(("hidden", author_text, detail.text, detail.media_type))
-    shared_text, comments = slot.value or slot.store(
+    cache_entry = cache_slot(("hidden", author_text, detail.text, detail.media_type))
+    shared_text, comments = cache_entry.value or cache_entry.store(
         (without_comments(detail.text, detail.media_type), comments_in(author_text, detail.media_type)),
         2 * len(author_text),
     )

@@ -11,7 +11,7 @@ from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.states import current_version, owner_of
 from pknd.storage.store.records.version_list import writers_of
 
-_MAX_CUTTING_DEPTH = 8
+_MAX_EXCERPT_CHAIN_LENGTH = 8
 """Longest chain of cuttings (items made from a part of another item) that is followed to its origin."""
 
 
@@ -22,7 +22,7 @@ def is_own_work(db: sqlite3.Connection, item: Cid, me: AuthorId) -> bool:
     another item), the original item must be the user's own work too.
     """
     version = current_version(db, item)
-    for _ in range(_MAX_CUTTING_DEPTH):
+    for _ in range(_MAX_EXCERPT_CHAIN_LENGTH):
         if version is None or not isinstance(body := version.record.body, Item):
             return False
         item = version.record.item_id

@@ -84,8 +84,8 @@ def accepting_device(db: sqlite3.Connection, state: ItemState) -> str | None:
     """Find the device that accepts friends' edits to a wiki page on behalf of the page's owner."""
     if (state.audience, state.kind) != (TRUSTED, PAGE):
         return None
-    removed = {device.hex() for author, device in removed_devices(db) if author == state.creator}
-    return None if state.editors in removed else state.editors
+    removed_device_ids = {device.hex() for author, device in removed_devices(db) if author == state.creator}
+    return None if state.editors in removed_device_ids else state.editors
 
 
 def check_not_ended(state: ItemState) -> None:

@@ -54,14 +54,14 @@ def describe_version(stored: StoredRecord, number: int, state: ItemState, view: 
     item = stored.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not a page or file")
-    name, is_self_chosen = view.name(record.author)
+    name, is_name_self_chosen = view.name(record.author)
     cid = cid_text(record.id)
     return Version(
         id=cid,
         time=record.time,
         author=did_key(record.author),
         author_name=name,
-        author_claimed=is_self_chosen,
+        author_claimed=is_name_self_chosen,
         title=item.title,
         size=0 if item.payload is None else item.payload.size,
         replaces=tuple(map(cid_text, record.replaces)),
@@ -84,14 +84,14 @@ def describe_version(stored: StoredRecord, number: int, state: ItemState, view: 
 def _why_hidden(record: Record, view: PeopleView) -> str:
     if not record.understood:
         return "newer"
-    is_known = record.author in view.distances or record.author in view.members(record.audience or "")
-    return "not-author" if is_known else "stranger"
+    is_author_known = record.author in view.distances or record.author in view.members(record.audience or "")
+    return "not-author" if is_author_known else "stranger"
 
 
 def identify_person(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
     """Return a person's id, their name, and a flag that is true if they chose that name themselves."""
-    name, is_self_chosen = view.name(author)
-    return did_key(author), name, is_self_chosen
+    name, is_name_self_chosen = view.name(author)
+    return did_key(author), name, is_name_self_chosen
 
 
 def identify_commenter(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:

@@ -90,13 +90,13 @@ async def _fetch_missing_texts(
     timeout_s: float,
 ) -> None:
     clock = asyncio.get_running_loop().time
-    tried = set[Cid]()
+    tried_version_ids = set[Cid]()
     deadline = clock() + timeout_s
 
     def find_missing(db: sqlite3.Connection) -> StoredRecord | None:
         merge_plan = read_plan(db)
         candidates = load_versions(
-            db, [cid for cid in (*merge_plan.merged, *merge_plan.awaited) if cid not in tried]
+            db, [cid for cid in (*merge_plan.merged, *merge_plan.awaited) if cid not in tried_version_ids]
         )
         return next(
             (
@@ -108,7 +108,7 @@ async def _fetch_missing_texts(
         )
 
     while clock() < deadline and (version := await store.read(find_missing)) is not None:
-        tried.add(version.record.id)
+        tried_version_ids.add(version.record.id)
         # If there is no room to store the text, the versions stay unmerged, and the reader is told so.
         with contextlib.suppress(DomainError):
             await download(version, max(deadline - clock(), 0.0))
@@ -118,7 +118,7 @@ def with_merged_text(db: sqlite3.Connection, detail: ItemDetail, merged: ItemTex
     """Replace the text, title, tags and links in an item's detail by those of the merged versions."""
     if merged is None:
         return replace(detail, shown=(detail.id,))
-    linked, targets = merged_text_links(db, merged)
+    linked_items, targets = merged_text_links(db, merged)
     return replace(
         detail,
         shown=tuple(map(cid_text, merged.ids)),
@@ -126,7 +126,7 @@ def with_merged_text(db: sqlite3.Connection, detail: ItemDetail, merged: ItemTex
         size=len(merged.text.encode()),
         title=merged.title,
         tags=merged.tags,
-        linked=linked,
+        linked=linked_items,
         targets=targets,
         missing_links=missing_page_links(db, merged.versions[0].record, merged.text, targets),
     )

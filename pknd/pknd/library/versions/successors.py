@@ -42,9 +42,9 @@ def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -
             if replacement_in_range(db, cid, cid) == item or (
                 stored and replacement_or_trashed(db, stored.record.item_id) == item
             ):
-                step = NextStep(Step.SHOW_ITEM, {"item": cid_text(item)})
+                next_step = NextStep(Step.SHOW_ITEM, {"item": cid_text(item)})
                 problem = "its readers were changed while you wrote, so nothing was saved"
-                raise DomainError(ErrorCode.NO_SUCH_ITEM, problem, Notice("see who reads it now", step))
+                raise DomainError(ErrorCode.NO_SUCH_ITEM, problem, Notice("see who reads it now", next_step))
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit it again")
         versions.append(stored)
     return sorted(versions, key=lambda version: (version.record.time, version.record.id), reverse=True)
@@ -85,8 +85,8 @@ def order_replaced_ids(versions: Sequence[StoredRecord], bases: Iterable[Cid]) -
     newest_per_author = [record.id for record in ancestors if (record.author, record.id) not in outdated]
     # The list is cut at a limit, so each author's newest version goes near the front. If it were cut off,
     # a reader who lacks the later versions would think that it is still current.
-    ordered = dict.fromkeys((*newest_bases, *newest_per_author, *(record.id for record in ancestors)))
-    return tuple(ordered)[:REPLACES]
+    ordered_ids = dict.fromkeys((*newest_bases, *newest_per_author, *(record.id for record in ancestors)))
+    return tuple(ordered_ids)[:REPLACES]
 
 
 def warn_of_concurrent_versions(

@@ -77,7 +77,7 @@ def _preview_pending_edits(
     page = ItemText((version,), detail.text, detail.title, detail.tags, detail.media_type or "")
     shown_ids = detail.shown
     for cid, edit in edits_sent_by(db, version.record.item_id, view.me).items():
-        if edit.state == OPEN and len(shown_ids) < REPLACES and (changed := apply_edits(page, [edit])):
-            page = changed
+        if edit.state == OPEN and len(shown_ids) < REPLACES and (edited_page := apply_edits(page, [edit])):
+            page = edited_page
             shown_ids = (*shown_ids, cid_text(cid))
     return None if shown_ids == detail.shown else WaitingEdits(page.text, page.title, page.tags, shown_ids)

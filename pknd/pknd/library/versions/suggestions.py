@@ -119,9 +119,9 @@ def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
     ]
     return {
         reply.record.body.about: reply.record
-        for mark in (DECLINED, ACCEPTED)
+        for decision_mark in (DECLINED, ACCEPTED)
         for reply in replies
-        if isinstance(reply.record.body, Comment) and reply.record.body.mark == mark
+        if isinstance(reply.record.body, Comment) and reply.record.body.mark == decision_mark
     }
 
 

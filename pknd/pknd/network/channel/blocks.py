@@ -63,7 +63,7 @@ class BlockServer:
         self._is_near = is_near
         self._limits = limits
         self._clock = clock
-        self._budget = BulkBudget(limits, clock())
+        self._upload_budget = BulkBudget(limits, clock())
 
     async def handle_request(
         self, request: web.BaseRequest, incoming: IncomingConnection
@@ -78,7 +78,7 @@ class BlockServer:
             return response
         incoming.end_handshake()
         is_near = self._is_near(connection.peer.author)
-        reason = self._budget.enter(
+        reason = self._upload_budget.enter(
             connection.address, is_near=is_near, peer_uploads=connection.active_uploads
         )
         if reason is not None:
@@ -94,7 +94,7 @@ class BlockServer:
             )
         finally:
             connection.active_uploads -= 1
-            self._budget.leave(connection.address, is_near=is_near)
+            self._upload_budget.leave(connection.address, is_near=is_near)
 
     async def _refuse_request(self, connection: Connection, reason: str) -> web.StreamResponse:
         log.event(
@@ -143,7 +143,7 @@ class BlockServer:
         async with asyncio.timeout(None) as timeout:
             for offset in range(start, stop, PIECE_BYTES):
                 piece = view[offset : min(stop, offset + PIECE_BYTES)]
-                if (delay := self._budget.charge(len(piece), is_near=is_near, now=self._clock())) > 0:
+                if (delay := self._upload_budget.charge(len(piece), is_near=is_near, now=self._clock())) > 0:
                     timeout.reschedule(None)
                     await asyncio.sleep(delay)
                 timeout.reschedule(loop.time() + self._limits.bulk_write_seconds)

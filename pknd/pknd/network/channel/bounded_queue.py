@@ -16,7 +16,7 @@ class BoundedQueue(Generic[T]):
         self._max_items = max_items
         self._max_bytes = max_bytes
         self._items: deque[tuple[T, int]] = deque()
-        self._bytes = 0
+        self._queued_bytes = 0
         self._close_error: Exception | None = None
         self._not_empty = asyncio.Event()
         self._not_full = asyncio.Event()
@@ -60,7 +60,7 @@ class BoundedQueue(Generic[T]):
             self._not_empty.clear()
             await self._not_empty.wait()
         item, size = self._items.popleft()
-        self._bytes -= size
+        self._queued_bytes -= size
         self._not_full.set()
         return item
 
@@ -76,12 +76,12 @@ class BoundedQueue(Generic[T]):
             return True
         if len(self._items) >= self._max_items:
             return False
-        return self._max_bytes is None or self._bytes + size <= self._max_bytes
+        return self._max_bytes is None or self._queued_bytes + size <= self._max_bytes
 
     def _put(self, item: T, size: int, *, first: bool) -> None:
         if first:
             self._items.appendleft((item, size))
         else:
             self._items.append((item, size))
-        self._bytes += size
+        self._queued_bytes += size
         self._not_empty.set()

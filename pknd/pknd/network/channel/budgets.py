@@ -13,7 +13,7 @@ from pknd.network.channel.limits import Limits
 
 _MAX_TRACKED_NETWORKS = 4096
 """Number of networks to remember. The one that has been silent longest is forgotten first."""
-_BURST_SHARE = 0.5
+_CONNECTION_BURST_FRACTION = 0.5
 """The share of `connections_per_minute` that one network may open in a single burst."""
 
 
@@ -83,7 +83,7 @@ class HandshakeBudgets:
         network_prefix = network_of(address)
         network = self._networks.get(network_prefix)
         if network is None:
-            burst = max(1.0, self._limits.connections_per_minute * _BURST_SHARE)
+            burst = max(1.0, self._limits.connections_per_minute * _CONNECTION_BURST_FRACTION)
             network = _NetworkUsage(TokenBucket(burst, self._limits.connections_per_minute / 60, now))
             self._networks[network_prefix] = network
             self._evict_idle_networks()

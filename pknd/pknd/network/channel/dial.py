@@ -104,8 +104,8 @@ class _Connector(aiohttp.TCPConnector):
         try:
             yield name
         finally:
-            for unused in self._sockets_by_name.pop(name):
-                unused.close()
+            for unused_socket in self._sockets_by_name.pop(name):
+                unused_socket.close()
 
     async def _create_connection(
         self,
@@ -245,8 +245,8 @@ class DialClient:
         """
 
         async def open_directly() -> aiohttp.ClientWebSocketResponse:
-            await asyncio.wait([proxied], timeout=_PROXY_HEAD_START_SECONDS)
-            if proxied.done() and proxied.exception() is None:
+            await asyncio.wait([proxy_task], timeout=_PROXY_HEAD_START_SECONDS)
+            if proxy_task.done() and proxy_task.exception() is None:
                 raise ConnectionAbortedError
             return await self._open_websocket(tunnel.host, tunnel.port)
 
@@ -254,8 +254,8 @@ class DialClient:
             if not loser.cancelled() and loser.exception() is None:
                 _abort(loser.result())
 
-        proxied = asyncio.create_task(self._open_via_proxy(tunnel))
-        attempts = {proxied: tunnel, asyncio.create_task(open_directly()): None}
+        proxy_task = asyncio.create_task(self._open_via_proxy(tunnel))
+        attempts = {proxy_task: tunnel, asyncio.create_task(open_directly()): None}
         pending = set(attempts)
         try:
             with contextlib.suppress(TimeoutError):
@@ -264,7 +264,7 @@ class DialClient:
                         done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
                         if winner := next((attempt for attempt in done if attempt.exception() is None), None):
                             return winner.result(), attempts.pop(winner)
-            raise (proxied.exception() if proxied.done() else None) or tunnel.make_error(
+            raise (proxy_task.exception() if proxy_task.done() else None) or tunnel.make_error(
                 "gave no answer in time"
             )
         finally:

@@ -30,8 +30,8 @@ _KEEP_ALIVE_SECONDS = 60.0
 """Time for which an HTTP connection for blocks may stay idle."""
 _MAX_LINE_BYTES = 4096
 _MAX_HEADERS = 64
-_SHUTDOWN_SECONDS = 0.3
-_MIN_TLS_SECONDS = 0.001
+_SHUTDOWN_TIMEOUT_SECONDS = 0.3
+_MIN_TLS_TIMEOUT_SECONDS = 0.001
 
 
 class IncomingConnection:
@@ -148,7 +148,7 @@ class Listener:
             for incoming in list(self._incoming.values()):
                 if not incoming.is_handshake_over:
                     incoming.abort()
-            await self._http.shutdown(_SHUTDOWN_SECONDS)
+            await self._http.shutdown(_SHUTDOWN_TIMEOUT_SECONDS)
             for incoming in list(self._incoming.values()):
                 # Do not wait for the TLS shutdown: a peer that never answers it would keep the connection
                 # open.
@@ -193,7 +193,7 @@ class Listener:
                 handler,
                 self._context,
                 server_side=True,
-                ssl_handshake_timeout=max(incoming.deadline - loop.time(), _MIN_TLS_SECONDS),
+                ssl_handshake_timeout=max(incoming.deadline - loop.time(), _MIN_TLS_TIMEOUT_SECONDS),
                 ssl_shutdown_timeout=self._limits.close_seconds,
             )
         except (OSError, EOFError) as error:
@@ -288,11 +288,11 @@ class _AcceptProtocol(asyncio.Protocol):
         self._listener = listener
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        accepted = cast(asyncio.Transport, transport)
+        accepted_transport = cast(asyncio.Transport, transport)
         # Early releases of Python 3.11, as in Debian 12, begin to read in spite of a pause at this point.
         # The next turn of the loop still comes before the first read.
-        asyncio.get_running_loop().call_soon(accepted.pause_reading)
-        self._listener.on_accepted(accepted, self._route)
+        asyncio.get_running_loop().call_soon(accepted_transport.pause_reading)
+        self._listener.on_accepted(accepted_transport, self._route)
 
 
 class _HttpServer(web.Server):

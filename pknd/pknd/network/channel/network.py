@@ -50,7 +50,7 @@ from pknd.network.channel.tls import make_certificate, server_context
 from pknd.storage.config.settings import ListenAddress
 
 _TOKEN_BYTES = 32
-_ADMISSION_SECONDS = 20.0
+_ADMISSION_TIMEOUT_SECONDS = 20.0
 """Time that a stranger has to present an invitation, while the setting `hidden` is on."""
 HIDDEN_REASON = "pkn there answers only people whom it knows or has invited"
 
@@ -137,7 +137,7 @@ class Network:
         self._random_bytes = random_bytes
         self._clock = clock
         self._handlers: ChannelHandlers
-        self._stranger_bucket = TokenBucket(
+        self._stranger_traffic_bucket = TokenBucket(
             self._limits.strangers_burst, self._limits.strangers_rate, clock()
         )
         self._registry = ConnectionRegistry(self._device, self._limits)
@@ -159,7 +159,7 @@ class Network:
         None once the daemon is listening.
         """
         self.gate: StrangerGate | None = None
-        self._awaiting_admission = 0
+        self._waiting_stranger_count = 0
         self._listener = Listener(
             server_context(self._certificate, random_bytes=random_bytes),
             on_channel=self._accept,
@@ -261,8 +261,8 @@ class Network:
         """
         with connection:
             host, port = connection.getpeername()[:2]
-            expected = None if route.contact is None else route.contact.device
-            return await self._dial(host, port, expected, route, connection)
+            expected_device = None if route.contact is None else route.contact.device
+            return await self._dial(host, port, expected_device, route, connection)
 
     async def adopt(self, connection: socket.socket, route: Route) -> None:
         """Act as the server on a socket that is already connected.
@@ -284,7 +284,7 @@ class Network:
         if self._clients is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
         token = self._random_bytes(_TOKEN_BYTES)
-        dialled = await self._clients.dial_client.dial(
+        dial_result = await self._clients.dial_client.dial(
             host,
             port,
             local=self._local,
@@ -296,20 +296,20 @@ class Network:
             check_peer=partial(self._check_peer, route),
             connected_socket=None if connected_socket is None else connected_socket.dup(),
         )
-        if dialled.time_ms is not None:
-            self._handlers.on_peer_time(dialled.peer.device, dialled.time_ms)
+        if dial_result.time_ms is not None:
+            self._handlers.on_peer_time(dial_result.peer.device, dial_result.time_ms)
         connection = self._create_connection(
-            dialled.socket,
-            dialled.peer,
-            dialled.address,
-            replace(route, tunnel=dialled.tunnel),
+            dial_result.socket,
+            dial_result.peer,
+            dial_result.address,
+            replace(route, tunnel=dial_result.tunnel),
             outbound=True,
             remote=(host, port),
             token=token,
         )
-        registered: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
-        self._tasks.begin(self._register_and_run(connection, registered))
-        return await registered
+        registration_future: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
+        self._tasks.begin(self._register_and_run(connection, registration_future))
+        return await registration_future
 
     async def drop(self, device: DeviceId, reason: str) -> None:
         """Close the connection to a device, and send the close code that means "too many connections"."""
@@ -376,16 +376,16 @@ class Network:
 
         Until then the connection is not passed to any service, so the stranger learns nothing.
         """
-        if self._awaiting_admission >= self._limits.max_strangers:
+        if self._waiting_stranger_count >= self._limits.max_strangers:
             return False
-        self._awaiting_admission += 1
+        self._waiting_stranger_count += 1
         try:
-            async with asyncio.timeout(_ADMISSION_SECONDS):
+            async with asyncio.timeout(_ADMISSION_TIMEOUT_SECONDS):
                 await connection.await_admission(partial(gate.admit, connection.peer))
         except (ChannelError, SocketEnded, TimeoutError):
             return False
         finally:
-            self._awaiting_admission -= 1
+            self._waiting_stranger_count -= 1
         return self._clients is not None
 
     async def _register_and_run(
@@ -393,14 +393,14 @@ class Network:
     ) -> None:
         """Register a connection and run it until it ends, unless it is dropped as a duplicate."""
         try:
-            winner = await self._registry.register(connection, now=self._clock())
+            kept_connection = await self._registry.register(connection, now=self._clock())
         except BaseException:
             if registered is not None:
                 registered.cancel()
             raise
         if registered is not None and not registered.done():
-            registered.set_result(winner)
-        if winner is not connection:
+            registered.set_result(kept_connection)
+        if kept_connection is not connection:
             log.event("peer.duplicate", LogLevel.DEBUG, device=connection.peer.device.hex()[:16])
             return
         device = connection.peer.device.hex()[:16]
@@ -463,7 +463,7 @@ class Network:
         remote: tuple[str, int],
         token: bytes,
     ) -> Connection:
-        shared_bucket = None if self._handlers.is_near(peer.author) else self._stranger_bucket
+        shared_bucket = None if self._handlers.is_near(peer.author) else self._stranger_traffic_bucket
         return Connection(
             frames,
             peer,
@@ -480,8 +480,8 @@ class Network:
         )
 
     async def _fetch_block(self, connection: Connection, cid: Cid, max_bytes: int) -> bytes | None:
-        bulk, source = self._bulk_client_and_source(connection)
-        return await bulk.fetch(
+        bulk_client, source = self._bulk_client_and_source(connection)
+        return await bulk_client.fetch(
             source,
             cid,
             max_bytes=max_bytes,
@@ -490,8 +490,8 @@ class Network:
         )
 
     async def _receive_block(self, connection: Connection, cid: Cid, sink: BlockSink) -> bool:
-        bulk, source = self._bulk_client_and_source(connection)
-        return await bulk.receive(
+        bulk_client, source = self._bulk_client_and_source(connection)
+        return await bulk_client.receive(
             source,
             cid,
             sink,

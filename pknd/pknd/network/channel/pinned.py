@@ -17,7 +17,7 @@ from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead, request_head
 from pkn_protocol.values import value_class
 from pknd.network.channel.limits import Limits
 
-_IDLE_SECONDS = 30.0
+_IDLE_TIMEOUT_SECONDS = 30.0
 """Time for which an idle connection is kept, which is half of the listener's keep-alive time."""
 _MAX_IDLE_CONNECTIONS = 64
 _MAX_HEAD_BYTES = 16 * 1024
@@ -25,7 +25,7 @@ _MAX_HEAD_BYTES = 16 * 1024
 
 The status line and headers that pkn sends take about 250 bytes.
 """
-_PIECE_SECONDS = 0.25
+_MAX_BUFFER_FILL_SECONDS = 0.25
 """Longest time that one call of `read_into` spends filling its buffer.
 
 A download checks its progress at the same interval. On a fast link the buffer is full much sooner.
@@ -128,11 +128,15 @@ class PinnedConnection:
         return tls
 
     def _open_tls(self) -> ssl.SSLSocket:
-        with self._dial() if self.source.opener is None else self._await_socket(self.source.opener()) as raw:
-            raw.settimeout(self._limits.bulk_connect_seconds)
-            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            tls = self._context.wrap_socket(raw, do_handshake_on_connect=False)
-        self._make_abortable(tls)
+        with (
+            self._dial()
+            if self.source.opener is None
+            else self._await_socket(self.source.opener()) as tcp_socket
+        ):
+            tcp_socket.settimeout(self._limits.bulk_connect_seconds)
+            tcp_socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            tls = self._context.wrap_socket(tcp_socket, do_handshake_on_connect=False)
+        self._register_socket_for_abort(tls)
         try:
             tls.do_handshake()
         except BaseException:
@@ -153,19 +157,19 @@ class PinnedConnection:
         last_error: OSError | None = None
         addresses = socket.getaddrinfo(self.source.host, self.source.port, type=socket.SOCK_STREAM)
         for family, kind, protocol, _, address in addresses:
-            raw = socket.socket(family, kind, protocol)
-            self._make_abortable(raw)
+            tcp_socket = socket.socket(family, kind, protocol)
+            self._register_socket_for_abort(tcp_socket)
             try:
-                raw.settimeout(self._limits.bulk_connect_seconds)
-                raw.connect(address)
+                tcp_socket.settimeout(self._limits.bulk_connect_seconds)
+                tcp_socket.connect(address)
             except OSError as error:
-                raw.close()
+                tcp_socket.close()
                 last_error = error
                 continue
-            return raw
+            return tcp_socket
         raise last_error or ConnectionRefusedError("no address")
 
-    def _make_abortable(self, new_socket: socket.socket) -> None:
+    def _register_socket_for_abort(self, new_socket: socket.socket) -> None:
         self._abortable_socket = new_socket
         if self._aborted:
             new_socket.close()
@@ -191,21 +195,21 @@ class _Body:
     def __init__(self, tls: ssl.SSLSocket, head: ReplyHead, body_start: bytes) -> None:
         self._tls = tls
         self._keeps_alive = head.keeps_alive
-        self._buffered = body_start
+        self._buffered_bytes = body_start
         self._bytes_left = sys.maxsize if head.length is None else head.length
         self._error: OSError | None = None
 
     @property
     def allows_reuse(self) -> bool:
-        return self._keeps_alive and not self._bytes_left and not self._buffered
+        return self._keeps_alive and not self._bytes_left and not self._buffered_bytes
 
     def read_into(self, buffer: memoryview) -> int:
         if self._error is not None:
             raise self._error
         limit = min(len(buffer), self._bytes_left)
-        filled = min(len(self._buffered), limit)
-        buffer[:filled], self._buffered = self._buffered[:filled], self._buffered[filled:]
-        deadline = time.perf_counter() + _PIECE_SECONDS
+        filled = min(len(self._buffered_bytes), limit)
+        buffer[:filled], self._buffered_bytes = self._buffered_bytes[:filled], self._buffered_bytes[filled:]
+        deadline = time.perf_counter() + _MAX_BUFFER_FILL_SECONDS
         try:
             while filled < limit and (count := self._tls.recv_into(buffer[filled:], limit - filled)):
                 filled += count
@@ -252,7 +256,7 @@ class IdleConnections:
             self._connections.clear()
 
     def _close_expired(self) -> None:
-        cutoff = time.perf_counter() - _IDLE_SECONDS
+        cutoff = time.perf_counter() - _IDLE_TIMEOUT_SECONDS
         remaining = []
         for index, connection in enumerate(self._connections):
             if connection.idle_since < cutoff or index < len(self._connections) - _MAX_IDLE_CONNECTIONS:

@@ -22,7 +22,7 @@ _MAX_PORT_ATTEMPTS = 32
 The default port may be taken, since several people's daemons can run on one machine.
 """
 _BACKLOG = 128
-_NO_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EPROTONOSUPPORT})
+_UNSUPPORTED_IP_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EPROTONOSUPPORT})
 """Error numbers that mean that this machine lacks an address family (IPv4 or IPv6)."""
 
 
@@ -79,7 +79,7 @@ def _listen_on_port(host: str | None, port: int) -> list[socket.socket]:
             sockets.append(_bind_and_listen(family, wildcard, port))
             port = sockets[0].getsockname()[1]
         except OSError as error:
-            if error.errno in _NO_FAMILY_ERRNOS:
+            if error.errno in _UNSUPPORTED_IP_FAMILY_ERRNOS:
                 last_error = error
                 continue
             for listener in sockets:

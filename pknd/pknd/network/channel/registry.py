@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import DeviceId
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.limits import Limits
 
-_DUPLICATE_END = ConnectionEnd(CloseCode.DUPLICATE, "connected already")
+_DUPLICATE_CLOSE_REASON = ConnectionEnd(CloseCode.DUPLICATE, "connected already")
 
 
 class DuplicateVerdict(Enum):
@@ -67,7 +67,7 @@ class ConnectionRegistry:
         self.connections: dict[DeviceId, Connection] = {}
         self._own_device = own_device
         self._limits = limits
-        self._by_token_digest: dict[bytes, Connection] = {}
+        self._connections_by_token_digest: dict[bytes, Connection] = {}
         self._locks: WeakValueDictionary[DeviceId, asyncio.Lock] = WeakValueDictionary()
 
     def __iter__(self) -> Iterator[Connection]:
@@ -97,7 +97,7 @@ class ConnectionRegistry:
                 )
                 if verdict is DuplicateVerdict.KEEP_OLD:
                     old.check_alive()
-                    await connection.refuse(_DUPLICATE_END)
+                    await connection.refuse(_DUPLICATE_CLOSE_REASON)
                     return old
                 if (
                     verdict is DuplicateVerdict.OTHER_SIDE_DECIDES
@@ -109,18 +109,18 @@ class ConnectionRegistry:
             if old is not None:
                 await old.wait_closed()
             self.connections[device] = connection
-            self._by_token_digest[_token_digest(connection.own_token)] = connection
+            self._connections_by_token_digest[_token_digest(connection.own_token)] = connection
             return connection
 
     def unregister(self, connection: Connection) -> None:
         """Remove a connection that has ended."""
         if self.connections.get(connection.peer.device) is connection:
             del self.connections[connection.peer.device]
-        self._by_token_digest.pop(_token_digest(connection.own_token), None)
+        self._connections_by_token_digest.pop(_token_digest(connection.own_token), None)
 
     def by_token(self, token: bytes) -> Connection | None:
         """Return the open connection that a token belongs to, or None."""
-        connection = self._by_token_digest.get(_token_digest(token))
+        connection = self._connections_by_token_digest.get(_token_digest(token))
         return None if connection is None or connection.closed else connection
 
     async def _await_peer_decision(self, connection: Connection) -> ConnectionEnd | None:

@@ -43,22 +43,22 @@ class OwnRequests:
         self._last_request_id += 1
         request_id = self._last_request_id
         replies: BoundedQueue[m.Message] = BoundedQueue(self._limits.max_queued_replies)
-        finished = False
+        has_last_reply = False
         try:
             if self._close_error is not None:
                 raise self._close_error
             self._reply_queues[request_id] = replies
             async with asyncio.timeout(timeout_s):
                 await self._enqueue(m.Envelope(message, request=request_id))
-            while not finished:
+            while not has_last_reply:
                 async with asyncio.timeout(timeout_s):
                     reply = await replies.get()
-                finished = not getattr(reply, "more", False)
+                has_last_reply = not getattr(reply, "more", False)
                 yield reply
         finally:
             if (
                 self._reply_queues.pop(request_id, None) is not None
-                and not finished
+                and not has_last_reply
                 and self._close_error is None
             ):
                 self._enqueue_urgent(m.Envelope(m.Cancel(request_id)))
@@ -146,13 +146,13 @@ class PeerRequests:
             del self._tasks[request_id]
 
     async def _send_replies(self, request_id: int, message: m.Message) -> None:
-        answered = False
+        has_sent_reply = False
         async with self._slots:
             try:
                 async with _aclosing(self._answer(message)) as replies:
                     async for reply in replies:
                         await self._enqueue(m.Envelope(reply, reply=request_id))
-                        answered = True
+                        has_sent_reply = True
             except ChannelError:
                 raise
             except ConnectionClosed as error:
@@ -160,10 +160,10 @@ class PeerRequests:
                 log.event("channel.answer_lost", LogLevel.DEBUG, reason=str(error))
             except Exception as error:
                 log.failure("channel.answer_failed", error, request=type(message).__name__)
-            if not answered:
+            if not has_sent_reply:
                 # Reply anyway, so that the peer need not wait for its timeout.
-                unsupported = m.Unsupported(type(message).__name__.lower())
-                await self._enqueue(m.Envelope(unsupported, reply=request_id))
+                unsupported_reply = m.Unsupported(type(message).__name__.lower())
+                await self._enqueue(m.Envelope(unsupported_reply, reply=request_id))
 
 
 @contextlib.asynccontextmanager

@@ -21,7 +21,7 @@ class Tickets:
     def __init__(self, random_bytes: Callable[[int], bytes], lifetime_seconds: float) -> None:
         self.lifetime_seconds = lifetime_seconds
         self._random_bytes = random_bytes
-        self._arrivals: dict[bytes, asyncio.Future[socket.socket]] = {}
+        self._socket_futures_by_digest: dict[bytes, asyncio.Future[socket.socket]] = {}
 
     @contextlib.contextmanager
     def issue(self) -> Iterator[tuple[bytes, asyncio.Future[socket.socket]]]:
@@ -34,38 +34,38 @@ class Tickets:
         ticket = self._random_bytes(TICKET_BYTES)
         # Looked up by digest, so that the time it takes says nothing about the ticket.
         key = sha256(TICKET_PREFIX + ticket).digest()
-        arrival = self._arrivals[key] = loop.create_future()
+        socket_future = self._socket_futures_by_digest[key] = loop.create_future()
 
         def expire() -> None:
-            if not arrival.done():
-                arrival.set_exception(TimeoutError("the ticket was not used in time"))
+            if not socket_future.done():
+                socket_future.set_exception(TimeoutError("the ticket was not used in time"))
 
         timer = loop.call_later(self.lifetime_seconds, expire)
         try:
-            yield ticket, arrival
+            yield ticket, socket_future
         finally:
             timer.cancel()
-            del self._arrivals[key]
-            arrival.cancel()
-            if not arrival.cancelled() and arrival.exception() is None:
-                arrival.result().close()
+            del self._socket_futures_by_digest[key]
+            socket_future.cancel()
+            if not socket_future.cancelled() and socket_future.exception() is None:
+                socket_future.result().close()
 
     def redeem(self, ticket: bytes, connection: socket.socket) -> bool:
         """Hand a copy of the connection to the issuer of its ticket. Return whether the ticket was valid."""
-        arrival = self._arrivals.get(sha256(ticket).digest())
-        if arrival is None or arrival.done():
+        socket_future = self._socket_futures_by_digest.get(sha256(ticket).digest())
+        if socket_future is None or socket_future.done():
             return False
-        arrival.set_result(connection.dup())
+        socket_future.set_result(connection.dup())
         return True
 
 
 async def read_ticket(connection: socket.socket) -> bytes | None:
     """Read the ticket that a connection begins with. Without one, return None and leave all bytes unread."""
     loop = asyncio.get_running_loop()
-    readable = asyncio.Event()
-    loop.add_reader(connection, readable.set)
+    readable_event = asyncio.Event()
+    loop.add_reader(connection, readable_event.set)
     try:
-        await readable.wait()
+        await readable_event.wait()
     finally:
         loop.remove_reader(connection)
     if connection.recv(1, socket.MSG_PEEK) != TICKET_PREFIX[:1]:

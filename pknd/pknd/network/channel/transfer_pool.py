@@ -64,7 +64,7 @@ class TransferPool:
         self._queues: dict[Hashable, _SourceQueue] = {}
         self._running: set[_Job] = set()
         self._finished_jobs: list[_Job] = []
-        self._queued_workers = 0
+        self._queued_worker_count = 0
         """Number of submitted workers that still wait for a thread."""
         self._closed = False
 
@@ -86,7 +86,7 @@ class TransferPool:
         try:
             return await job.future
         except asyncio.CancelledError:
-            if not self._withdraw(source, job):
+            if not self._remove_waiting_job(source, job):
                 transfer.abort()
                 if not job.is_finished:
                     job.future = loop.create_future()
@@ -114,7 +114,7 @@ class TransferPool:
                 queue.threads += 1
                 self._submit_worker(source, queue)
 
-    def _withdraw(self, source: Hashable, job: _Job) -> bool:
+    def _remove_waiting_job(self, source: Hashable, job: _Job) -> bool:
         """Remove a job that has not started from its queue, and tell whether it was still there."""
         with self._lock:
             queue = self._queues.get(source)
@@ -142,12 +142,12 @@ class TransferPool:
         job.transfer.abort()
 
     def _submit_worker(self, source: Hashable, queue: _SourceQueue) -> None:
-        self._queued_workers += 1
+        self._queued_worker_count += 1
         self._executor.submit(self._run_worker, source, queue)
 
     def _run_worker(self, source: Hashable, queue: _SourceQueue) -> None:
         with self._lock:
-            self._queued_workers -= 1
+            self._queued_worker_count -= 1
         while (job := self._take_next_job(source, queue)) is not None:
             try:
                 job.result = job.transfer.run()
@@ -155,7 +155,7 @@ class TransferPool:
                 job.result = error
             self._report_finished(job)
             with self._lock:
-                if self._queued_workers and not self._closed:
+                if self._queued_worker_count and not self._closed:
                     # When there are more sources than threads, the sources take turns.
                     self._submit_worker(source, queue)
                     return
@@ -178,8 +178,8 @@ class TransferPool:
         with self._lock:
             self._running.discard(job)
             self._finished_jobs.append(job)
-            is_first = len(self._finished_jobs) == 1
-        if is_first:
+            is_first_finished_job = len(self._finished_jobs) == 1
+        if is_first_finished_job:
             # All jobs that finish before the loop runs this callback are resolved together.
             with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
                 job.future.get_loop().call_soon_threadsafe(self._resolve_futures)

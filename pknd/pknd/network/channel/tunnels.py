@@ -20,12 +20,12 @@ from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.proxies import proxy_for
 from pknd.storage.config.settings import Config
 
-_LOOKUP_SECONDS = 1.0
+_DNS_TIMEOUT_SECONDS = 1.0
 """Time limit for resolving a peer's host name.
 
 Behind a proxy, the local DNS server may never answer for public names.
 """
-_OPEN_SECONDS = 6.0
+_OPEN_TIMEOUT_SECONDS = 6.0
 _MAX_HEAD_BYTES = 16 * 1024
 
 
@@ -50,7 +50,7 @@ class Tunnel:
         if self.proxy.scheme != "http":
             raise self.make_error("needs an address with http:// to reach peers")
         try:
-            async with asyncio.timeout(_OPEN_SECONDS):
+            async with asyncio.timeout(_OPEN_TIMEOUT_SECONDS):
                 with await _connect(self.proxy.raw_host, self.proxy.port) as connection:
                     if 200 <= (status := await self._send_connect(connection)) < 300:
                         return connection.dup()
@@ -114,7 +114,7 @@ async def find_tunnel(
         return None
     addresses = [name]
     with suppress(OSError, UnicodeError):  # Only the proxy knows the name.
-        async with asyncio.timeout(_LOOKUP_SECONDS):
+        async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):
             address_infos = await asyncio.get_running_loop().getaddrinfo(name, port, type=socket.SOCK_STREAM)
         if not (
             addresses := [str(sockaddr[0]) for *_, sockaddr in address_infos if is_public(str(sockaddr[0]))]

@@ -46,7 +46,7 @@ class AwaitedContents:
 
     def __init__(self, env: Environment) -> None:
         self._env = env
-        self._by_next_block: FIFOCache[Cid, list[_AwaitedContent]] = FIFOCache(_MAX_AWAITED_CONTENTS)
+        self._contents_by_next_block: FIFOCache[Cid, list[_AwaitedContent]] = FIFOCache(_MAX_AWAITED_CONTENTS)
 
     async def expect(self, records: Sequence[Cid]) -> None:
         """Start to expect the blocks of those records whose contents are incomplete."""
@@ -63,30 +63,30 @@ class AwaitedContents:
             DiskFull.
         """
         blocks: list[tuple[Cid, bytes, _AwaitedContent]] = []
-        complete: list[_AwaitedContent] = []
-        without_room = 0
+        completed_contents: list[_AwaitedContent] = []
+        skipped_count = 0
         for section in sections:
-            for content in self._by_next_block.pop(section.cid, ()):
+            for content in self._contents_by_next_block.pop(section.cid, ()):
                 if not (has_room or content.is_own):
-                    without_room += 1
+                    skipped_count += 1
                     continue
                 if not _advance_walk(content.walk, section.block):
                     continue
                 blocks.append((section.cid, section.block, content))
                 if content.walk.wanted is None:
-                    complete.append(content)
+                    completed_contents.append(content)
                 else:
                     self._expect_next_block(content)
         if not blocks:
-            return [], without_room
+            return [], skipped_count
         await asyncio.to_thread(self._write_large_blocks, blocks)
         return await self._env.store.write(
-            partial(self._commit_blocks, blocks=blocks, complete=complete)
-        ), without_room
+            partial(self._commit_blocks, blocks=blocks, complete=completed_contents)
+        ), skipped_count
 
     def _expect_next_block(self, content: _AwaitedContent) -> None:
         if content.walk.wanted is not None:
-            self._by_next_block.setdefault(content.walk.wanted.cid, []).append(content)
+            self._contents_by_next_block.setdefault(content.walk.wanted.cid, []).append(content)
 
     def _find_incomplete(self, db: sqlite3.Connection, records: Sequence[Cid]) -> list[_AwaitedContent]:
         contents = []
@@ -151,14 +151,14 @@ class AwaitedContents:
 
 def _advance_walk(walk: PayloadWalk, block: bytes) -> bool:
     """Advance the walk past a block whose digest was checked. Return False if the payload tree is invalid."""
-    wanted = walk.wanted
-    if wanted is None:
+    wanted_block = walk.wanted
+    if wanted_block is None:
         return False
     try:
-        if wanted.level:
+        if wanted_block.level:
             walk.chunks_below(block)
         else:
-            check_length(wanted, len(block))
+            check_length(wanted_block, len(block))
             walk.pass_over()
     except BadManifest:
         return False

@@ -17,7 +17,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block, list_in_row_block_uses, scopes_using_block
 from pknd.storage.store.contents.originals import OriginalChanged, cids_of_lost_originals
 
-_READ_THREADS = 3
+_READ_THREAD_COUNT = 3
 """Number of threads that read blocks for peers.
 
 Reading and verifying a block takes milliseconds of CPU. A block that is read from one of the user's original
@@ -42,9 +42,9 @@ class BlockProvider:
     def __init__(self, env: Environment, may_see: Callable[[Connection, bytes], bool]) -> None:
         self._env = env
         self._may_see = may_see
-        self._threads = background_threads(_READ_THREADS, "pkn-give")
+        self._threads = background_threads(_READ_THREAD_COUNT, "pkn-give")
         self._cache = Memo(_MAX_CACHED_BLOCKS)
-        self._recent_scopes: list[bytes] = []
+        self._recently_served_scopes: list[bytes] = []
         """Scopes of the blocks that were served most recently."""
 
     async def which(self, connection: Connection, have: m.Have) -> m.Holds:
@@ -54,8 +54,8 @@ class BlockProvider:
         """
 
         def read_scopes(db: sqlite3.Connection) -> list[set[bytes]]:
-            unreadable = cids_of_lost_originals(db, have.cids) | self._env.store.files.damaged_cids
-            return [set() if cid in unreadable else scopes_using_block(db, cid) for cid in have.cids]
+            unreadable_cids = cids_of_lost_originals(db, have.cids) | self._env.store.files.damaged_cids
+            return [set() if cid in unreadable_cids else scopes_using_block(db, cid) for cid in have.cids]
 
         scopes = await self._env.store.read(read_scopes)
         return m.Holds(bytes(self._may_see_any(connection, block_scopes) for block_scopes in scopes))
@@ -67,15 +67,17 @@ class BlockProvider:
         the response time does not reveal that the block exists.
         """
         files = self._env.store.files
-        slot: Slot[bytes] = self._cache.slot(cid)
+        cache_slot: Slot[bytes] = self._cache.slot(cid)
         # Most blocks belong to a recently served scope. Then one call in a thread both checks and reads.
-        visible_scopes = frozenset(scope for scope in self._recent_scopes if self._may_see(connection, scope))
+        visible_scopes = frozenset(
+            scope for scope in self._recently_served_scopes if self._may_see(connection, scope)
+        )
 
         def read_if_visible(db: sqlite3.Connection) -> tuple[set[bytes], bytes | None]:
             scopes = scopes_using_block(db, cid)
             if scopes.isdisjoint(visible_scopes):
                 return scopes, None
-            return scopes, slot.value or get_block(db, files, cid)
+            return scopes, cache_slot.value or get_block(db, files, cid)
 
         loop = asyncio.get_running_loop()
         try:
@@ -83,9 +85,9 @@ class BlockProvider:
                 self._threads, self._env.store.read_blocking, read_if_visible
             )
             if block is None and scopes.isdisjoint(visible_scopes) and self._may_see_any(connection, scopes):
-                self._recent_scopes = [
+                self._recently_served_scopes = [
                     *scopes,
-                    *(scope for scope in self._recent_scopes if scope not in scopes),
+                    *(scope for scope in self._recently_served_scopes if scope not in scopes),
                 ][:_MAX_RECENT_SCOPES]
                 visible_scopes = frozenset(scopes)
                 _, block = await loop.run_in_executor(
@@ -94,7 +96,7 @@ class BlockProvider:
         except OriginalChanged as error:
             log.event("block.original_changed", path=str(error.path))
             return None
-        return None if block is None else slot.store(block)
+        return None if block is None else cache_slot.store(block)
 
     async def give_small(self, connection: Connection, get: m.Get) -> m.Blocks:
         """Return the small blocks that the peer may have, as many as fit into one reply."""

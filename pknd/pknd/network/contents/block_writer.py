@@ -29,7 +29,7 @@ _MAX_GROUP_BLOCKS = 16
 That is enough to spread the cost of the transaction. It is also little enough that a new record does not wait
 long for its own write.
 """
-_GATHER_S = 0.08
+_FULL_GROUP_WAIT_SECONDS = 0.08
 """Longest wait for a group of blocks to fill up. At 200 MB/s, a full group arrives in this time.
 
 Waiting pays off, because each group costs syncs to disk, a transaction and a new plan of the blocks to fetch
@@ -71,10 +71,10 @@ class BlockWriter:
         self._item = item
         self._on_written = on_written
         self._waiting: list[ReceivedBlock] = []
-        self._group: list[ReceivedBlock] = []
+        self._blocks_being_written: list[ReceivedBlock] = []
         self._block_added = Wakeup()
         self._write_task: asyncio.Future[set[Cid]] | None = None
-        self._pending_syncs: dict[PartialFile, Future[None]] = {}
+        self._pending_disk_syncs: dict[PartialFile, Future[None]] = {}
         """The sync to disk of each temporary file, started as soon as the file was complete.
 
         Most syncs have finished by the time the file's group is written.
@@ -83,15 +83,15 @@ class BlockWriter:
     @property
     def pending_cids(self) -> set[Cid]:
         """Received blocks that are not on disk yet."""
-        return {received.cid for received in (*self._waiting, *self._group)}
+        return {received.cid for received in (*self._waiting, *self._blocks_being_written)}
 
     @property
     def is_full(self) -> bool:
-        return len(self._waiting) + len(self._group) >= MAX_UNWRITTEN_BLOCKS
+        return len(self._waiting) + len(self._blocks_being_written) >= MAX_UNWRITTEN_BLOCKS
 
     def put(self, received: ReceivedBlock) -> None:
         if isinstance(received.block, PartialFile):
-            self._pending_syncs[received.block] = self._env.store.files.start_sync(received.block)
+            self._pending_disk_syncs[received.block] = self._env.store.files.start_sync(received.block)
         self._waiting.append(received)
         self._block_added.set()
 
@@ -104,23 +104,29 @@ class BlockWriter:
         while True:
             await self._block_added.wait()
             await self._wait_for_full_group()
-            self._group = self._waiting[:_MAX_GROUP_BLOCKS]
+            self._blocks_being_written = self._waiting[:_MAX_GROUP_BLOCKS]
             del self._waiting[:_MAX_GROUP_BLOCKS]
             if self._waiting:
                 self._block_added.set()
-            if self._group:
+            if self._blocks_being_written:
                 # Otherwise a reader who leaves now would leave files without rows, which are fetched again.
-                self._write_task = asyncio.ensure_future(self._write_group(self._group))
+                self._write_task = asyncio.ensure_future(self._write_group(self._blocks_being_written))
                 written_cids = await asyncio.shield(self._write_task)
-                lost = [received.cid for received in self._group if received.cid not in written_cids]
-                written = [received for received in self._group if received.cid in written_cids]
-                self._group = []
+                lost = [
+                    received.cid
+                    for received in self._blocks_being_written
+                    if received.cid not in written_cids
+                ]
+                written = [
+                    received for received in self._blocks_being_written if received.cid in written_cids
+                ]
+                self._blocks_being_written = []
                 await self._on_written(written, lost)
 
     async def _wait_for_full_group(self) -> None:
         """Wait a moment for a full group, if a block of full size shows that more may follow."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(_GATHER_S):
+            async with asyncio.timeout(_FULL_GROUP_WAIT_SECONDS):
                 while 0 < len(self._waiting) < _MAX_GROUP_BLOCKS and self._waiting[-1].size == BLOCK_BYTES:
                     await self._block_added.wait()
 
@@ -136,17 +142,17 @@ class BlockWriter:
                 if not self._write_task.cancelled():
                     self._write_task.exception()  # told to `run`, if that was not cancelled
         finally:
-            if self._pending_syncs:
+            if self._pending_disk_syncs:
                 await wait_for_thread(
-                    asyncio.ensure_future(asyncio.to_thread(wait, list(self._pending_syncs.values())))
+                    asyncio.ensure_future(asyncio.to_thread(wait, list(self._pending_disk_syncs.values())))
                 )
-            for received in (*self._waiting, *self._group):
+            for received in (*self._waiting, *self._blocks_being_written):
                 if isinstance(received.block, PartialFile):
                     received.block.close(keep=not self._item.is_gone)
 
     async def _write_group(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
         if any(isinstance(received.block, PartialFile) for received in group):
-            await asyncio.to_thread(self._adopt_files, group)
+            await asyncio.to_thread(self._store_partial_files, group)
         store = self._env.store
         row = self._item.row
 
@@ -171,17 +177,17 @@ class BlockWriter:
 
         return await self._item.write(insert_blocks)
 
-    def _adopt_files(self, group: Sequence[ReceivedBlock]) -> None:
+    def _store_partial_files(self, group: Sequence[ReceivedBlock]) -> None:
         files = self._env.store.files
         blocks = [
             (received.cid, received.block) for received in group if isinstance(received.block, PartialFile)
         ]
         try:
             for _, block in blocks:
-                self._pending_syncs[block].result()
+                self._pending_disk_syncs[block].result()
             files.move_into_place(blocks)
         except OSError as error:
             raise translate_error(error, self._env.store.path) from error
         for _, block in blocks:
-            del self._pending_syncs[block]
+            del self._pending_disk_syncs[block]
             block.close()

@@ -42,7 +42,7 @@ author is connected but lacks a part of the content.
 
 The wait is long enough to ask all peers once more, since a peer may still be fetching the content itself.
 """
-_TICK_S = 0.25
+_POLL_INTERVAL_SECONDS = 0.25
 _HAVE_TIMEOUT_S = 10.0
 _REJOIN_INTERVAL_S = 10.0
 """Interval at which a connected peer gets another try, after the download has stopped using it.
@@ -50,8 +50,8 @@ _REJOIN_INTERVAL_S = 10.0
 Such a peer is tried again only while other peers deliver blocks. A download whose peers all fail therefore
 still ends.
 """
-_AUTHOR_PREFERENCE = 0.0
-_OTHER_PREFERENCE = 1.0
+_AUTHOR_SOURCE_RANK = 0.0
+_OTHER_SOURCE_RANK = 1.0
 
 
 @dataclass(slots=True)
@@ -120,19 +120,19 @@ class ContentDownload:
         self._author = stored.record.author
         self._signer = stored.record.by
         self._payload = payload
-        self._on_absent = on_absent
-        self._missing = MissingBlocks(env, self._item, payload)
+        self._on_content_absent = on_absent
+        self._missing_blocks = MissingBlocks(env, self._item, payload)
         self._schedule: Schedule[Connection] = Schedule()
         self._writer = BlockWriter(env, self._item, self._on_blocks_written)
         self._sources: set[Connection] = set()
         self._fetches: dict[tuple[Connection, Cid], _BlockFetch] = {}
-        self._have_tasks: set[asyncio.Task[None]] = set()
+        self._availability_tasks: set[asyncio.Task[None]] = set()
         self._wake = env.store.changes.wakeup(Topic.CONNECTIONS)
-        self._connection_changes = 0
+        self._connection_change_count = 0
         self._fetched_bytes = 0
         self._has_chunks = False
-        self._next_source_check = 0.0
-        self._rejoin_at = 0.0
+        self._next_source_check_at = 0.0
+        self._retry_sources_at = 0.0
         self._stuck_since: float | None = None
         self._failure: BaseException | None = None
 
@@ -142,14 +142,14 @@ class ContentDownload:
 
         What remains then is to store the blocks and to mark the content as complete.
         """
-        return self._missing.is_window_filled and not self._missing.window and not self._fetches
+        return self._missing_blocks.is_window_filled and not self._missing_blocks.window and not self._fetches
 
     def prioritise_from(self, offset: int) -> None:
         """Fetch first the blocks from `offset` onwards, because a reader is waiting for them.
 
         `offset` is a position in the payload as it is stored.
         """
-        if self._missing.prioritise_from(offset):
+        if self._missing_blocks.prioritise_from(offset):
             self._wake.set()
 
     async def run(self) -> bool:
@@ -161,18 +161,18 @@ class ContentDownload:
             DiskFull: there is no room for a block.
             ReadBackFailed: stored blocks vanished from the disk too often.
         """
-        self._missing.start_walk()
+        self._missing_blocks.start_walk()
         self.done_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, self._item.row))
         self.changes.notify()
         try:
             async with asyncio.TaskGroup() as tasks:
                 writer_task = tasks.create_task(self._writer.run())
-                complete = await self._run_schedule(tasks)
+                is_complete = await self._run_schedule(tasks)
                 writer_task.cancel()
                 for fetch in self._fetches.values():
                     fetch.task.cancel()
-                for have_task in self._have_tasks:
-                    have_task.cancel()
+                for availability_task in self._availability_tasks:
+                    availability_task.cancel()
         except ExceptionGroup as group:
             raise _first_error(group) from None
         finally:
@@ -180,28 +180,28 @@ class ContentDownload:
             if self.total_bytes > MAX_IN_ROW_BYTES:
                 await asyncio.to_thread(self._env.store.files.partials.trim)
             self.changes.notify()
-        return complete
+        return is_complete
 
     async def _run_schedule(self, tasks: asyncio.TaskGroup) -> bool:
         while True:
             if self._failure is not None:
                 raise self._failure
-            if await self._missing.refill_window(lambda: self._writer.pending_cids):
-                missing_blocks = self._missing.window.values()
+            if await self._missing_blocks.refill_window(lambda: self._writer.pending_cids):
+                missing_blocks = self._missing_blocks.window.values()
                 self._schedule.want(
                     [(block.cid, block.stored if block.level == 0 else 0) for block in missing_blocks]
                 )
-            if self._missing.is_empty and not self._writer.pending_cids:
-                if await self._missing.try_mark_complete():
+            if self._missing_blocks.is_empty and not self._writer.pending_cids:
+                if await self._missing_blocks.try_mark_complete():
                     return True
                 continue
-            if self.is_abandoned and self._missing.window:
+            if self.is_abandoned and self._missing_blocks.window:
                 return False
             now = self._env.monotonic()
             connection_changes = self._env.store.changes.count(Topic.CONNECTIONS)
-            if now >= self._next_source_check or connection_changes != self._connection_changes:
-                self._next_source_check = now + _TICK_S
-                self._connection_changes = connection_changes
+            if now >= self._next_source_check_at or connection_changes != self._connection_change_count:
+                self._next_source_check_at = now + _POLL_INTERVAL_SECONDS
+                self._connection_change_count = connection_changes
                 self._update_sources()
                 self._report_progress(now)
             if not self._writer.is_full:
@@ -214,9 +214,9 @@ class ContentDownload:
                     return False
                 while self._sources:
                     self._schedule.leave(self._sources.pop())
-                self._next_source_check = 0.0
+                self._next_source_check_at = 0.0
                 continue
-            await self._wake.wait(_TICK_S)
+            await self._wake.wait(_POLL_INTERVAL_SECONDS)
 
     def _is_stuck(self, now: float) -> bool:
         """Tell whether the download has waited too long for any peer to offer the missing blocks."""
@@ -230,11 +230,11 @@ class ContentDownload:
         return now - self._stuck_since >= timeout
 
     def _update_sources(self) -> None:
-        allowed = self.allowed_sources
+        allowed_authors = self.allowed_sources
         connections = {
             connection
             for connection in self._connections()
-            if not allowed or connection.peer.author in allowed
+            if not allowed_authors or connection.peer.author in allowed_authors
         }
         for connection in self._sources - connections:
             self._schedule.leave(connection)
@@ -243,7 +243,7 @@ class ContentDownload:
         assumes_available = self.total_bytes <= BLOCK_BYTES
         for connection in connections - self._sources:
             base_preference = (
-                _AUTHOR_PREFERENCE if connection.peer.author == self._author else _OTHER_PREFERENCE
+                _AUTHOR_SOURCE_RANK if connection.peer.author == self._author else _OTHER_SOURCE_RANK
             )
             self._schedule.join(
                 connection,
@@ -266,13 +266,13 @@ class ContentDownload:
     ) -> None:
         match effect:
             case AskHolder():
-                have_task = tasks.create_task(self._ask_availability(effect.source, effect.cids))
-                self._have_tasks.add(have_task)
-                have_task.add_done_callback(self._have_tasks.discard)
+                availability_task = tasks.create_task(self._ask_availability(effect.source, effect.cids))
+                self._availability_tasks.add(availability_task)
+                availability_task.add_done_callback(self._availability_tasks.discard)
             case FetchFrom():
-                wanted = self._missing.window[effect.cid]
-                task = tasks.create_task(self._run_fetch(effect.source, wanted))
-                self._fetches[effect.source, effect.cid] = _BlockFetch(task, wanted.stored)
+                wanted_block = self._missing_blocks.window[effect.cid]
+                task = tasks.create_task(self._run_fetch(effect.source, wanted_block))
+                self._fetches[effect.source, effect.cid] = _BlockFetch(task, wanted_block.stored)
                 task.add_done_callback(partial(self._on_fetch_done, effect.source, effect.cid))
             case GiveUp():
                 if (fetch := self._fetches.get((effect.source, effect.cid))) is not None:
@@ -296,20 +296,20 @@ class ContentDownload:
     async def _run_fetch(self, connection: Connection, wanted: WantedBlock) -> None:
         """Fetch one block, and report the outcome to the schedule."""
         key = connection, wanted.cid
-        loss: Loss | None = Loss.BROKEN
+        failure_kind: Loss | None = Loss.BROKEN
         try:
-            loss = await self._receive_block(connection, wanted)
-            if loss is Loss.ABSENT and wanted.cid == self._payload.cid:
-                self._on_absent(connection.peer.device)
+            failure_kind = await self._receive_block(connection, wanted)
+            if failure_kind is Loss.ABSENT and wanted.cid == self._payload.cid:
+                self._on_content_absent(connection.peer.device)
         except asyncio.CancelledError:
             if not self._fetches[key].is_given_up:
                 raise
-            loss = Loss.GIVEN_UP
+            failure_kind = Loss.GIVEN_UP
         except SourceBusy:
-            loss = Loss.BUSY
+            failure_kind = Loss.BUSY
         except ConnectionClosed as error:
             # The peer's connection may have ended too, so check the sources at once.
-            self._next_source_check = 0.0
+            self._next_source_check_at = 0.0
             log.event("fetch.broken", LogLevel.DEBUG, device=_short_device_id(connection), error=str(error))
         except BadBlock as error:
             await connection.close(CloseCode.BAD_RECORD, str(error))
@@ -318,9 +318,11 @@ class ContentDownload:
             self._failure = translate_error(error, self._env.store.path)
         finally:
             del self._fetches[key]
-        if loss is not None:
-            self.is_missing_at_author |= connection.peer.device == self._signer and loss is Loss.ABSENT
-            self._schedule.lost(connection, wanted.cid, loss, self._env.monotonic())
+        if failure_kind is not None:
+            self.is_missing_at_author |= (
+                connection.peer.device == self._signer and failure_kind is Loss.ABSENT
+            )
+            self._schedule.lost(connection, wanted.cid, failure_kind, self._env.monotonic())
         self._wake.set()
 
     def _on_fetch_done(self, connection: Connection, cid: Cid, task: asyncio.Task[None]) -> None:
@@ -347,8 +349,8 @@ class ContentDownload:
             check_place(wanted, block)
             self._on_block_received(connection, ReceivedBlock(wanted.cid, block), len(block))
             return None
-        partials = self._env.store.files.partials
-        partial_file = partials.open(wanted.cid, max_bytes=BLOCK_BYTES)
+        partial_files = self._env.store.files.partials
+        partial_file = partial_files.open(wanted.cid, max_bytes=BLOCK_BYTES)
         self._fetches[connection, wanted.cid].partial_file = partial_file
         try:
             if not await connection.receive_block(wanted.cid, partial_file):
@@ -371,13 +373,13 @@ class ContentDownload:
     def _on_block_received(self, connection: Connection, received: ReceivedBlock, fetched_bytes: int) -> None:
         now = self._env.monotonic()
         self._schedule.came(connection, received.cid, fetched_bytes, now)
-        if now >= self._rejoin_at:
-            self._rejoin_at = now + _REJOIN_INTERVAL_S
+        if now >= self._retry_sources_at:
+            self._retry_sources_at = now + _REJOIN_INTERVAL_S
             self._sources.intersection_update(self._schedule.sources)
         self._fetched_bytes += fetched_bytes
-        wanted = self._missing.window.pop(received.cid, None)
-        self._has_chunks = self._has_chunks or (wanted is not None and wanted.level == 0)
-        if received.cid in self._missing and received.cid not in self._writer.pending_cids:
+        wanted_block = self._missing_blocks.window.pop(received.cid, None)
+        self._has_chunks = self._has_chunks or (wanted_block is not None and wanted_block.level == 0)
+        if received.cid in self._missing_blocks and received.cid not in self._writer.pending_cids:
             self._writer.put(received)
         elif isinstance(received.block, PartialFile):
             # This fetch was given up and another source delivered the block, but it arrived anyway.
@@ -385,7 +387,7 @@ class ContentDownload:
 
     async def _on_blocks_written(self, written: Sequence[ReceivedBlock], lost: Sequence[Cid]) -> None:
         """Update the progress after a group of blocks was written to disk."""
-        self._missing.on_blocks_written(written)
+        self._missing_blocks.on_blocks_written(written)
         self.done_bytes = min(self.total_bytes, self.done_bytes + sum(received.size for received in written))
         self._wake.set()
         self.changes.notify()

@@ -64,12 +64,12 @@ from pknd.storage.store.records.supplied import copy_of, is_shared
 from pknd.storage.store.rows import slice_into_batches
 
 BACKGROUND_BYTES = 64 * 1024
-"""Largest text that is fetched in the background, if its author is within `BACKGROUND_DISTANCE`.
+"""Largest text that is fetched in the background, if its author is within `MAX_BACKGROUND_TRUST_DISTANCE`.
 
 The user's own contents are fetched in the background whatever their size. They are missing only after a loss
 of data, and a friend may have the last copy.
 """
-BACKGROUND_DISTANCE = 2
+MAX_BACKGROUND_TRUST_DISTANCE = 2
 """Greatest distance in the web of trust at which an author's short texts are fetched in the background."""
 DOCUMENT_BYTES = 32 * 1024 * 1024
 """Largest document or long text that is fetched in the background.
@@ -79,7 +79,7 @@ This applies to authors whom the user trusts, and to members of the user's circl
 Search needs the full text of such items. The sketch (a compact word list in the item's record) lacks most of
 their words, and earlier releases published documents without any sketch.
 """
-_DOCUMENTS_SHARE = 0.5
+_DOCUMENTS_DISK_FRACTION = 0.5
 """Share of `max_disk` up to which documents are fetched. The rest is for notes and what the user opens."""
 BACKGROUND_INTERVAL_S = 60.0
 """Interval between checks of the free disk space.
@@ -93,7 +93,7 @@ MAX_RETRY_S = 3600.0
 
 Retries are needed because a peer sends no message when it obtains a text.
 """
-_GATHER_S = 0.1
+_DEBOUNCE_SECONDS = 0.1
 """Time to wait for more records, which often arrive in a row.
 
 Their texts then share a request and a transaction.
@@ -114,12 +114,12 @@ After `_SHORT_WAIT_S` the next download starts, and the slow one continues along
 _BATCH_SIZE = 32
 """Downloads between two checks of the free space."""
 _DOWNLOAD_SLOTS = 4
-_RESERVED_BYTES = 2 * 1024**3
+_MIN_FREE_DISK_BYTES = 2 * 1024**3
 """Disk space to leave free when fetching the user's own contents.
 
 Otherwise large files from another of the user's machines could fill a smaller disk here.
 """
-_MAX_PROBLEMS = 256
+_MAX_REMEMBERED_FETCH_PROBLEMS = 256
 _MAX_SKIPPED_RECORDS = 50_000
 _WAKE_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
@@ -215,7 +215,7 @@ class Fetcher:
 
         It returns None on success, or else a description of the problem, which may be empty.
         """
-        self.friend_problems = LRUCache[Cid, str](_MAX_PROBLEMS)
+        self.friend_problems = LRUCache[Cid, str](_MAX_REMEMBERED_FETCH_PROBLEMS)
         """The reason why a friend could not fetch a content, by the id of its record."""
 
     def _connections(self) -> Sequence[Connection]:
@@ -253,7 +253,7 @@ class Fetcher:
             )
             if self._wake.is_set() or not active:
                 delays = (round_.due_at - clock() for round_ in waiting)
-                await self._wake.wait(min([BACKGROUND_INTERVAL_S, *delays]), debounce=_GATHER_S)
+                await self._wake.wait(min([BACKGROUND_INTERVAL_S, *delays]), debounce=_DEBOUNCE_SECONDS)
             await self._wait_for_records()
             new_rounds = [
                 _FetchRound(BACKGROUND_INTERVAL_S, [], peer)
@@ -315,7 +315,7 @@ class Fetcher:
         if shared_download is None:
             raise LookupError("it has no content")
         if dial and stored.record.audience is None:
-            shared_download.download.last_resort = partial(self._ask_friend, stored.record)
+            shared_download.download.last_resort = partial(self._try_fetch_via_friend, stored.record)
         shared_download.followers += 1
         try:
             yield shared_download
@@ -332,7 +332,7 @@ class Fetcher:
                 if not shared_download.download.has_fetched_all:
                     shared_download.task.cancel()
 
-    async def _ask_friend(self, record: Record) -> bool:
+    async def _try_fetch_via_friend(self, record: Record) -> bool:
         problem = await self.fetch_via_friend(record) if self.fetch_via_friend else ""
         self.friend_problems[record.id] = problem or ""
         return problem is None
@@ -417,8 +417,8 @@ class Fetcher:
         view = self._people.view
         size_limits = dict[AuthorId, int]()
         for has_room, max_distance, size in (
-            (await self._retention.has_room(), BACKGROUND_DISTANCE, BACKGROUND_BYTES),
-            (await self._retention.has_room(BACKGROUND_BYTES, _DOCUMENTS_SHARE), 1, DOCUMENT_BYTES),
+            (await self._retention.has_room(), MAX_BACKGROUND_TRUST_DISTANCE, BACKGROUND_BYTES),
+            (await self._retention.has_room(BACKGROUND_BYTES, _DOCUMENTS_DISK_FRACTION), 1, DOCUMENT_BYTES),
         ):
             if has_room:
                 near_authors = (
@@ -508,8 +508,8 @@ class Fetcher:
             for content in contents
             if not content.is_partly_stored and (content.signer not in devices or content.row in withheld)
         }
-        unavailable = await find_unavailable_blocks(peers, cids_to_check)
-        return [content for content in contents if content.cid not in unavailable]
+        unavailable_cids = await find_unavailable_blocks(peers, cids_to_check)
+        return [content for content in contents if content.cid not in unavailable_cids]
 
     async def _fetch_contents(
         self, contents: Sequence[MissingContent], peers: list[Connection]
@@ -567,9 +567,9 @@ class Fetcher:
         size += sum(shared_download.download.total_bytes for shared_download in self._downloads.values())
         if stored.record.author != self._env.keys.author:
             return len(self._downloads) < _MAX_RUNNING_DOWNLOADS and await self._retention.has_room(
-                size, _DOCUMENTS_SHARE
+                size, _DOCUMENTS_DISK_FRACTION
             )
-        return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _RESERVED_BYTES
+        return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _MIN_FREE_DISK_BYTES
 
     async def _download_batch(self, records: Sequence[StoredRecord]) -> None:
         slots = asyncio.Semaphore(_DOWNLOAD_SLOTS)

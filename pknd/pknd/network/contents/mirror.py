@@ -34,7 +34,7 @@ from pknd.storage.store.rows import slice_into_batches
 
 _FIRST_RETRY_SECONDS = 1.0
 _MAX_RETRY_SECONDS = 3600.0
-MAX_CONTENT_DIVISOR = 10
+CONTENT_LIMIT_DISK_DIVISOR = 10
 """Divisor of `max_disk` that gives the largest content that is copied for a trusted person.
 
 A tenth of `max_disk` is always free as long as `Retention.has_room` returns True.
@@ -44,13 +44,13 @@ TURN_SECONDS = 5.0
 
 A turn is longer for a larger file.
 """
-_TURN_BYTES_PER_SECOND = 2 * 1024 * 1024
-_FILES_SHARE = 0.7
+_ASSUMED_BYTES_PER_SECOND = 2 * 1024 * 1024
+_CIRCLE_FILES_DISK_FRACTION = 0.7
 """Share of `max_disk` up to which a circle's files are fetched. The rest is for its records and texts."""
 _REPLAN_SECONDS = 600.0
 _MIN_PAUSE_SECONDS = 0.5
 _MAX_PAUSE_SECONDS = 30.0
-_PAUSE_FACTOR = 10
+_PAUSE_TO_PLANNING_RATIO = 10
 """Length of the pause between two passes, as a multiple of the time that planning took.
 
 Planning is costly, because it lists all files of all circles.
@@ -100,9 +100,9 @@ class RetrySchedule:
         The backoffs are not reset. This is called whenever a peer connects, which happens often in a large
         circle.
         """
-        soon = self._clock() + _FIRST_RETRY_SECONDS
+        early_retry_at = self._clock() + _FIRST_RETRY_SECONDS
         self._next_tries = {
-            record_id: (min(due_at, soon), backoff)
+            record_id: (min(due_at, early_retry_at), backoff)
             for record_id, (due_at, backoff) in self._next_tries.items()
         }
 
@@ -133,26 +133,26 @@ class ContentMirror:
         self._network = network
         self._fetcher = fetcher
         self._retention = retention
-        self._announce = announce
+        self._announce_records = announce
         self._retries = RetrySchedule(env.monotonic)
-        self._needed_since: dict[Cid, float] = {}
-        self._without_room: dict[Cid, str] = {}
+        self._needed_since_by_file: dict[Cid, float] = {}
+        self._texts_lacking_disk_space: dict[Cid, str] = {}
         """The texts that were not fetched for lack of disk space, as a map from record id to circle."""
         self._pause = _MIN_PAUSE_SECONDS
-        self._settings = config.config
+        self._last_seen_settings = config.config
         self._neighbours: WeakSet[Connection] = WeakSet()
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
-        self._helper_wake = env.store.changes.wakeup(*_WAKE_TOPICS, Topic.MISSING_CONTENTS)
+        self._helper_mode_wakeup = env.store.changes.wakeup(*_WAKE_TOPICS, Topic.MISSING_CONTENTS)
 
     def retry_now(self) -> None:
         """Try again soon the contents that no peer had, or that did not fit."""
         self._retries.retry_now()
         self._wake.set()
-        self._helper_wake.set()
+        self._helper_mode_wakeup.set()
 
     async def alerts(self) -> list[Alert]:
         view = self._people.view
-        full_circles = set(self._without_room.values())
+        full_circles = set(self._texts_lacking_disk_space.values())
         return await self._env.store.read(lambda db: circle_alerts(db, view, full_circles=full_circles))
 
     async def run(self) -> None:
@@ -160,7 +160,7 @@ class ContentMirror:
             has_work = self._config.config.helper or self._people.view.circles
             has_sources = self._network.connections or self._fetcher.fetch_from_mailbox
             delay = await self._run_pass() if has_work and has_sources else None
-            await (self._helper_wake if self._config.config.helper else self._wake).wait(delay)
+            await (self._helper_mode_wakeup if self._config.config.helper else self._wake).wait(delay)
             await asyncio.sleep(self._pause)
 
     async def _run_pass(self) -> float:
@@ -170,19 +170,21 @@ class ContentMirror:
             for connection in self._network.connections.values()
             if connection.peer.author in self._people.view.neighbours
         }
-        if self._settings is not self._config.config or neighbours.difference(self._neighbours):
+        if self._last_seen_settings is not self._config.config or neighbours.difference(self._neighbours):
             self._retries.retry_now()
-        self._settings, self._neighbours = self._config.config, WeakSet(neighbours)
+        self._last_seen_settings, self._neighbours = self._config.config, WeakSet(neighbours)
         plan = await self._make_plan()
-        trusted_ids = await self._find_missing_of_trusted()
+        trusted_ids = await self._find_missing_trusted_contents()
         # The fetcher downloads the short texts, in larger batches.
         short_texts = [text for text in plan.texts if text.is_head and text.size <= BACKGROUND_BYTES]
         texts = [text for text in plan.texts if not text.is_head or text.size > BACKGROUND_BYTES]
-        self._without_room = {text.id: text.circle for text in texts if text.id in self._without_room}
+        self._texts_lacking_disk_space = {
+            text.id: text.circle for text in texts if text.id in self._texts_lacking_disk_space
+        }
         if short_texts and not await self._retention.has_room():
-            self._without_room |= {text.id: text.circle for text in short_texts}
-        pending = [*trusted_ids, *(text.id for text in texts)]
-        self._retries.keep_only({*pending, *self._needed_since})
+            self._texts_lacking_disk_space |= {text.id: text.circle for text in short_texts}
+        pending_ids = [*trusted_ids, *(text.id for text in texts)]
+        self._retries.keep_only({*pending_ids, *self._needed_since_by_file})
         await self._announce_copies(plan.lost_files, is_stored=False)
         await self._fetch_texts(self._filter_due(texts))
         await self._fetch_files([duty for duty in plan.files if not self._seconds_until_duty(duty)])
@@ -197,7 +199,7 @@ class ContentMirror:
         return min(
             [
                 _REPLAN_SECONDS,
-                *map(self._retries.seconds_until_due, pending),
+                *map(self._retries.seconds_until_due, pending_ids),
                 *map(self._seconds_until_duty, plan.files),
             ]
         )
@@ -205,23 +207,26 @@ class ContentMirror:
     async def _make_plan(self) -> MirrorPlan:
         env = self._env
         view = self._people.view
-        helper = self._config.config.helper
+        is_helper_mode = self._config.config.helper
         started_at = self._env.monotonic()
         plan = await env.store.read(
-            lambda db: plan_mirror(db, view, env.keys.device, helper=helper, now=env.now())
+            lambda db: plan_mirror(db, view, env.keys.device, helper=is_helper_mode, now=env.now())
         )
         self._pause = min(
-            max(_MIN_PAUSE_SECONDS, _PAUSE_FACTOR * (env.monotonic() - started_at)), _MAX_PAUSE_SECONDS
+            max(_MIN_PAUSE_SECONDS, _PAUSE_TO_PLANNING_RATIO * (env.monotonic() - started_at)),
+            _MAX_PAUSE_SECONDS,
         )
-        self._needed_since = {file.id: self._needed_since.get(file.id, started_at) for _, file in plan.files}
+        self._needed_since_by_file = {
+            file.id: self._needed_since_by_file.get(file.id, started_at) for _, file in plan.files
+        }
         return plan
 
-    async def _find_missing_of_trusted(self) -> list[Cid]:
+    async def _find_missing_trusted_contents(self) -> list[Cid]:
         config = self._config.config
         if not config.helper or not await self._retention.has_room():
             return []
         trusted = self._people.view.trusted
-        max_size = config.disk_limit(self._env.home) // MAX_CONTENT_DIVISOR
+        max_size = config.disk_limit(self._env.home) // CONTENT_LIMIT_DISK_DIVISOR
         missing = await self._env.store.read(
             lambda db: [
                 content.id
@@ -236,7 +241,9 @@ class ContentMirror:
 
     def _seconds_until_duty(self, duty: CopyDuty) -> float:
         turns, file = duty
-        due_at = self._needed_since[file.id] + turns * (TURN_SECONDS + file.size / _TURN_BYTES_PER_SECOND)
+        due_at = self._needed_since_by_file[file.id] + turns * (
+            TURN_SECONDS + file.size / _ASSUMED_BYTES_PER_SECOND
+        )
         return max(due_at - self._env.monotonic(), self._retries.seconds_until_due(file.id))
 
     def _time_slice(self) -> Iterator[None]:
@@ -261,25 +268,25 @@ class ContentMirror:
                 )
                 for text in (text for text in part if text.payload in unavailable):
                     self._retries.record_attempts([text.id])
-                    self._without_room.pop(text.id, None)
+                    self._texts_lacking_disk_space.pop(text.id, None)
                     done_rows.add(text.row)
         for pending_text, _ in zip(
             [text for text in texts if text.row not in done_rows], self._time_slice(), strict=False
         ):
             if await self._retention.has_room(pending_text.size):
-                self._without_room.pop(pending_text.id, None)
+                self._texts_lacking_disk_space.pop(pending_text.id, None)
                 await self._fetch(pending_text.id)
             else:
-                self._without_room[pending_text.id] = pending_text.circle
+                self._texts_lacking_disk_space[pending_text.id] = pending_text.circle
             self._retries.record_attempts([pending_text.id])
 
     async def _fetch_files(self, duties: Sequence[CopyDuty]) -> None:
         stored_files = []
-        for (turns, file), _ in zip(duties, self._time_slice(), strict=False):
+        for (turns_to_wait, file), _ in zip(duties, self._time_slice(), strict=False):
             # Only the members whose turn is first dial a holder. Hundreds would displace its neighbours.
             if file.is_stored or (
-                await self._retention.has_room(file.size, _FILES_SHARE)
-                and await self._fetch(file.id, dial=not turns)
+                await self._retention.has_room(file.size, _CIRCLE_FILES_DISK_FRACTION)
+                and await self._fetch(file.id, dial=not turns_to_wait)
             ):
                 stored_files.append(file)
             self._retries.record_attempts([file.id])
@@ -316,7 +323,7 @@ class ContentMirror:
 
         # After a restore the circle's key may be an outdated one.
         if files and not self._env.store.pause.is_active:
-            self._announce(await self._env.store.write(write_statements))
+            self._announce_records(await self._env.store.write(write_statements))
 
 
 def _read_records(db: sqlite3.Connection, contents: Sequence[CircleContent]) -> list[Record]:

@@ -13,8 +13,8 @@ from pknd.social.circles.holders import list_shared_files
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import CircleContent, missing_texts
 
-STATEMENT_RENEWAL_MS = 30 * 24 * 3_600_000
-STATEMENT_LIFETIME_MS = 3 * STATEMENT_RENEWAL_MS
+COPY_ANNOUNCEMENT_RENEWAL_MS = 30 * 24 * 3_600_000
+STATEMENT_LIFETIME_MS = 3 * COPY_ANNOUNCEMENT_RENEWAL_MS
 """Lifetime of the record in which a machine announces that it has copies of some files.
 
 The record expires so that a machine which is gone for good stops counting as a holder of those files.
@@ -59,7 +59,7 @@ def plan_mirror(
         if announced_at is not None and not content.is_stored:
             plan.lost_files.append(content)
         elif announced_at is not None:
-            if now - announced_at > STATEMENT_RENEWAL_MS and (
+            if now - announced_at > COPY_ANNOUNCEMENT_RENEWAL_MS and (
                 helper or rank_among(holders, me, content.payload) < HOLDERS
             ):
                 plan.files.append(CopyDuty(0, content))

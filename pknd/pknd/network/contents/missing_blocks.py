@@ -54,7 +54,7 @@ class MissingBlocks:
         self._env = env
         self._item = item
         self._payload = payload
-        self._walk: PayloadWalk
+        self._payload_walk: PayloadWalk
         self._read_offset = 0
         self._missing: set[Cid] = set()
         self._needs_refill = True
@@ -64,14 +64,14 @@ class MissingBlocks:
 
     def start_walk(self) -> None:
         """Start or restart the search for missing blocks at the root of the payload's tree."""
-        self._walk = PayloadWalk(self._payload)
+        self._payload_walk = PayloadWalk(self._payload)
         self._missing.clear()
         self._needs_refill = True
 
     @property
     def is_empty(self) -> bool:
         """Whether every block was found in the store."""
-        return self._walk.wanted is None
+        return self._payload_walk.wanted is None
 
     def __contains__(self, cid: Cid) -> bool:
         return cid in self._missing
@@ -98,15 +98,15 @@ class MissingBlocks:
         while True:
             # More blocks may have arrived while the store was read.
             received_cids = get_received()
-            next_blocks = self._walk.ahead(WINDOW_BLOCKS, begin=self._read_offset)
-            unchecked = [
+            next_blocks = self._payload_walk.ahead(WINDOW_BLOCKS, begin=self._read_offset)
+            unchecked_blocks = [
                 block
                 for block in next_blocks
                 if block.cid not in self._missing and block.cid not in received_cids
             ]
-            if not unchecked:
+            if not unchecked_blocks:
                 break
-            await self._skip_stored_blocks(unchecked)
+            await self._skip_stored_blocks(unchecked_blocks)
         self.window = {block.cid: block for block in next_blocks if block.cid not in received_cids}
         self.is_window_filled = True
         return True
@@ -114,17 +114,17 @@ class MissingBlocks:
     def on_blocks_written(self, blocks: Sequence[ReceivedBlock]) -> None:
         """Mark blocks as stored, and descend into the manifests among them."""
         by_cid = {block.cid: block for block in blocks}
-        for wanted in self._walk.ahead(WINDOW_BLOCKS, begin=self._read_offset):
-            received = by_cid.get(wanted.cid)
+        for wanted_block in self._payload_walk.ahead(WINDOW_BLOCKS, begin=self._read_offset):
+            received = by_cid.get(wanted_block.cid)
             if received is None:
                 continue
-            check_length(wanted, received.size)
-            if wanted.level == 0:
-                self._walk.pass_over(wanted)
+            check_length(wanted_block, received.size)
+            if wanted_block.level == 0:
+                self._payload_walk.pass_over(wanted_block)
                 continue
-            self._received_manifests.add(wanted.cid)
+            self._received_manifests.add(wanted_block.cid)
             if isinstance(received.block, bytes):
-                self._walk.receive(received.block, wanted)
+                self._payload_walk.receive(received.block, wanted_block)
         self._missing -= by_cid.keys()
         self._needs_refill = True
 
@@ -193,14 +193,14 @@ class MissingBlocks:
         stored_blocks, manifests = await self._env.store.read(read_stored)
         for wanted in unchecked:
             if wanted.level and wanted.cid in manifests:
-                self._walk.chunks_below(manifests[wanted.cid], wanted)
+                self._payload_walk.chunks_below(manifests[wanted.cid], wanted)
             elif wanted.level == 0 and wanted.cid in stored_blocks:
                 # Another item may have brought the same block, at another place of its tree.
                 check_length(wanted, stored_blocks[wanted.cid].size)
-                self._walk.pass_over(wanted)
+                self._payload_walk.pass_over(wanted)
             else:
                 if wanted.cid in self._received_manifests:
                     self._count_rescan()
                 self._missing.add(wanted.cid)
-        if unused := [cid for cid, block in stored_blocks.items() if not block.is_used]:
-            await self._item.write(lambda db: attach_stored_blocks(db, unused, record=row))
+        if unattached_cids := [cid for cid, block in stored_blocks.items() if not block.is_used]:
+            await self._item.write(lambda db: attach_stored_blocks(db, unattached_cids, record=row))

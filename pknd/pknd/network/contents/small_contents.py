@@ -58,15 +58,15 @@ async def find_unavailable_blocks(peers: list[Connection], cids: Set[Cid]) -> se
 
     `cids` may have at most `MAX_IDS_PER_REQUEST` ids. A peer that does not answer is removed from `peers`.
     """
-    have = m.Have(tuple(cids))
+    availability_request = m.Have(tuple(cids))
 
     async def ask_offered(peer: Connection) -> Iterable[Cid]:
         try:
-            reply = await peer.request(have, timeout_s=_REPLY_TIMEOUT_S)
+            reply = await peer.request(availability_request, timeout_s=_REPLY_TIMEOUT_S)
         except (ConnectionClosed, TimeoutError):
             peers.remove(peer)
             return ()
-        return compress(have.cids, reply.held) if isinstance(reply, m.Holds) else cids
+        return compress(availability_request.cids, reply.held) if isinstance(reply, m.Holds) else cids
 
     return set(cids).difference(*await asyncio.gather(*map(ask_offered, peers if cids else ())))
 

@@ -20,7 +20,7 @@ STRIKE_LIMIT = 3
 A single denial may be an accident, for example while the file is being replaced.
 """
 MAX_TRACKED_RECORDS = 10_000
-_STALE_S = 3600.0
+_MIN_EVICTION_AGE_SECONDS = 3600.0
 """Minimum age at which an entry may be evicted from the full list to make room for a new entry.
 
 Without a minimum age, too many missing texts would keep evicting each other, and none would ever reach
@@ -44,7 +44,7 @@ class WithheldTexts:
     """
 
     def __init__(self, spacing_s: float) -> None:
-        self._spacing_s = spacing_s
+        self._min_seconds_between_strikes = spacing_s
         self._strikes: OrderedDict[Cid, _Strikes] = OrderedDict()
         """The denials counted for each record, ordered by the time of the latest denial."""
         self.demoted_records: Mapping[int, Cid] = {}
@@ -57,7 +57,7 @@ class WithheldTexts:
     def record_absence(self, record: Cid, row: int, now: float) -> None:
         """Count an answer from a record's signing device that it does not have the text."""
         strikes = self._strikes.get(record)
-        if strikes is not None and now < strikes.updated_at + self._spacing_s:
+        if strikes is not None and now < strikes.updated_at + self._min_seconds_between_strikes:
             return
         self._set_strikes(record, _Strikes(row, 1 if strikes is None else strikes.count + 1, now))
 
@@ -70,10 +70,10 @@ class WithheldTexts:
 
     def forget(self, records: Collection[Cid]) -> None:
         """Forget records whose texts are now stored, or that were deleted."""
-        forgotten = {record for record in records if self._strikes.pop(record, None) is not None}
-        if forgotten and not forgotten.isdisjoint(self.demoted_records.values()):
+        forgotten_records = {record for record in records if self._strikes.pop(record, None) is not None}
+        if forgotten_records and not forgotten_records.isdisjoint(self.demoted_records.values()):
             self.demoted_records = {
-                row: record for row, record in self.demoted_records.items() if record not in forgotten
+                row: record for row, record in self.demoted_records.items() if record not in forgotten_records
             }
 
     def _set_strikes(self, record: Cid, strikes: _Strikes) -> None:
@@ -83,7 +83,7 @@ class WithheldTexts:
             # A contradicted record is noted only once, since it is not requested again.
             if (
                 strikes.count < STRIKE_LIMIT
-                and strikes.updated_at < self._strikes[oldest].updated_at + _STALE_S
+                and strikes.updated_at < self._strikes[oldest].updated_at + _MIN_EVICTION_AGE_SECONDS
             ):
                 return
             self.forget({oldest})

@@ -34,16 +34,16 @@ from pknd.storage.store.records.deliveries import (
 )
 from pknd.storage.store.rows import slice_into_batches
 
-_GATHER_SECONDS = 0.3
+_PEER_FETCH_GRACE_SECONDS = 0.3
 """Time for the peer to store a new record and fetch its text."""
 _FIRST_RETRY_SECONDS = 0.5
 _MAX_RETRY_SECONDS = 600.0
 _PAUSE_SECONDS_PER_RECORD = 0.002
 """Pause after a round for each record in it, so that the requests do not slow down a large import."""
-_REPLY_SECONDS = 10.0
-_STALLED_MS = 15_000
+_REPLY_TIMEOUT_SECONDS = 10.0
+_READER_STALL_THRESHOLD_MS = 15_000
 """Time without progress after which a reader counts as stalled. One who wants a text fetches it sooner."""
-_ON_OWN_DEVICES_ONLY = {
+_OWN_COPY_STAGE_RECEIPTS = {
     (DeliveryStage.LOCAL, m.Receipt.HELD),
     (DeliveryStage.LOCAL, m.Receipt.WAITING),
     (DeliveryStage.UNKNOWN, m.Receipt.WAITING),
@@ -76,7 +76,7 @@ class Receipts:
         return {
             connection.peer.author: backlog.since
             for connection, backlog in self._backlogs.items()
-            if backlog.size and self._now() - backlog.since > _STALLED_MS
+            if backlog.size and self._now() - backlog.since > _READER_STALL_THRESHOLD_MS
         }
 
     @asynccontextmanager
@@ -127,7 +127,7 @@ class Receipts:
         """Ask a peer after each change, and at growing intervals while records are pending."""
         backoff = _FIRST_RETRY_SECONDS
         while True:
-            await asyncio.sleep(_GATHER_SECONDS)
+            await asyncio.sleep(_PEER_FETCH_GRACE_SECONDS)
             pending_count = await self._collect_receipts(connection)
             if pending_count != self._backlogs.get(connection, _Backlog(0, 0)).size:
                 self._backlogs[connection] = _Backlog(pending_count, self._now())
@@ -143,7 +143,7 @@ class Receipts:
         if peer not in view.neighbours:
             return 0
         is_own_device = peer == view.me
-        sealed, public = await self._store.read(lambda db: _list_pending(db, view, peer))
+        sealed, public = await self._store.read(lambda db: _list_pending_deliveries(db, view, peer))
         try:
             for batch in slice_into_batches(sealed, m.MAX_IDS_PER_REQUEST):
                 receipts = await self._request_receipts(connection, batch)
@@ -163,21 +163,21 @@ class Receipts:
     ) -> None:
         # A copy on another device of the user is no delivery, but that device may know of one.
         proof_of_delivery = m.Receipt.DELIVERED if is_own_device else m.Receipt.HELD
-        delivered = []
-        copied = []
+        delivered_ids = []
+        own_device_copy_ids = []
         for record, receipt in zip(pending, receipts, strict=False):
             if receipt == proof_of_delivery:
-                delivered.append(record.sealed_id)
-            elif is_own_device and (record.stage, receipt) in _ON_OWN_DEVICES_ONLY:
-                copied.append(record.sealed_id)
-        if delivered:
-            await self._store.write(partial(deliveries.record_receipts, sealed_ids=delivered))
-        if copied:
-            await self._store.write(partial(deliveries.mark_on_own_devices, sealed_ids=copied))
+                delivered_ids.append(record.sealed_id)
+            elif is_own_device and (record.stage, receipt) in _OWN_COPY_STAGE_RECEIPTS:
+                own_device_copy_ids.append(record.sealed_id)
+        if delivered_ids:
+            await self._store.write(partial(deliveries.record_receipts, sealed_ids=delivered_ids))
+        if own_device_copy_ids:
+            await self._store.write(partial(deliveries.mark_on_own_devices, sealed_ids=own_device_copy_ids))
 
     async def _request_receipts(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
         request = m.Arrived(tuple(record.sealed_id for record in pending))
-        reply = await connection.request(request, timeout_s=_REPLY_SECONDS)
+        reply = await connection.request(request, timeout_s=_REPLY_TIMEOUT_SECONDS)
         if isinstance(reply, m.Holds):
             return reply.held
         return await self._probe_holdings(connection, pending)
@@ -201,7 +201,9 @@ class Receipts:
         confirmed = await _probe_blocks(connection, [cid for cids in blocks.values() for cid in cids])
         complete_ids = tuple(sealed_id for sealed_id, cids in blocks.items() if confirmed.issuperset(cids))
         if complete_ids:
-            async for records in fetch_records(connection, m.Fetch(complete_ids), timeout_s=_REPLY_SECONDS):
+            async for records in fetch_records(
+                connection, m.Fetch(complete_ids), timeout_s=_REPLY_TIMEOUT_SECONDS
+            ):
                 confirmed.update(dag_cbor_cid(block) for block in records.blocks)
         return bytes(record.sealed_id in confirmed for record in pending)
 
@@ -213,7 +215,7 @@ def recipients(view: PeopleView, audience: str) -> frozenset[AuthorId]:
     return view.readers(audience) - view.blocked
 
 
-def _list_pending(
+def _list_pending_deliveries(
     db: sqlite3.Connection, view: PeopleView, peer: AuthorId
 ) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
     """List the sealed records and the public deletions for which a peer could give a receipt."""
@@ -224,15 +226,15 @@ def _list_pending(
     ]
     if not audiences:
         return [], []
-    public = deliveries.pending_public_deletions(db) if PUBLIC_AUDIENCE in audiences else []
-    return deliveries.pending_deliveries(db, audiences), public
+    public_deletions = deliveries.pending_public_deletions(db) if PUBLIC_AUDIENCE in audiences else []
+    return deliveries.pending_deliveries(db, audiences), public_deletions
 
 
 async def _probe_blocks(connection: Connection, cids: Sequence[Cid]) -> set[bytes]:
     """Return those of the blocks that a peer says it has."""
-    confirmed: set[bytes] = set()
+    confirmed_cids: set[bytes] = set()
     for batch in slice_into_batches(cids, m.MAX_IDS_PER_REQUEST):
-        reply = await connection.request(m.Have(tuple(batch)), timeout_s=_REPLY_SECONDS)
+        reply = await connection.request(m.Have(tuple(batch)), timeout_s=_REPLY_TIMEOUT_SECONDS)
         if isinstance(reply, m.Holds):
-            confirmed.update(cid for cid, is_stored in zip(batch, reply.held, strict=False) if is_stored)
-    return confirmed
+            confirmed_cids.update(cid for cid, is_stored in zip(batch, reply.held, strict=False) if is_stored)
+    return confirmed_cids

@@ -72,7 +72,7 @@ class PageStages(NamedTuple):
     reason: str | None = None
 
 
-_DELIVERED = PageStages(None, None, {})
+_FULLY_DELIVERED_STAGES = PageStages(None, None, {})
 
 
 class MailboxAccess(Protocol):
@@ -99,19 +99,21 @@ class Deliveries:
         self._people = people
         self._network = network
         self._receipts = receipts
-        self._counts: list[UndeliveredCounts] = []
-        self._team_stage: DeliveryStage | None = None
+        self._undelivered_counts: list[UndeliveredCounts] = []
+        self._team_delivery_stage: DeliveryStage | None = None
         # A stamp is the store's count of changes at the time when a cached value was read.
-        self._counts_stamp = -1
-        self._stage_stamp = -1
+        self._counts_cache_version = -1
+        self._team_stage_cache_version = -1
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
         """Count the undelivered records by audience and stage. This reads the store only after a change."""
         stamp = self._store.changes.count(*_DELIVERY_TOPICS)
-        if stamp != self._counts_stamp and not self._store.is_damaged:
-            self._counts = await self._store.read(count_undelivered)
-            self._counts_stamp = stamp
-        groups = (self._describe_tally(row) for row in self._counts if self._has_readers(row.audience))
+        if stamp != self._counts_cache_version and not self._store.is_damaged:
+            self._undelivered_counts = await self._store.read(count_undelivered)
+            self._counts_cache_version = stamp
+        groups = (
+            self._describe_tally(row) for row in self._undelivered_counts if self._has_readers(row.audience)
+        )
         return tuple(group for group in groups if _count_records(group))
 
     async def flush_and_count(self) -> UndeliveredList:
@@ -169,12 +171,12 @@ class Deliveries:
         if self._mailboxes.list_problems():
             return FAILING
         stamp = self._store.changes.count(*_DELIVERY_TOPICS, Topic.PEOPLE)
-        if stamp != self._stage_stamp:
+        if stamp != self._team_stage_cache_version:
             teams = self._people.view.circles
-            self._team_stage = await self._store.read(lambda db: pending_stage(db, audiences=teams))
-            self._stage_stamp = stamp
-        if self._team_stage is not None:
-            return _STAGE_NAMES.get(self._team_stage)
+            self._team_delivery_stage = await self._store.read(lambda db: pending_stage(db, audiences=teams))
+            self._team_stage_cache_version = stamp
+        if self._team_delivery_stage is not None:
+            return _STAGE_NAMES.get(self._team_delivery_stage)
         if await self._may_depend_on_former_member():
             return None
         return SAFE
@@ -219,11 +221,13 @@ class Deliveries:
         own_comments = {
             comment.edited or comment.time: comment.id for comment in item.comments if comment.own
         }
-        if not self._counts and self._counts_stamp == self._store.changes.count(*_DELIVERY_TOPICS):
-            return _DELIVERED
+        if not self._undelivered_counts and self._counts_cache_version == self._store.changes.count(
+            *_DELIVERY_TOPICS
+        ):
+            return _FULLY_DELIVERED_STAGES
         may_have_own_records = own_comments or item.trust is Trust.SELF or item.versions > 1
         if not may_have_own_records:
-            return _DELIVERED
+            return _FULLY_DELIVERED_STAGES
         return await self._store.read(lambda db: self._read_page_stages(db, item, own_comments))
 
     def _read_page_stages(
@@ -297,8 +301,8 @@ class Deliveries:
 
     def _offline_teams(self, view: PeopleView) -> dict[str, Collection[AuthorId]]:
         """Return the teams in which no colleague is connected, each with its colleagues."""
-        online = self._network.connected_authors()
-        return {team: people for team, people in view.colleagues.items() if online.isdisjoint(people)}
+        online_authors = self._network.connected_authors()
+        return {team: people for team, people in view.colleagues.items() if online_authors.isdisjoint(people)}
 
     def _stalled_friends(self) -> dict[AuthorId, int]:
         trusted = self._people.view.trusted

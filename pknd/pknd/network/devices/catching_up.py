@@ -13,7 +13,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.social.people import devices_of
 
-_REDIAL_SECONDS = 5.0
+_RECONNECT_WAIT_SECONDS = 5.0
 
 
 async def caught_up_with_devices(
@@ -50,6 +50,8 @@ async def caught_up_with_devices(
                     return
                 # New keys can end a connection, which is then dialled again.
                 if not await store.changes.wait_until(
-                    lambda: own_devices <= connections.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
+                    lambda: own_devices <= connections.keys(),
+                    Topic.CONNECTIONS,
+                    seconds=_RECONNECT_WAIT_SECONDS,
                 ):
                     return

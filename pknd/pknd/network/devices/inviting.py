@@ -92,9 +92,9 @@ class DeviceInvitations:
     async def __call__(self, guest: Guest, mark_used: MarkUsed) -> bytes:
         """Admit a new device, and return the encoded `device` and profile records for the reply."""
         try:
-            consent = Consent.decode(guest.data)
+            device_consent = Consent.decode(guest.data)
             # A guest who comes again gets the same record: one invitation admits one device.
-            record = None if guest.is_repeat else consent.signed_by(await self._author_key_for(guest))
+            record = None if guest.is_repeat else device_consent.signed_by(await self._author_key_for(guest))
         except ValueError as error:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, f"the request of the new device is invalid: {error}"
@@ -107,8 +107,8 @@ class DeviceInvitations:
                 outcome = ingest(db, record, now=self._env.now())
                 if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
                     raise DomainError(ErrorCode.CONFLICT, f"the new device was refused: {outcome.reason}")
-                name_if_unnamed(db, consent.device, guest.name)
-            return self._build_reply(db, consent.device)
+                name_if_unnamed(db, device_consent.device, guest.name)
+            return self._build_reply(db, device_consent.device)
 
         reply = await self._env.store.write(store_device)
         self._author_keys.pop(guest.invitation_number, None)

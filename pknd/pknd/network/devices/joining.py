@@ -168,12 +168,12 @@ class DeviceJoin:
             await network.stop()
 
     async def _send_join_request(self, connection: Connection, seed: bytes) -> list[Record]:
-        consent = Consent.of(connection.peer.author, Ed25519Key.from_seed(seed), self.now)
+        device_consent = Consent.of(connection.peer.author, Ed25519Key.from_seed(seed), self.now)
         proof = proof_of(Kind.DEVICE, self.invitation.secret, connection.peer.transcript)
         # If the answer is lost, the next try is by the same guest and gets it again.
         save_joining_seed(self.home.keys, seed)
         reply = await connection.request(
-            m.Join(proof, host_name(), consent.encode()), timeout_s=ANSWER_TIMEOUT_SECONDS
+            m.Join(proof, host_name(), device_consent.encode()), timeout_s=ANSWER_TIMEOUT_SECONDS
         )
         if isinstance(reply, m.Joined) and reply.state in _REFUSAL_MESSAGES:
             save_joining_seed(self.home.keys, None)
@@ -182,7 +182,7 @@ class DeviceJoin:
             )
         try:
             data = reply.data if isinstance(reply, m.Joined) else b""
-            return read_admission(data, connection.peer.author, consent.device)
+            return read_admission(data, connection.peer.author, device_consent.device)
         except ValueError:
             raise DomainError(
                 ErrorCode.UNREACHABLE,

@@ -29,7 +29,7 @@ from pknd.storage.store.social.teams import (
     circle_people,
 )
 
-_SAFE_CONFIG = {"default_audience": b"private", "give_leads": b"false"}
+_SAFE_FALLBACK_SETTINGS = {"default_audience": b"private", "give_leads": b"false"}
 """Safe values for settings whose last value came from a removed, perhaps stolen, device.
 
 A setting from such a device that is not listed here goes back to its default.
@@ -62,7 +62,7 @@ class OwnState:
         if removed_at(db, keys.author, keys.device) is not None:
             return set()
         name_if_unnamed(db, keys.device)
-        topics = self._replace_void_settings()
+        topics = self._replace_invalidated_settings()
         settings = stored_settings(db)
         # A release that did not know feeds has kept them without following them.
         feeds = (stored for stored in settings.values() if stored.setting.topic == "feed")
@@ -151,7 +151,7 @@ class OwnState:
             schedule_erasure(self.db)
         return {setting.topic}
 
-    def _replace_void_settings(self) -> set[str]:
+    def _replace_invalidated_settings(self) -> set[str]:
         """Sign new records for the settings that became invalid when their signing device was removed."""
         void_settings = undo_void_settings(self.db, self.env.keys.author, now=self.env.now())
         values = self._read_values() if void_settings else {}
@@ -159,7 +159,7 @@ class OwnState:
         for setting, _, received in void_settings:
             value = local_value = values.get(setting.key, UNSET)
             if setting.topic == CONFIG and received is not None:
-                value = _SAFE_CONFIG.get(setting.name, UNSET)
+                value = _SAFE_FALLBACK_SETTINGS.get(setting.name, UNSET)
             topics |= self._sign_setting(
                 setting.key, value, min(setting.record.time, self.env.now()), seen=local_value
             )
@@ -175,31 +175,31 @@ class OwnState:
 
     def _find_newer_settings(self, records: Iterable[Record]) -> list[OwnSetting]:
         me = self.env.keys.author
-        latest = {key: stored.setting for key, stored in stored_settings(self.db).items()}
-        newer = {}
+        latest_settings = {key: stored.setting for key, stored in stored_settings(self.db).items()}
+        newer_settings = {}
         devices = devices_of(self.db, me)
         for record in records:
             setting = own_setting(record, me)
             is_valid = record.by in devices or is_listed_as_valid(self.db, record)
-            if setting is not None and is_valid and setting.follows(latest.get(setting.key)):
-                newer[setting.key] = latest[setting.key] = setting
-        return list(newer.values())
+            if setting is not None and is_valid and setting.follows(latest_settings.get(setting.key)):
+                newer_settings[setting.key] = latest_settings[setting.key] = setting
+        return list(newer_settings.values())
 
     def _write_settings(self, settings: Sequence[OwnSetting]) -> set[str]:
         """Write settings into the tables, and return the keys of those that changed without an error."""
         values = self._read_values()
         written_keys = set()
         for topic_name, topic in TOPICS.items():
-            changed = [
+            changed_settings = [
                 setting
                 for setting in settings
                 if setting.topic == topic_name and setting.value != values.get(setting.key, UNSET)
             ]
             # Names are set free first: two people may have swapped theirs.
-            for setting in changed:
+            for setting in changed_settings:
                 if topic.can_unset and not topic.in_place and setting.key in values:
                     topic.write(self.db, self.env.keys, setting.name, UNSET)
-            for setting in changed:
+            for setting in changed_settings:
                 try:
                     topic.write(self.db, self.env.keys, setting.name, setting.value)
                     written_keys.add(setting.key)

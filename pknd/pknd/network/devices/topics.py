@@ -59,8 +59,8 @@ from pknd.storage.store.sources.shared_feeds import (
 
 _MAX_TIME_MS = 2**48
 _MAX_TEXT_BYTES = limits.RECORD_BYTES
-_SUFFIX_CHARS = 4
-_FIRST_FEED_CHECK_MS = 600_000
+_PETNAME_SUFFIX_CHARS = 4
+_FEED_CHECK_DELAY_MS = 600_000
 """Delay before this device first checks a feed that was added on another device.
 
 The delay gives the other device time to send the entries that it has already fetched.
@@ -122,7 +122,9 @@ def _write_petname(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) 
     if petname is not None and (holder := holder_of_petname(db, petname)) not in (None, person):
         # If one of them kept the name, `--to NAME` would reach the wrong person on one of the machines.
         petnames = {
-            author: f"{petname} {did_key(author)[-_SUFFIX_CHARS:]}" for author in (person, holder) if author
+            author: f"{petname} {did_key(author)[-_PETNAME_SUFFIX_CHARS:]}"
+            for author in (person, holder)
+            if author
         }
     for author, new_petname in petnames.items():
         db.execute("UPDATE OR IGNORE person SET petname = ? WHERE author = ?", (new_petname, author))
@@ -161,7 +163,7 @@ def _write_epoch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
 
 
 def _read_circle_choices(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {circle: b"in" if is_in else b"out" for circle, is_in in circle_choices(db).items()}
+    return {circle: b"in" if is_in_circle else b"out" for circle, is_in_circle in circle_choices(db).items()}
 
 
 def _write_circle_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
@@ -184,12 +186,12 @@ def _write_team_of_two(db: sqlite3.Connection, keys: Keys, name: str, value: byt
     TEAM_OF_TWO.of(name).put(db, True)
 
 
-def _read_skipped(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_skipped_questions(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     """Read the ids of the questions that the user has skipped."""
     return dict.fromkeys(SKIPPED_QUESTION.members(db), b"1")
 
 
-def _write_skipped(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_skipped_question(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     skipped_flag = SKIPPED_QUESTION.of(bytes.fromhex(name))
     if value == UNSET:
         skipped_flag.remove(db)
@@ -207,12 +209,12 @@ def _write_leads_default(db: sqlite3.Connection, keys: Keys, name: str, value: b
     LEADS_BY_DEFAULT.put(db, b"")
 
 
-def _read_chosen_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+def _read_chosen_log_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     """Read which continuation (a new beginning under another admin) the user follows in each team."""
     return chosen_log_roots(db)
 
 
-def _write_chosen_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+def _write_chosen_log_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     choose_log_root(db, name, value)
 
 
@@ -380,7 +382,7 @@ def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
             remove_feed(db, existing.number)
         return
     fields = _decode_fields(value)
-    first_url, url, added = (
+    first_url, url, added_at = (
         fields.text("first", _MAX_TEXT_BYTES),
         fields.text("url", _MAX_TEXT_BYTES),
         fields.integer("added", 0, _MAX_TIME_MS),
@@ -391,13 +393,13 @@ def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
     existing = existing or feed_by_url(db, url)
     tags = checked_list(fields.take("tags"), "tags", 0, len(value))
     feed = replace(
-        existing or StoredFeed(0, url, due=added + _FIRST_FEED_CHECK_MS),
+        existing or StoredFeed(0, url, due=added_at + _FEED_CHECK_DELAY_MS),
         first_url=min(first_url, existing.first_url) if existing else first_url,
         url=url,
         title=fields.text("title", _MAX_TEXT_BYTES, least=0),
         tags=tuple(checked_text(tag, "tags", _MAX_TEXT_BYTES, 0) for tag in tags),
         every=fields.optional_integer("every", _MIN_FEED_INTERVAL_MS, _MAX_TIME_MS),
-        added=added,
+        added=added_at,
     )
     (put_feed if existing else follow_feed)(db, feed)
 
@@ -409,9 +411,9 @@ TOPICS: Mapping[str, Topic] = {
     "circle": Topic(_read_circle_choices, _write_circle_choice),
     "searches": Topic(_read_team_search_flags, _write_team_search_flag),
     "pair": Topic(_read_teams_of_two, _write_team_of_two),
-    "skipped": Topic(_read_skipped, _write_skipped, can_unset=True),
+    "skipped": Topic(_read_skipped_questions, _write_skipped_question, can_unset=True),
     "leads": Topic(_read_leads_default, _write_leads_default),
-    "continued": Topic(_read_chosen_roots, _write_chosen_root, can_unset=True),
+    "continued": Topic(_read_chosen_log_roots, _write_chosen_log_root, can_unset=True),
     "forgotten": Topic(_read_forgotten_changes, _write_forgotten_change),
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),

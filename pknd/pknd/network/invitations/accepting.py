@@ -49,7 +49,7 @@ The wait is short because a team that uses a mailbox can seldom be reached direc
 """
 BUSY_INVITER_WAIT_SECONDS = 40.0
 """The further wait for an inviter who is reachable, but busy with other guests."""
-_FLAW_MESSAGES = {
+_BAD_INVITATION_MESSAGES = {
     Flaw.NO_INVITATION: ("this is not an invitation", "an invitation is one long word that begins with PKN"),
     Flaw.INCOMPLETE: ("the end of the invitation is missing", "copy all of it"),
     Flaw.TYPO: ("the invitation has a typing error", "copy it again"),
@@ -93,12 +93,12 @@ class JoinService:
 
         def save_pending_invitation(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=False, before=now - REMEMBERED_MS)
-            waiting = [
+            pending_invitation_texts = [
                 invitation.text
                 for invitation in saved_invitations(db, own=False)
                 if invitation.joined_at is None
             ]
-            if text not in waiting and len(waiting) >= MAX_PENDING_JOINS:
+            if text not in pending_invitation_texts and len(pending_invitation_texts) >= MAX_PENDING_JOINS:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
                     f"{MAX_PENDING_JOINS} invitations are waiting already, the maximum",
@@ -108,23 +108,23 @@ class JoinService:
                 ACCEPTED_OFFER.of(content.pin).put(db, True)
             return save_invitation(db, text, own=False, petname=petname, now=now)
 
-        saved = await self._env.store.write(save_pending_invitation)
-        await self._env.store.pause.allow(f"invitation {saved.number}")
-        attempt = self._joiner.start_attempt(saved)
+        saved_invitation = await self._env.store.write(save_pending_invitation)
+        await self._env.store.pause.allow(f"invitation {saved_invitation.number}")
+        attempt = self._joiner.start_attempt(saved_invitation)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_MAILBOX_WAIT_SECONDS if via_mailbox else FIRST_TRY_WAIT_SECONDS):
                 await attempt.try_finished.wait()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(BUSY_INVITER_WAIT_SECONDS):
                 is_awaiting_reply = attempt.is_trying and attempt.saved.is_secret_sent
-                is_inviter_busy = is_awaiting_reply or _has_problem(attempt, NoticeCode.CROWDED)
+                is_inviter_busy = is_awaiting_reply or _attempt_has_problem(attempt, NoticeCode.CROWDED)
                 while is_inviter_busy and not attempt.is_over:
                     attempt.try_finished.clear()
                     await attempt.try_finished.wait()
                     # A timeout at a busy inviter looks the same as a machine that is off.
-                    is_inviter_busy = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
+                    is_inviter_busy = _attempt_has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
         is_other_person = all(
-            NoticeCode.ANOTHER_PERSON.matches(unreached.problem) for unreached in attempt.problems
+            NoticeCode.ANOTHER_PERSON.matches(address_failure.problem) for address_failure in attempt.problems
         )
         if (
             content.kind is Kind.CIRCLE
@@ -139,7 +139,7 @@ class JoinService:
                 "use it on the inviter's network, or ask for a new one",
             )
         if attempt.rival is not None:
-            await self._follow_continuation(attempt, attempt.rival, yes=request.yes)
+            await self._switch_to_successor_team(attempt, attempt.rival, yes=request.yes)
         status = await self._describe_join(attempt.saved, attempt)
         if attempt.is_over:
             # The reply tells the user this result. Later results appear in the news.
@@ -148,7 +148,7 @@ class JoinService:
             if await self._env.store.read(lambda db: was_member(db, self._env.keys.author, content)):
                 hint = "you were a member before, so ask an admin to add you"
                 raise DomainError(ErrorCode.CONFLICT, attempt.end_reason, hint)
-            raise _unusable_error(attempt.end_reason)
+            raise _unusable_invitation_error(attempt.end_reason)
         return status
 
     async def refresh_status(self, previous: shapes.Joining) -> shapes.Joining:
@@ -176,18 +176,18 @@ class JoinService:
         Raises:
             DomainError: no waiting invitation has this number.
         """
-        saved = await self._env.store.read(lambda db: find_invitation(db, number))
-        if saved is None or saved.own or saved.joined_at is not None:
+        saved_invitation = await self._env.store.read(lambda db: find_invitation(db, number))
+        if saved_invitation is None or saved_invitation.own or saved_invitation.joined_at is not None:
             raise DomainError(
                 ErrorCode.NO_SUCH_INVITATION,
                 f"no invitation {number} is waiting",
                 NextStep(Step.LIST_JOINS),
             )
-        status = await self._describe_join(saved, self._joiner.attempts.get(number))
+        status = await self._describe_join(saved_invitation, self._joiner.attempts.get(number))
         await self._joiner.give_up(number)
         return status
 
-    async def _follow_continuation(self, attempt: JoinAttempt, rival: AnyCircle, *, yes: bool) -> None:
+    async def _switch_to_successor_team(self, attempt: JoinAttempt, rival: AnyCircle, *, yes: bool) -> None:
         """Switch the user to `rival`, the continuation of a team that an invitation link has led to.
 
         A continuation is a team's new beginning under another admin. Without `yes`, give up the invitation
@@ -226,7 +226,7 @@ class JoinService:
                     NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}),
                 )
         if content.expires + CLOCK_TOLERANCE_MS < self._env.now():
-            raise _unusable_error(EXPIRED_MESSAGE)
+            raise _unusable_invitation_error(EXPIRED_MESSAGE)
         return content
 
     def _check_petname(self, requested: str | None, content: Invitation) -> str | None:
@@ -285,13 +285,13 @@ def checked_invitation(text: str) -> Invitation:
     try:
         return read_invitation(text)
     except BadInvitation as error:
-        raise DomainError(ErrorCode.BAD_INVITATION, *_FLAW_MESSAGES[error.flaw]) from None
+        raise DomainError(ErrorCode.BAD_INVITATION, *_BAD_INVITATION_MESSAGES[error.flaw]) from None
 
 
-def _has_problem(attempt: JoinAttempt, *codes: NoticeCode) -> bool:
+def _attempt_has_problem(attempt: JoinAttempt, *codes: NoticeCode) -> bool:
     return any(code.matches(unreached.problem) for unreached in attempt.problems for code in codes)
 
 
-def _unusable_error(reason: str) -> DomainError:
+def _unusable_invitation_error(reason: str) -> DomainError:
     hint = "ask the inviter to make room" if NoticeCode.TEAM_FULL.matches(reason) else "ask for a new one"
     return DomainError(ErrorCode.CONFLICT, reason, hint)

@@ -36,11 +36,11 @@ def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
     chosen only if there is no IPv4 address.
     """
     ips = [ipaddress.ip_address(host) for host in dict.fromkeys(hosts) if "%" not in host]
-    external = [ip for ip in ips if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
-    usable = external or ips
-    ipv4 = [ip for ip in usable if ip.version == 4]
+    external_ips = [ip for ip in ips if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
+    usable_ips = external_ips or ips
+    ipv4 = [ip for ip in usable_ips if ip.version == 4]
     ipv4.sort(key=lambda ip: (ip in _LIKELY_VIRTUAL_NETWORK, ip.is_link_local))
-    ipv6 = [ip for ip in usable if ip.version == 6 and (ip.is_global or not ipv4)]
+    ipv6 = [ip for ip in usable_ips if ip.version == 6 and (ip.is_global or not ipv4)]
     return tuple(Address(str(ip), port) for ip in (*ipv4[:_MAX_IPV4_ADDRESSES], *ipv6[:_MAX_IPV6_ADDRESSES]))
 
 
@@ -53,14 +53,14 @@ async def shorten_addresses(addresses: Iterable[Address]) -> list[Address]:
 
     A long name without a public IP address is left out. The guest learns the full host name after joining.
     """
-    short = []
+    short_addresses = []
     for address in addresses:
-        hosts = await _resolve_public(address.host) if is_too_long(address) else [address.host]
-        short += [Address(host, address.port) for host in hosts[:1]]
-    return short
+        hosts = await _resolve_public_ips(address.host) if is_too_long(address) else [address.host]
+        short_addresses += [Address(host, address.port) for host in hosts[:1]]
+    return short_addresses
 
 
-async def _resolve_public(name: str) -> list[str]:
+async def _resolve_public_ips(name: str) -> list[str]:
     try:
         async with asyncio.timeout(_RESOLVE_TIMEOUT_SECONDS):
             results = await asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM)

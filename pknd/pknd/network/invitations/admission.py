@@ -69,7 +69,7 @@ class InvitationHost:
     def __init__(self, env: Environment, people: People, admissions: Mapping[Kind, Admission]) -> None:
         self._env = env
         self._people = people
-        self._admissions = admissions
+        self._admission_handlers_by_kind = admissions
         self._tasks = Tasks()
         self._circle_admission = CircleAdmission(env, people)
         self._lock = asyncio.Lock()
@@ -110,11 +110,11 @@ class InvitationHost:
             # It may have been used or removed since.
             log.event("invitation.paused", number=saved.number)
             return m.Joined(m.JoinState.NOT_NOW)
-        admit = self._admissions[saved.content.kind]
+        admit = self._admission_handlers_by_kind[saved.content.kind]
         is_repeat = saved.person is not None
         guest = Guest(peer, message.name, saved.petname, message.data, is_repeat, saved.number)
         try:
-            data = await admit(guest, self._make_mark_used(saved.number, guest))
+            data = await admit(guest, self._make_mark_used_callback(saved.number, guest))
         except InvitationUnusable as error:
             return m.Joined(error.state)
         if not is_repeat:
@@ -122,7 +122,7 @@ class InvitationHost:
         view = self._people.view
         return m.Joined(m.JoinState.ADMITTED, view.names.get(view.me, ""), data)
 
-    def _make_mark_used(self, number: int, guest: Guest) -> MarkUsed:
+    def _make_mark_used_callback(self, number: int, guest: Guest) -> MarkUsed:
         now = self._env.now()
 
         def mark_used(db: sqlite3.Connection) -> None:
@@ -164,12 +164,12 @@ def _find_proved_invitation(
     db: sqlite3.Connection, transcript: bytes, message: m.Join
 ) -> SavedInvitation | None:
     """Find the user's invitation whose secret matches the proof in a guest's join request."""
-    for saved in saved_invitations(db, own=True):
-        content = saved.content
+    for saved_invitation in saved_invitations(db, own=True):
+        content = saved_invitation.content
         if content.kind is not Kind.CIRCLE and compare_digest(
             proof_of(content.kind, content.secret, transcript), message.proof
         ):
-            return saved
+            return saved_invitation
     return None
 
 

@@ -60,7 +60,7 @@ from pknd.storage.store.social.teams import (
     teams,
 )
 
-_ANNOUNCE_SECONDS = 2.0
+_ANNOUNCEMENT_WAIT_SECONDS = 2.0
 """Longest wait for members to be notified before a guest gets the answer.
 
 Guests who arrive together are also collected for this long.
@@ -90,7 +90,7 @@ class CircleAdmission:
     def __init__(self, env: Environment, people: People) -> None:
         self._env = env
         self._people = people
-        self._unannounced: list[tuple[str, list[Record]]] = []
+        self._unannounced_admissions: list[tuple[str, list[Record]]] = []
         self._tasks = Tasks()
         self._announce_lock = asyncio.Lock()
 
@@ -111,24 +111,25 @@ class CircleAdmission:
         log.event("invitation.link", state=reply.state.name.lower(), device=peer.device.hex()[:16])
         if records is not None:
             await asyncio.wait(
-                [self._tasks.begin(self._announce(audience, records))], timeout=_ANNOUNCE_SECONDS
+                [self._tasks.begin(self._announce_new_guests(audience, records))],
+                timeout=_ANNOUNCEMENT_WAIT_SECONDS,
             )
         if reply.state is m.JoinState.ADMITTED and not self._people.may_get_key(audience, peer.author):
             return m.Joined(m.JoinState.NOT_NOW)
         return reply
 
-    async def _announce(self, audience: str, records: list[Record]) -> None:
+    async def _announce_new_guests(self, audience: str, records: list[Record]) -> None:
         """Tell the circle's members about a newly admitted guest.
 
         Each announcement causes work on every connection, so guests who arrive together are announced in one
         batch.
         """
-        self._unannounced.append((audience, records))
+        self._unannounced_admissions.append((audience, records))
         async with self._announce_lock:
-            if len(self._unannounced) > 1:
-                await asyncio.sleep(_ANNOUNCE_SECONDS)
-            batch = self._unannounced
-            self._unannounced = []
+            if len(self._unannounced_admissions) > 1:
+                await asyncio.sleep(_ANNOUNCEMENT_WAIT_SECONDS)
+            batch = self._unannounced_admissions
+            self._unannounced_admissions = []
             if batch:
                 await self._people.on_circles_changed(
                     [record for _, guest_records in batch for record in guest_records]
@@ -144,9 +145,9 @@ def find_proved_circle(
     Any admin of the circle may have made the link.
     """
     own_circles = [
-        saved.circle
-        for saved in saved_invitations(db, own=True)
-        if saved.circle and invitation_to_link(saved).key == request.proof
+        saved_invitation.circle
+        for saved_invitation in saved_invitations(db, own=True)
+        if saved_invitation.circle and invitation_to_link(saved_invitation).key == request.proof
     ]
     circles = own_circles or [team.id for team in teams(db).values() if request.proof in team.links]
     # A stranger's circle may repeat the public key.
@@ -188,7 +189,7 @@ def read_referred_admins(invitation: Invitation, host: Connection, reply: m.Join
 
 def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
     """Tell whether the user is a former member of the circle of a link."""
-    former_circles = (circle for circle, is_in in recorded_circles(db, me).items() if not is_in)
+    former_circles = (circle for circle, is_in_circle in recorded_circles(db, me).items() if not is_in_circle)
     return any(pin_of(link.secret, circle) == link.pin for circle in former_circles)
 
 
@@ -199,10 +200,10 @@ def is_introduction_link(db: sqlite3.Connection, env: Environment, link: Invitat
     """
     query = "SELECT block FROM record INDEXED BY record_mark WHERE mark = ? AND shown"
     copies = (decode_stored(block) for (block,) in db.execute(query, (PASSED_ON,)).fetchall())
-    return any(_offered_pin(db, env, copy) == link.pin for copy in copies)
+    return any(_offered_circle_hash(db, env, copy) == link.pin for copy in copies)
 
 
-def _offered_pin(db: sqlite3.Connection, env: Environment, copy: Record) -> bytes | None:
+def _offered_circle_hash(db: sqlite3.Connection, env: Environment, copy: Record) -> bytes | None:
     """Return the pin of the invitation link that a forwarded comment offers, or None if it offers none.
 
     The pin is the keyed hash by which a link names its circle.

@@ -14,7 +14,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import saved_invitations
 
-_REPEAT_WINDOW_MS = 10 * 60_000
+_REPEAT_JOIN_WINDOW_MS = 10 * 60_000
 """How long after an admission a guest who missed the answer can ask again."""
 
 
@@ -35,14 +35,14 @@ class HiddenModeGate:
         view = self.people.view
         # Former members must hear of removals, and an inviter's friend may be the only way to the inviter.
         introducers = {friend for _, friend in self.reach_memory.inviters}
-        known_groups = (
+        known_people_sets = (
             view.neighbours,
             view.all_time_colleagues,
             view.past_shared_circles,
             self.changes.uninformed_members,
             introducers,
         )
-        return not any(author in people for people in known_groups)
+        return not any(author in people for people in known_people_sets)
 
     async def expects_guests(self) -> bool:
         """Tell whether an invitation is open, or was used so lately that its guest may ask again."""
@@ -58,7 +58,7 @@ class HiddenModeGate:
             return True
         own_invitations = await self.env.store.read(lambda db: saved_invitations(db, own=True))
         expiry_times += (
-            saved.content.expires if saved.joined_at is None else saved.joined_at + _REPEAT_WINDOW_MS
+            saved.content.expires if saved.joined_at is None else saved.joined_at + _REPEAT_JOIN_WINDOW_MS
             for saved in own_invitations
         )
         return self.env.now() < max(expiry_times, default=0)

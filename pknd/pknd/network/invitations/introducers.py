@@ -97,9 +97,9 @@ class Introducers:
         connection = await dial_through(self.network, address, invitation)
         if (relay := connection.route.relay) is not None and invitation.is_by(connection.peer.author):
             memory = self.reach.memory
-            pair = (connection.peer.author, relay.author)
-            if pair not in memory.inviters:
-                memory.inviters.append(pair)
+            inviter_and_relay = (connection.peer.author, relay.author)
+            if inviter_and_relay not in memory.inviters:
+                memory.inviters.append(inviter_and_relay)
             await memory.save()
             if (friend := self.network.connections.get(relay.device)) is not None:
                 await self.on_reached(friend)
@@ -112,12 +112,12 @@ async def dial_through(network: Network, address: Address, invitation: Invitatio
     Raise ChannelError or OSError on failure.
     """
     remote = (address.host, address.port)
-    existing = (
+    existing_connections = (
         connection
         for connection in network.connections.values()
         if connection.remote == remote and not connection.is_relayed
     )
-    friend = next(existing, None) or await network.dial(*remote)
+    friend = next(existing_connections, None) or await network.dial(*remote)
     proof = handle_proof(invitation_handle(invitation.secret), friend.peer.transcript)
     try:
         ticket = (await request_or_raise(friend, m.Relay(proof=proof))).ticket

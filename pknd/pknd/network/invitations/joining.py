@@ -77,7 +77,7 @@ CLOCK_TOLERANCE_MS = 10 * MINUTE_MS
 This clock may be wrong, and the inviter's clock decides whether the invitation is valid.
 """
 EXPIRED_MESSAGE = "this invitation has expired"
-_TOO_OLD_MESSAGE = "the pkn there is too old for invitations: update it"
+_OUTDATED_PEER_MESSAGE = "the pkn there is too old for invitations: update it"
 _REFUSAL_MESSAGES: Mapping[m.JoinState, str] = {
     m.JoinState.UNKNOWN: "the inviter has removed this invitation",
     m.JoinState.EXPIRED: EXPIRED_MESSAGE,
@@ -175,7 +175,7 @@ class JoinAttempt:
     @property
     def is_unanswered(self) -> bool:
         """Whether the last try failed because of the network, with no answer from any host."""
-        problems = [unreached.problem for unreached in self.problems]
+        problems = [address_failure.problem for address_failure in self.problems]
         is_answered = self.admin_addresses or NoticeCode.CROWDED.matches(*problems)
         return not is_answered and any(code.matches(*problems) for code in DIAL_ADVICE)
 
@@ -184,7 +184,7 @@ class JoinAttempt:
         return self.end_reason is not None or self.inviter is not None
 
 
-class _GivenUp(Exception):
+class _InvitationGivenUp(Exception):
     """Signal that the user gave up the invitation during a try."""
 
 
@@ -207,8 +207,8 @@ class Joiner:
         self._network = network
         self._introducers = introducers
         self._changes = changes
-        self._acceptances = acceptances
-        self._directory = directory
+        self._acceptance_handlers_by_kind = acceptances
+        self._peer_directory = directory
         self._discovery_timer = discovery_timer
         self.attempts: dict[int, JoinAttempt] = {}
         self._wakeup = Wakeup()
@@ -242,7 +242,7 @@ class Joiner:
                 attempt.circle = circle
                 attempt.inviter = admin
         except NeedsConsent as error:
-            await self._end_for_consent(attempt, error.rival)
+            await self._end_for_admin_change(attempt, error.rival)
         except NoTeamOfTwo:
             await self._end_attempt(attempt, NO_TEAM_OF_TWO)
         return attempt.is_over
@@ -300,24 +300,24 @@ class Joiner:
         async with asyncio.TaskGroup() as tasks:
             while True:
                 now = self._env.monotonic()
-                waiting = [
+                waiting_attempts = [
                     attempt
                     for attempt in self.attempts.values()
                     if not (attempt.is_trying or attempt.is_over)
                 ]
-                for attempt in waiting:
+                for attempt in waiting_attempts:
                     if attempt.next_try_at <= now:
                         attempt.is_trying = True
                         attempt.skips_backoff = False
-                        tasks.create_task(self._run_try(attempt))
-                delays = [attempt.next_try_at - now for attempt in waiting if not attempt.is_trying]
+                        tasks.create_task(self._run_join_attempt(attempt))
+                delays = [attempt.next_try_at - now for attempt in waiting_attempts if not attempt.is_trying]
                 await self._wakeup.wait(min(delays, default=MAX_BACKOFF_SECONDS))
 
-    async def _run_try(self, attempt: JoinAttempt) -> None:
+    async def _run_join_attempt(self, attempt: JoinAttempt) -> None:
         try:
             await self._env.store.pause.wait(f"invitation {attempt.saved.number}")
             await self._try_to_join(attempt)
-        except _GivenUp:
+        except _InvitationGivenUp:
             return
         except InviterNotReached as error:
             attempt.problems = error.problems
@@ -348,7 +348,7 @@ class Joiner:
                 return
             raise
         if reply.state is not m.JoinState.ADMITTED:
-            await self._end_unless_knocking(attempt, _REFUSAL_MESSAGES[reply.state])
+            await self._end_unless_mailbox_pending(attempt, _REFUSAL_MESSAGES[reply.state])
             return
         if content.kind is Kind.CIRCLE:
             if not await self._enter_circle(attempt, connection, reply):
@@ -362,7 +362,7 @@ class Joiner:
             mark_joined(db, saved.number, inviter, reply.name, now)
 
         admitting_inviter = Inviter(connection.peer, reply.name, saved.petname, reply.data)
-        await self._acceptances[content.kind].accept(admitting_inviter, record_join)
+        await self._acceptance_handlers_by_kind[content.kind].accept(admitting_inviter, record_join)
         attempt.problems = ()
         attempt.inviter = inviter
         log.event("invitation.accepted", number=saved.number, device=connection.peer.device.hex()[:16])
@@ -390,7 +390,7 @@ class Joiner:
                     if read_referred_admins(content, connection, reply) is not None:
                         refusals.append(_REFUSAL_MESSAGES[reply.state])
                 elif not attempt.is_over and await self._enter_circle(attempt, connection, reply):
-                    await self._directory.remember_inviter(connection, content.addresses)
+                    await self._peer_directory.remember_inviter(connection, content.addresses)
 
         async def ask_all() -> None:
             connections = set(self._network.connections.values()).difference(asked_hosts)
@@ -400,11 +400,11 @@ class Joiner:
         await ask_all()
         if attempt.admin_addresses and not attempt.is_over:
             with contextlib.suppress(InviterNotReached):
-                via_admins = replace(content, addresses=attempt.admin_addresses, introducers=())
-                await dial_inviter(self._network, self._introducers.dial_through, via_admins)
+                invitation_via_admins = replace(content, addresses=attempt.admin_addresses, introducers=())
+                await dial_inviter(self._network, self._introducers.dial_through, invitation_via_admins)
             await ask_all()
         if refusals and not attempt.is_over:
-            await self._end_unless_knocking(attempt, refusals[0])
+            await self._end_unless_mailbox_pending(attempt, refusals[0])
         return attempt.is_over
 
     async def _enter_circle(self, attempt: JoinAttempt, connection: Connection, reply: m.Joined) -> bool:
@@ -415,7 +415,7 @@ class Joiner:
         except (ConnectionClosed, TimeoutError):
             raise InviterNotReached((Unreached(join_address(*connection.remote), ENDED_EARLY),)) from None
         except NeedsConsent as error:
-            await self._end_for_consent(attempt, error.rival)
+            await self._end_for_admin_change(attempt, error.rival)
             return True
         except NoTeamOfTwo:
             await self._end_attempt(attempt, NO_TEAM_OF_TWO)
@@ -441,12 +441,12 @@ class Joiner:
                     raise
                 continue
             if is_issuer or reply.state is not m.JoinState.UNKNOWN:
-                await self._directory.remember_inviter(connection, attempt.content.addresses)
+                await self._peer_directory.remember_inviter(connection, attempt.content.addresses)
                 return connection, reply
         dial_introducer = self._introducers.dial_through
         fallback_dialers = self._introducers.dialers_via_friends(attempt.content)
         connection = await dial_inviter(self._network, dial_introducer, attempt.content, fallback_dialers)
-        await self._directory.remember_inviter(connection, attempt.content.addresses)
+        await self._peer_directory.remember_inviter(connection, attempt.content.addresses)
         return connection, await self._send_join_request(attempt, connection)
 
     async def _send_join_request(self, attempt: JoinAttempt, connection: Connection) -> m.Joined:
@@ -454,12 +454,12 @@ class Joiner:
         number = attempt.saved.number
         view = self._people.view
         if self.attempts.get(number) is not attempt:
-            raise _GivenUp
+            raise _InvitationGivenUp
         if content.kind is Kind.CIRCLE:
             proof, data = link_proof(content.secret, connection.peer.transcript)
         else:
             proof = proof_of(content.kind, content.secret, connection.peer.transcript)
-            data = await self._acceptances[content.kind].request_data(connection.peer)
+            data = await self._acceptance_handlers_by_kind[content.kind].request_data(connection.peer)
         # From now on the inviter may have admitted us, even if no answer comes.
         await self._env.store.write(lambda db: mark_secret_sent(db, number))
         attempt.saved = replace(attempt.saved, is_secret_sent=True)
@@ -473,7 +473,9 @@ class Joiner:
                 return reply
             is_old_release = not isinstance(reply, m.Joined)
             problem = (
-                _TOO_OLD_MESSAGE if is_old_release else "pkn there has a fault or is paused, as its log shows"
+                _OUTDATED_PEER_MESSAGE
+                if is_old_release
+                else "pkn there has a fault or is paused, as its log shows"
             )
             if (
                 isinstance(reply, m.Joined)
@@ -487,7 +489,7 @@ class Joiner:
                     problem = "you were a member before, so an admin must add you; your request is sent"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
 
-    async def _end_unless_knocking(self, attempt: JoinAttempt, reason: str) -> None:
+    async def _end_unless_mailbox_pending(self, attempt: JoinAttempt, reason: str) -> None:
         """End an attempt to join, unless the user's knock may still succeed.
 
         A knock is a join request that is left in the team's mailbox. An admin may accept a knock after the
@@ -497,7 +499,7 @@ class Joiner:
         if reason != EXPIRED_MESSAGE or attempt.saved.text not in mailbox_invitations:
             await self._end_attempt(attempt, reason)
 
-    async def _end_for_consent(self, attempt: JoinAttempt, rival: AnyCircle) -> None:
+    async def _end_for_admin_change(self, attempt: JoinAttempt, rival: AnyCircle) -> None:
         attempt.rival, name = rival, full_circle_name(self._people.view, rival)
         await self._end_attempt(
             attempt, f"this link leads to other admins; to follow them, join the team {name}"

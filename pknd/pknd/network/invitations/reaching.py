@@ -18,7 +18,7 @@ from pknd.network.peers.service import join_address
 
 DIAL_TIMEOUT_SECONDS = 8.0
 """Time limit for one address, from the first packet until the peer is authenticated."""
-_FRIEND_DELAY_SECONDS = 0.3
+_FRIEND_DIAL_DELAY_SECONDS = 0.3
 """Delay before dialling through a friend, who may not have heard of a new invitation yet."""
 _FALLBACK_STAGGER_SECONDS = 0.1
 """Delay between asking one friend and asking the next to relay a connection to the inviter.
@@ -85,7 +85,7 @@ async def dial_inviter(
     async def dial_via_friend(
         dial: Callable[[], Awaitable[Connection]], *, await_turn: AwaitTurn
     ) -> Connection:
-        await asyncio.sleep(_FRIEND_DELAY_SECONDS)
+        await asyncio.sleep(_FRIEND_DIAL_DELAY_SECONDS)
         return await dial_and_check(dial)
 
     dialers: dict[str, DialAttempt] = {

@@ -202,9 +202,9 @@ class InvitationService:
 
     async def list_invitations(self) -> shapes.Invitations:
         """List the user's invitations. Used and expired ones stay listed for a month."""
-        saved = await self._env.store.read(lambda db: saved_invitations(db, own=True))
+        own_invitations = await self._env.store.read(lambda db: saved_invitations(db, own=True))
         return shapes.Invitations(
-            tuple([await self._describe_invitation(invitation) for invitation in saved])
+            tuple([await self._describe_invitation(invitation) for invitation in own_invitations])
         )
 
     async def remove(self, number: int) -> shapes.Invitation:
@@ -232,13 +232,13 @@ class InvitationService:
     async def _commit_change(
         self, work: Callable[[sqlite3.Connection], SavedInvitation]
     ) -> shapes.Invitation:
-        saved = await self._env.store.write(work)
-        if saved.circle:
+        saved_invitation = await self._env.store.write(work)
+        if saved_invitation.circle:
             await self._people.refresh()
-            await self._compare_circle(saved.circle)
+            await self._compare_circle(saved_invitation.circle)
         await self._introducers.invitations_changed()
         await self._port_mapper.recheck_need()
-        return await self._describe_invitation(saved)
+        return await self._describe_invitation(saved_invitation)
 
     async def _describe_invitation(self, saved: SavedInvitation) -> shapes.Invitation:
         content = saved.content
@@ -248,10 +248,10 @@ class InvitationService:
             state = shapes.InvitationState.USED
         elif content.expires <= self._env.now():
             state = shapes.InvitationState.EXPIRED
-        suspended = state is shapes.InvitationState.OPEN and await self._env.store.read(
+        is_suspended = state is shapes.InvitationState.OPEN and await self._env.store.read(
             lambda db: is_invitation_suspended(db, self._env.keys.author, saved)
         )
-        if suspended:
+        if is_suspended:
             state = shapes.InvitationState.EXPIRED
         return shapes.Invitation(
             number=saved.number,
@@ -269,7 +269,7 @@ class InvitationService:
             introducers=tuple(join_address(address.host, address.port) for address in content.introducers),
             open_port=self._port_mapper.notice if state is shapes.InvitationState.OPEN else None,
             circle=saved.circle and audience_label(self._people.view, saved.circle),
-            suspended=suspended,
+            suspended=is_suspended,
             mailbox=content.mailbox,
             reader=is_reader_invitation(self._people.view.teams.get(saved.circle or ""), saved),
         )

@@ -20,7 +20,7 @@ from pknd.social.trust.view import PeopleView
 
 SILENCE_ALERT_MS = 3 * DAY_MS
 """How long other members may be silent before an alert. It is longer than a weekend."""
-_LOSS_ALERT_MS = 7 * DAY_MS
+_LOSS_ALERT_DURATION_MS = 7 * DAY_MS
 """How long an alert about lost work is shown.
 
 Such an alert expires by itself, because the user has no way to clear it.
@@ -52,16 +52,16 @@ def mailbox_alerts(
     if team and view.me in team.admins and (names := ", ".join(_refused_guest_names(box, team, now))):
         text = f"{names} asked to join {state.name}, by a link that ended when a member left or was removed"
         yield Alert("mailbox-refused", text, "send a new link if they are welcome")
-    yield from _leftover_alerts(box.status, label, view, now)
+    yield from _leftover_work_alerts(box.status, label, view, now)
     is_failing = saved.problem and (
         saved.failure != PlaceFailure.UNREACHABLE or now - saved.failing_since >= _OFFLINE_GRACE_MS
     )
-    may_have_unread_work = not box.status.is_read_since_move and now - saved.left_at < _LOSS_ALERT_MS
+    may_have_unread_work = not box.status.is_read_since_move and now - saved.left_at < _LOSS_ALERT_DURATION_MS
     if (
         saved.left_at
         and is_failing
         and (has_unread_work or may_have_unread_work)
-        and any(view.me in carried_team.admins for carried_team in box.teams)
+        and any(view.me in mailbox_team.admins for mailbox_team in box.teams)
     ):
         yield Alert(
             "mailbox-old-place-lost",
@@ -144,7 +144,7 @@ def mailbox_alerts(
         )
 
 
-def _leftover_alerts(status: MailboxStatus, label: str, view: PeopleView, now: int) -> Iterator[Alert]:
+def _leftover_work_alerts(status: MailboxStatus, label: str, view: PeopleView, now: int) -> Iterator[Alert]:
     """Yield the alerts about work that former members or removed devices left in the mailbox."""
     if people := status.locked_by - view.blocked:
         text = f"{view.join_names(people)} left work in {label} under a key that this computer lacks"
@@ -153,17 +153,21 @@ def _leftover_alerts(status: MailboxStatus, label: str, view: PeopleView, now: i
         text = f"erased text is still in {label}, in a file with unread work of {view.join_names(people)}"
         yield Alert("mailbox-keeps-erased", text, "accept that work, or both go 30 days after they left")
     if (
-        people := {author for author, since in status.vanished.values() if now - since < _LOSS_ALERT_MS}
+        people := {
+            author for author, since in status.vanished.values() if now - since < _LOSS_ALERT_DURATION_MS
+        }
         - view.blocked
     ):
         text = f"work of {view.join_names(people)} was deleted from {label} before an admin accepted it"
         yield Alert("mailbox-work-vanished", text, "if you want it, restore the files or ask them for it")
     if (
-        people := {author for author, since in status.dropped.items() if now - since < _LOSS_ALERT_MS}
+        people := {
+            author for author, since in status.dropped.items() if now - since < _LOSS_ALERT_DURATION_MS
+        }
         - view.blocked
     ):
-        whose = "yours" if people == {view.me} else view.join_names(people)
-        text = f"a removed computer of {whose} left changes in {label}, which do not count"
+        owner_phrase = "yours" if people == {view.me} else view.join_names(people)
+        text = f"a removed computer of {owner_phrase} left changes in {label}, which do not count"
         yield Alert("mailbox-dropped", text, "its owner has to publish missing pages again")
 
 

@@ -99,13 +99,13 @@ class Mailbox:
         self._listing_lock = asyncio.Lock()
         self.waits_until = 0
         """The time until which reading the team's membership files must wait, in ms since 1970, or 0."""
-        self._last_round: int | None = None
+        self._last_round_at: int | None = None
         self._storage_and_rounds: tuple[MailboxStorage, RoundRunner] | None = None
         self._wakeup = self._env.store.changes.wakeup(
             Topic.ITEMS, Topic.REMARKS, Topic.REMOVALS, Topic.PEOPLE
         )
         self._is_retry_requested = asyncio.Event()
-        self._next_round = asyncio.Event()
+        self._next_round_event = asyncio.Event()
         self._lock = asyncio.Lock()
         self._last_idle_round: tuple[object, int] = (None, 0)
         """The change stamp and the time of the last sync round that found nothing to do.
@@ -173,14 +173,14 @@ class Mailbox:
         )
 
     @property
-    def _is_alias(self) -> bool:
+    def _is_new_place_alias(self) -> bool:
         """Whether this replaced place is really the new place, reached by another path.
 
         The sign is a letter (membership file) here that this machine wrote after it switched to the new
         place.
         """
-        is_later = self.team is not None and self.team.mailbox_update != self.saved.confirmed
-        return is_later and self._env.keys.device in self.updated_devices
+        has_later_mailbox_update = self.team is not None and self.team.mailbox_update != self.saved.confirmed
+        return has_later_mailbox_update and self._env.keys.device in self.updated_devices
 
     @property
     def updated_devices(self) -> set[DeviceId]:
@@ -215,21 +215,21 @@ class Mailbox:
     @property
     def _is_locked_out(self) -> bool:
         """Whether logins must pause after failures, so that the server does not lock the account."""
-        saved = self.saved
+        saved_mailbox = self.saved
         now = self._env.now()
         unproven_logins = [box.saved for box in self._same_account_boxes if not box.status.is_login_good]
-        counted_mailboxes = unproven_logins if saved in unproven_logins else [saved]
+        counted_mailboxes = unproven_logins if saved_mailbox in unproven_logins else [saved_mailbox]
         # The places take turns, since the server may refuse one folder only.
         active = [
             other
             for other in counted_mailboxes
             if not other.left_at and other.failure in ("", PlaceFailure.LOGIN)
         ]
-        if any(other.refusals < saved.refusals for other in active) and is_within(
-            saved.refused_at, 2 * _LOGIN_BACKOFF_MS, now
+        if any(other.refusals < saved_mailbox.refusals for other in active) and is_within(
+            saved_mailbox.refused_at, 2 * _LOGIN_BACKOFF_MS, now
         ):
             return True
-        must_wait = (saved.left_at and saved.refusals) or any(
+        must_wait = (saved_mailbox.left_at and saved_mailbox.refusals) or any(
             is_within(other.refused_at, _LOGIN_BACKOFF_MS, now) for other in counted_mailboxes
         )
         return sum(other.refusals for other in counted_mailboxes) >= _MAX_FAILED_LOGINS and bool(must_wait)
@@ -250,7 +250,7 @@ class Mailbox:
             self.login = login
             self._place = None
             self._storage_and_rounds = None
-            await self._update_saved(replace(self.saved, refusals=0))
+            await self._update_saved_mailbox(replace(self.saved, refusals=0))
         self.retry_now()
 
     async def unread_work(self) -> list[Contribution]:
@@ -281,31 +281,31 @@ class Mailbox:
     async def flush(self) -> None:
         """Start a round now, and wait a limited time for its end."""
         self.retry_now()
-        await _wait_for_event(self._next_round, FLUSH_TIMEOUT_SECONDS)
+        await _wait_for_event(self._next_round_event, FLUSH_TIMEOUT_SECONDS)
 
     async def run(self) -> None:
         """Run sync rounds until the team ends the mailbox, or the user's request to join it is refused."""
         while True:
-            this_round = self._next_round
-            self._next_round = asyncio.Event()
+            this_round = self._next_round_event
+            self._next_round_event = asyncio.Event()
             self._is_retry_requested.clear()
-            stamp = await self._read_change_stamp()
+            change_stamp = await self._read_change_stamp()
             try:
                 async with self._lock:
                     if self.saved.left_at and self._env.now() - self.saved.left_at >= UNREAD_RETENTION_MS:
                         return
-                    if not (await self._try_round(stamp) or await self._keep_for_unread_work()):
+                    if not (await self._try_round(change_stamp) or await self._retain_if_work_unread()):
                         return
                     if self.is_left_without_move and (
-                        self.saved.failure == PlaceFailure.GONE or self._is_alias
+                        self.saved.failure == PlaceFailure.GONE or self._is_new_place_alias
                     ):
                         return  # The folder was renamed, or both paths lead to one place.
             finally:
                 this_round.set()
-            await self._wait_for_next_round(stamp)
+            await self._wait_for_next_round(change_stamp)
 
     async def close(self) -> None:
-        self._next_round.set()
+        self._next_round_event.set()
         if self._place:
             await self._place.close()
 
@@ -335,7 +335,7 @@ class Mailbox:
 
         The old storage is still read for a time, while the new one is in use.
         """
-        await self._update_saved(
+        await self._update_saved_mailbox(
             replace(self.saved, is_replaced=True, left_at=self.saved.left_at or self._env.now())
         )
         await self.clear_posted_marks()
@@ -366,12 +366,12 @@ class Mailbox:
         async with self._lock:
             saved = self.saved
             store = self._env.store
-            unread = UNREAD_WORK.of(self.saved.number)
+            unread_work_setting = UNREAD_WORK.of(self.saved.number)
             if not (self._is_locked_out or (saved.left_at and saved.problem)):
                 await (await self._open())[1].accept_unread_work(self._deps.people.view.teams[circle], people)
-            elif await store.read(unread.get):
+            elif await store.read(unread_work_setting.get):
                 # The place may be lost for good. Otherwise its next round lists the work again.
-                await store.write(unread.remove)
+                await store.write(unread_work_setting.remove)
                 message = f"some of that work cannot be fetched: {saved.problem}"
                 raise PlaceError(PlaceFailure.UNREACHABLE, message, "mend that, or accept again for the rest")
 
@@ -390,7 +390,7 @@ class Mailbox:
             state_from_log(view, self.team) if self.team else MailboxState(saved.circle, saved.name),
             address=saved.address,
             unconfirmed=self.is_unconfirmed,
-            last_round=self._last_round,
+            last_round=self._last_round_at,
             problem=DomainError(ErrorCode.UNREACHABLE, saved.problem, saved.advice).line()
             if saved.problem
             else None,
@@ -413,10 +413,10 @@ class Mailbox:
             files=len(sizes),
             bytes=sum(sizes),
             unreadable=len(storage.unreadable_files()),
-            held_back=await self._env.store.read(self._describe_oversized),
+            held_back=await self._env.store.read(self._describe_oversized_items),
         )
 
-    def _describe_oversized(self, db: sqlite3.Connection) -> tuple[str, ...]:
+    def _describe_oversized_items(self, db: sqlite3.Connection) -> tuple[str, ...]:
         return tuple(
             f'"{stored.record.body.title}" {reasons[cid]}'
             for team in self.teams
@@ -444,7 +444,7 @@ class Mailbox:
             if env.monotonic() >= deadline or await self._read_change_stamp() != stamp:
                 return
 
-    async def _keep_for_unread_work(self) -> bool:
+    async def _retain_if_work_unread(self) -> bool:
         """Keep reading a mailbox that an admin has ended, if it holds unread work. Return whether it does.
 
         Unread work is records that former members left there and that no admin has accepted yet. The admin
@@ -464,7 +464,7 @@ class Mailbox:
                 keeps_running = await self._run_round(stamp)
             finally:
                 await storage.save_catalogue(self.saved.number)
-            problem, self._last_round = storage.find_problem(), self._env.now()
+            problem, self._last_round_at = storage.find_problem(), self._env.now()
         except DomainError as error:
             is_transient = not isinstance(error, PlaceError) or error.kind is PlaceFailure.UNREACHABLE
             problem = error
@@ -477,20 +477,22 @@ class Mailbox:
             await self._env.store.write(partial(save_status, mailbox=self.saved.number, status=status))
             self._saved_status = status
         await self._record_health(problem)
-        await self._track_move()
+        await self._track_mailbox_move()
         return keeps_running
 
     async def _record_health(self, problem: DomainError | None) -> None:
         saved = self.saved
         now = self._env.now()
         if problem is None:
-            await self._update_saved(replace(saved, failing_since=0, failure="", problem="", advice=""))
+            await self._update_saved_mailbox(
+                replace(saved, failing_since=0, failure="", problem="", advice="")
+            )
             return
         if not saved.problem:
             log.event("mailbox.failed", LogLevel.WARNING, error=problem.message)
         kind = problem.kind.value if isinstance(problem, PlaceError) else ""
         since = min(saved.failing_since or now, now)
-        await self._update_saved(
+        await self._update_saved_mailbox(
             replace(
                 saved,
                 failing_since=since,
@@ -502,31 +504,31 @@ class Mailbox:
         if kind == PlaceFailure.GONE and not saved.left_at:
             await self.clear_posted_marks()
 
-    async def _track_move(self) -> None:
+    async def _track_mailbox_move(self) -> None:
         if not self.is_former_place:
-            await self._update_saved(
+            await self._update_saved_mailbox(
                 replace(self.saved, move=self.team.last_mailbox_move if self.team else None)
             )
             if self.is_unconfirmed:
                 await self.clear_posted_marks()
             elif self.team:
-                await self._update_saved(replace(self.saved, confirmed=self.team.mailbox_update))
+                await self._update_saved_mailbox(replace(self.saved, confirmed=self.team.mailbox_update))
         elif not self.saved.left_at:
-            await self._update_saved(replace(self.saved, left_at=self._env.now()))
+            await self._update_saved_mailbox(replace(self.saved, left_at=self._env.now()))
             await self.clear_posted_marks()
 
     async def _run_round(self, stamp: object) -> bool:
         (storage, rounds), started_at = await self._open(), self._env.now()
-        last_idle = self._last_idle_round
+        last_idle_round = self._last_idle_round
         self._last_idle_round = (None, 0)
         await self._refresh_listing()
         # Only the age of files can make work then, and that needs no haste.
         if (
             not storage.catalogue.changed
-            and stamp == last_idle[0]
-            and is_within(last_idle[1], HOUR_MS, started_at)
+            and stamp == last_idle_round[0]
+            and is_within(last_idle_round[1], HOUR_MS, started_at)
         ):
-            self._last_idle_round = last_idle
+            self._last_idle_round = last_idle_round
             return True
         rounds.next_work_at = None
         await storage.check_own_files()
@@ -538,7 +540,7 @@ class Mailbox:
                 return True
             if self.saved.circle not in self._deps.people.view.circles:
                 return False
-            await self._update_saved(replace(self.saved, invitation=None))
+            await self._update_saved_mailbox(replace(self.saved, invitation=None))
         if self.team is None or self.team.mailbox_hint is None:
             return True
         teams = self.teams
@@ -560,34 +562,34 @@ class Mailbox:
             if self._is_locked_out:
                 raise denied_error(self.saved.address, is_login=True)
             try:
-                lost = await storage.refresh_listing()
+                vanished_entries = await storage.refresh_listing()
             except PlaceError as error:
                 if error.kind is PlaceFailure.LOGIN:
                     await self._count_failed_login()
                 raise
-            await self._update_saved(replace(self.saved, refusals=0))
+            await self._update_saved_mailbox(replace(self.saved, refusals=0))
             for box in self._same_account_boxes:
                 box.status.is_login_good = bool(box.saved.refusals)
-        return lost
+        return vanished_entries
 
     async def _count_failed_login(self) -> None:
-        await self._update_saved(
+        await self._update_saved_mailbox(
             replace(self.saved, refusals=self.saved.refusals + 1, refused_at=self._env.now())
         )
 
     async def _refresh_listing(self) -> None:
         storage, _ = await self._open()
-        lost = await self._log_in_and_list(storage)
-        if lost or self.saved.removal_vanished:
-            pending = await self._pending_removals()
+        vanished_entries = await self._log_in_and_list(storage)
+        if vanished_entries or self.saved.removal_vanished:
+            pending_removals = await self._pending_removals()
             device = self._env.keys.device
-            has_vanished = any(
+            has_removal_vanished = any(
                 self.saved.removal_vanished
-                or has_lost_letter(team.log, device, removal, lost, storage.entries)
-                for team, removals in pending
+                or has_lost_letter(team.log, device, removal, vanished_entries, storage.entries)
+                for team, removals in pending_removals
                 for removal in removals
             )
-            await self._update_saved(replace(self.saved, removal_vanished=has_vanished))
+            await self._update_saved_mailbox(replace(self.saved, removal_vanished=has_removal_vanished))
 
     async def _read_letters(self) -> None:
         storage, _ = await self._open()
@@ -595,7 +597,7 @@ class Mailbox:
         if self.saved.name and self.saved.circle and not self.waits_until:
             await enter_named_team(self._deps, storage, self.saved.circle)
             if self.team:
-                await self._update_saved(replace(self.saved, name=""))
+                await self._update_saved_mailbox(replace(self.saved, name=""))
                 # A continuation's letters give their records once it is followed.
                 await self._read_letters()
 
@@ -603,10 +605,10 @@ class Mailbox:
         if self.saved.circle is None:
             view = self._deps.people.view
             circle = find_team(self.saved, [*view.circles, *view.teams], letters, view.me)
-            await self._update_saved(replace(self.saved, circle=circle))
+            await self._update_saved_mailbox(replace(self.saved, circle=circle))
         return self.saved.circle
 
-    async def _update_saved(self, saved: SavedMailbox) -> None:
+    async def _update_saved_mailbox(self, saved: SavedMailbox) -> None:
         before = self.saved
         self.saved = saved
         if saved != before and saved.number:

@@ -14,23 +14,32 @@ from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus, PackConte
 from pkn_protocol.mailbox.files import Cover, FileKind, LockMarks
 from pknd.storage.store.social.mailboxes import saved_file_entries
 
-_PLAIN_FIELDS = ("size", "found", "failed", "checked", "missing_since", "void_since", "is_taken", "basis")
+_VERBATIM_ENTRY_FIELDS = (
+    "size",
+    "found",
+    "failed",
+    "checked",
+    "missing_since",
+    "void_since",
+    "is_taken",
+    "basis",
+)
 
 
 def encode_entry(entry: CatalogueEntry) -> bytes:
     contents = entry.contents
-    without_payload = list(contents.records - contents.with_payload)
+    ids_without_payload = list(contents.records - contents.with_payload)
     return cbor2.dumps(
         [
             entry.kind.value,
             entry.status.value,
-            [getattr(entry, name) for name in _PLAIN_FIELDS],
+            [getattr(entry, name) for name in _VERBATIM_ENTRY_FIELDS],
             entry.lock and astuple(entry.lock),
             entry.cover and astuple(entry.cover),
             entry.message and write_message(entry.message),
             [
                 contents.epoch,
-                without_payload,
+                ids_without_payload,
                 list(contents.with_payload),
                 contents.named_erasures,
                 contents.erased,
@@ -57,11 +66,11 @@ def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
         lock,
         cover,
         message,
-        (epoch, without_payload, with_payload, named_erasures, erased, erased_parts),
+        (epoch, ids_without_payload, ids_with_payload, named_erasures, erased_records, erased_parts),
     ) = cbor2.loads(data)
     if cover:
-        secret, author, device, time, heads, replaces, digest = cover
-        cover = Cover(secret, author, device, time, tuple(heads), tuple(replaces), digest)
+        secret, author, device, time, heads, replaced_files, digest = cover
+        cover = Cover(secret, author, device, time, tuple(heads), tuple(replaced_files), digest)
     return CatalogueEntry(
         name,
         FileKind(kind),
@@ -71,11 +80,11 @@ def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
         message=message and read_message(FileKind(kind), cover, [message]),
         contents=PackContents(
             epoch,
-            frozenset(without_payload + with_payload),
-            frozenset(with_payload),
+            frozenset(ids_without_payload + ids_with_payload),
+            frozenset(ids_with_payload),
             named_erasures,
-            erased,
+            erased_records,
             tuple(erased_parts),
         ),
-        **dict(zip(_PLAIN_FIELDS, plain_values, strict=True)),
+        **dict(zip(_VERBATIM_ENTRY_FIELDS, plain_values, strict=True)),
     )

@@ -42,13 +42,13 @@ def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Mail
         # A comparison that lies ahead was noted by a wrong clock.
         if not time <= last_sync_time(db, team.id) <= env.now() and is_informed_peer(db, env, team, author):
             save_sync_time(db, team.id, min(time, env.now()))
-    if pending := unconfirmed_removals(db, shelf.local_state.me, team):
+    if pending_removals := unconfirmed_removals(db, shelf.local_state.me, team):
         known_changes = team.log.between((), {head for file in files for head in file.cover.heads})
-        mark_confirmed(db, pending.keys() & {change.id for change in known_changes})
-    known_refusers = people_refusing_changes(db, team.id)
-    for person, refuses in refusing_members(shelf).items():
-        if refuses != (person in known_refusers):
-            set_refusing(db, team.id, person, refuses=refuses)
+        mark_confirmed(db, pending_removals.keys() & {change.id for change in known_changes})
+    members_known_to_refuse = people_refusing_changes(db, team.id)
+    for person, refuses_changes in refusing_members(shelf).items():
+        if refuses_changes != (person in members_known_to_refuse):
+            set_refusing(db, team.id, person, refuses=refuses_changes)
 
 
 async def record_deliveries(env: Environment, shelf: MailboxSnapshot, *, is_confirmed: bool) -> None:
@@ -63,9 +63,9 @@ async def record_deliveries(env: Environment, shelf: MailboxSnapshot, *, is_conf
     if not is_confirmed:
         posted = set()
 
-    def work(db: sqlite3.Connection) -> None:
+    def write_delivery_marks(db: sqlite3.Connection) -> None:
         mark_in_mailbox(db, undelivered & posted)
         mark_in_mailbox(db, undelivered - posted, is_posted=False)
         record_mailbox_receipts(db, undelivered & delivered)
 
-    await env.store.write(work)
+    await env.store.write(write_delivery_marks)

@@ -82,11 +82,11 @@ async def fetch_parts(env: Environment, storage: MailboxStorage, stored: StoredR
         payload and names and all(name in listed and listed[name].may_fetch(env.now()) for name in names)
     ):
         return False
-    awaited = AwaitedContents(env)
+    awaited_contents = AwaitedContents(env)
     walk = PayloadWalk(payload)
-    complete = list[int]()
+    completed_rows = list[int]()
     entries = [listed[name] for name in names]
-    await awaited.expect([stored.record.id])
+    await awaited_contents.expect([stored.record.id])
     for number, entry in enumerate(entries):
         if (data := await storage.fetch(entry)) is None:
             return False
@@ -96,8 +96,8 @@ async def fetch_parts(env: Environment, storage: MailboxStorage, stored: StoredR
             storage.catalogue.put(entry.as_damaged(env.now()))
             return False
         storage.catalogue.put(replace(entry, status=FileStatus.OPEN, failed=0))
-        complete, _ = await awaited.store_blocks(sections, has_room=True)
-    return bool(complete)
+        completed_rows, _ = await awaited_contents.store_blocks(sections, has_room=True)
+    return bool(completed_rows)
 
 
 def _open_and_verify_part(

@@ -98,7 +98,7 @@ class LetterReader:
         storage = self._storage
         secrets = cover_secrets(teams)
         keys = self._env.keys
-        pending = await storage.find_unopened(LETTER_KINDS, secrets) + letters_to_reread(
+        pending_entries = await storage.find_unopened(LETTER_KINDS, secrets) + letters_to_reread(
             storage.entries, teams, self._env.now()
         )
 
@@ -116,11 +116,11 @@ class LetterReader:
 
         self._opened_letters = {
             entry.name: self._opened_letters[entry.name]
-            for entry in pending
+            for entry in pending_entries
             if entry.name in self._opened_letters
         }
         bytes_left = MAX_FILE_BYTES - sum(opened.entry.size for opened in self._opened_letters.values())
-        for entry in sorted(pending, key=lambda entry: entry.size):
+        for entry in sorted(pending_entries, key=lambda entry: entry.size):
             if (
                 bytes_left > 0
                 and entry.name not in self._opened_letters
@@ -138,19 +138,19 @@ class LetterReader:
         if circle != team and not (stored_team and stored_team.followed_team_id == team):
             # Only a member brings a new section.
             letters = [
-                opened
-                for opened in letters
-                if not stored_team and mailbox_team and opened.cover.author in mailbox_team.people
+                opened_letter
+                for opened_letter in letters
+                if not stored_team and mailbox_team and opened_letter.cover.author in mailbox_team.people
             ]
-        by_root = defaultdict(list)
-        for opened in letters:
+        letters_by_log_root = defaultdict(list)
+        for opened_letter in letters:
             try:
-                root = await asyncio.to_thread(self._verify_changes, opened, stored_team)
+                root = await asyncio.to_thread(self._verify_changes, opened_letter, stored_team)
             except ValueError as error:
-                self._storage.mark_invalid(self._opened_letters.pop(opened.entry.name).entry, error)
+                self._storage.mark_invalid(self._opened_letters.pop(opened_letter.entry.name).entry, error)
             else:
-                by_root[root].append(opened)
-        for root, root_letters in by_root.items():
+                letters_by_log_root[root].append(opened_letter)
+        for root, root_letters in letters_by_log_root.items():
             wait_until, is_new = await store.write(
                 partial(self._store_changes, team=team, root=root, letters=root_letters)
             )
@@ -158,8 +158,8 @@ class LetterReader:
                 return wait_until
             if is_new:
                 await people.on_circles_changed(())
-        if by_root and (known_team := people.view.teams.get(circle)):
-            await self._store_records(known_team, by_root[known_team.root])
+        if letters_by_log_root and (known_team := people.view.teams.get(circle)):
+            await self._store_records(known_team, letters_by_log_root[known_team.root])
         return 0
 
     def _verify_changes(self, opened: OpenedLetter, stored_team: Team | None) -> bytes:
@@ -169,17 +169,17 @@ class LetterReader:
         continuation (a new beginning under another admin). Raise ValueError if a change is invalid.
         """
         log = stored_team.log if stored_team else ChangeLog("")
-        verified = self._verified_changes
+        verified_change_cache = self._verified_changes
         blocks = {cid: block for block in opened.letter.changes if (cid := dag_cbor_cid(block)) not in log}
-        verified.update(
+        verified_change_cache.update(
             {
                 change.id: (change, device_record)
-                for change, device_record in verified_changes(blocks.values(), verified).items()
+                for change, device_record in verified_changes(blocks.values(), verified_change_cache).items()
             }
         )
-        opened.changes = dict(verified[cid] for cid in blocks if cid in verified)
-        first = next((change for change in opened.changes if change.seat is None), None)
-        return log.root if first is None else root_begun_by(first)
+        opened.changes = dict(verified_change_cache[cid] for cid in blocks if cid in verified_change_cache)
+        first_change = next((change for change in opened.changes if change.seat is None), None)
+        return log.root if first_change is None else root_begun_by(first_change)
 
     def _store_changes(
         self, db: sqlite3.Connection, team: str, root: bytes, letters: Sequence[OpenedLetter]

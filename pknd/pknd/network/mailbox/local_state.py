@@ -54,7 +54,7 @@ def read_membership(
         "SELECT count(*), max(rowid) FROM record WHERE kind IN ('device', 'retraction', 'drop', 'departure')"
     ).fetchone()
     # The basis changes each day, since a record may have been dated ahead, or have found no room.
-    hashed_facts = repr((record_stamp, now // DAY_MS, sorted(deps.people.view.blocked))).encode()
+    state_hash_input = repr((record_stamp, now // DAY_MS, sorted(deps.people.view.blocked))).encode()
     return MailboxLocalState(
         team,
         me,
@@ -62,7 +62,7 @@ def read_membership(
         now,
         removed_devices=removed_devices(db),
         due_for_removal=read_stale_members(db, team),
-        state_hash=derive_key(hashed_facts, *sorted(team.log.heads), *sorted(team.epochs)),
+        state_hash=derive_key(state_hash_input, *sorted(team.log.heads), *sorted(team.epochs)),
         is_participating=is_participant(db, me, team),
     )
 
@@ -124,8 +124,8 @@ def _read_stored_records(
             " ORDER BY +time",
             (tag, local_state.me, SEALED_CHUNK_BYTES, local_state.now),
         )
-        for cid, length, is_own, size, complete, large_item_block in rows:
-            has_payload = None if size is None else bool(complete) and cid not in unreadable
+        for cid, length, is_own, size, is_payload_complete, large_item_block in rows:
+            has_payload = None if size is None else bool(is_payload_complete) and cid not in unreadable
             if large_item_block and (payload := payload_of(decode_stored(large_item_block))):
                 yield (
                     cid,

@@ -188,20 +188,20 @@ async def answer_requests(
         for name, cover, request in unanswered_knocks(shelf):
             if cover.author in deps.people.view.blocked:
                 continue
-            state, written = await env.store.write(partial(admit, cover=cover, request=request))
-            is_changed = is_changed or written is not None
-            records = records + (written or [])
+            state, written_records = await env.store.write(partial(admit, cover=cover, request=request))
+            is_changed = is_changed or written_records is not None
+            records = records + (written_records or [])
             if state in FINAL_STATES:
                 own_cover = Cover(cover.secret, local_state.me, local_state.device, local_state.now)
                 await storage.post_message(
                     FileKind.REFUSAL, own_cover, Refusal(local_state.team.id, name, state)
                 )
         for person in leavers_to_remove(shelf):
-            _, written = await env.store.write(
+            _, written_records = await env.store.write(
                 partial(answer_leave_request, env=env, audience=local_state.team.id, person=person)
             )
-            is_changed = is_changed or written is not None
-            records = records + (written or [])
+            is_changed = is_changed or written_records is not None
+            records = records + (written_records or [])
     finally:
         if is_changed:
             await deps.people.on_circles_changed(records)

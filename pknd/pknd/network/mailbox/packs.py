@@ -115,11 +115,11 @@ class Packs:
         A pack is void, and is normally ignored, if its signer no longer counts as a member. Raise PlaceError
         if the pack cannot be read.
         """
-        if not (opened := await self._storage.open(entry, self._open_pack)):
+        if not (entry_and_pack := await self._storage.open(entry, self._open_pack)):
             raise PlaceError(
                 PlaceFailure.UNREACHABLE, f"the mailbox's file {entry.name} cannot be read", "try again later"
             )
-        await self._store_pack(opened[1], authors)
+        await self._store_pack(entry_and_pack[1], authors)
 
     async def list_unread(self, entry: CatalogueEntry) -> dict[Cid, UnreadRecord] | None:
         """Describe those records in a pack that this machine has not stored.
@@ -128,7 +128,7 @@ class Packs:
         """
         if not (opened := await self._storage.open(entry, self._open_pack)):
             return None
-        _, _, absent = await self._store.read(partial(_classify_records, pack=opened[1]))
+        _, _, absent = await self._store.read(partial(_compare_pack_with_store, pack=opened[1]))
         return {
             outer.id: UnreadRecord(
                 inner.author,
@@ -147,11 +147,11 @@ class Packs:
         """
         storage = self._storage
         planned_ids = set(plan.records)
-        replaced = [storage.catalogue.entries[name] for name in plan.replaces]
+        replaced_entries = [storage.catalogue.entries[name] for name in plan.replaces]
         # A replacement gains no payload, so it cannot outgrow the packs that it replaces.
-        with_payload = {cid for old_entry in replaced for cid in old_entry.contents.with_payload}
-        with_payload.update(
-            cid for cid in planned_ids if not replaced and local_state.stored_records[cid].has_payload
+        ids_with_payload = {cid for old_entry in replaced_entries for cid in old_entry.contents.with_payload}
+        ids_with_payload.update(
+            cid for cid in planned_ids if not replaced_entries and local_state.stored_records[cid].has_payload
         )
         # A replaced pack could name a record of another epoch.
         stored_ids = [
@@ -160,16 +160,16 @@ class Packs:
             if cid in local_state.stored_records and local_state.stored_records[cid].epoch == plan.epoch
         ]
         records = await self._store.read(
-            lambda db: self._load_records(db, stored_ids, with_payload, unreadable)
+            lambda db: self._load_records(db, stored_ids, ids_with_payload, unreadable)
         )
-        for entry in replaced:
-            without_payload = {cid for cid, (_, content) in records.items() if not content}
-            if missing := (entry.contents.records & planned_ids).difference(records) | (
-                entry.contents.with_payload & without_payload
+        for entry in replaced_entries:
+            ids_without_payload = {cid for cid, (_, content) in records.items() if not content}
+            if missing_ids := (entry.contents.records & planned_ids).difference(records) | (
+                entry.contents.with_payload & ids_without_payload
             ):
-                if not (opened := await storage.open(entry, self._open_pack)):
+                if not (entry_and_pack := await storage.open(entry, self._open_pack)):
                     return
-                records |= {cid: opened[1].records[cid] for cid in missing}
+                records |= {cid: entry_and_pack[1].records[cid] for cid in missing_ids}
         team, secrets = await self._store.read(
             lambda db: (team_of(db, local_state.team.id), epoch_secrets(db, local_state.team))
         )
@@ -199,30 +199,30 @@ class Packs:
         return entry, _OpenedPack(local_state, cover, EpochKey(secrets[0]), records, pack.erasures)
 
     async def _read_pack(self, entry: CatalogueEntry) -> None:
-        if not (opened := await self._storage.open(entry, self._open_pack)):
+        if not (entry_and_pack := await self._storage.open(entry, self._open_pack)):
             return
-        entry, pack = opened
+        entry, pack = entry_and_pack
         if may_store_pack(pack.local_state, pack.cover):
             await self._store_pack(pack, pack.local_state.team.people | pack.local_state.team.former)
         elif pack.local_state.is_member and pack.local_state.is_participating:
             await self._store_payloads(pack)
-        records, incomplete, absent = await self._store.read(partial(_classify_records, pack=pack))
+        records, incomplete, absent = await self._store.read(partial(_compare_pack_with_store, pack=pack))
         contents = _build_contents(pack.key.tag, records, pack.erasures)
         if absent:
             erased = await self._store.write(
-                partial(_find_erased, team=pack.local_state.team, records=absent)
+                partial(_find_erased_records, team=pack.local_state.team, records=absent)
             )
             payloads = [
                 payload for outer, inner in absent if outer.id in erased and (payload := payload_of(inner))
             ]
-            names = tuple(
+            erased_part_names = tuple(
                 name
                 for erased_payload in payloads
                 for name in part_names(pack.local_state.team.id, erased_payload)
             )
-            contents = replace(contents, erased=erased, erased_parts=names)
-        basis = pack_state_hash(pack.local_state, pack.cover, incomplete)
-        self._storage.catalogue.put(replace(entry, contents=contents, basis=basis))
+            contents = replace(contents, erased=erased, erased_parts=erased_part_names)
+        state_hash = pack_state_hash(pack.local_state, pack.cover, incomplete)
+        self._storage.catalogue.put(replace(entry, contents=contents, basis=state_hash))
 
     async def _store_pack(self, pack: _OpenedPack, authors: Collection[AuthorId]) -> None:
         def belongs_in_pack(outer: Record, inner: Record | None) -> bool:
@@ -290,7 +290,7 @@ def _missing_payloads(db: sqlite3.Connection, pack: _OpenedPack) -> list[tuple[C
     ]
 
 
-def _classify_records(
+def _compare_pack_with_store(
     db: sqlite3.Connection, pack: _OpenedPack
 ) -> tuple[dict[Cid, tuple[bytes, bytes]], set[Cid], list[tuple[Record, Record]]]:
     """Compare a pack's records with the store, and return three collections.
@@ -308,29 +308,29 @@ def _classify_records(
         pack.local_state.now,
     )
     records = {}
-    incomplete = set()
-    absent = []
-    for cid, payload, complete in rows:
+    incomplete_ids = set()
+    unstored_records = []
+    for cid, payload, is_payload_complete in rows:
         block, content = pack.records[cid]
         records[cid] = block, content if raw_cid(content) == payload else b""
-        if records[cid][1] and not complete:
-            incomplete.add(cid)
+        if records[cid][1] and not is_payload_complete:
+            incomplete_ids.add(cid)
     for cid in pack.records.keys() - records.keys():
         try:
             outer = decode_record(pack.records[cid][0])
             if outer.expires is not None and outer.expires <= pack.local_state.now:
                 continue
-            absent.append((outer, open_sealed(outer, pack.key)))
+            unstored_records.append((outer, open_sealed(outer, pack.key)))
         except ValueError as error:
             # A record from a later release stays in the pack, for the peers that can read it.
             if not isinstance(error, TooNew) and not isinstance(error.__cause__, TooNew):
                 continue
         records[cid] = pack.records[cid]
-        incomplete.add(cid)
-    return records, incomplete, absent
+        incomplete_ids.add(cid)
+    return records, incomplete_ids, unstored_records
 
 
-def _find_erased(
+def _find_erased_records(
     db: sqlite3.Connection, team: Team, records: Iterable[tuple[Record, Record]]
 ) -> dict[Cid, Cid]:
     """Find which of a pack's records the store would refuse, because they were erased.

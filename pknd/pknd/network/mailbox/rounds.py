@@ -80,7 +80,7 @@ class RoundRunner:
         `teams` has the team first, and then its sections.
         """
         team = teams[0]
-        has_turn = self.turn.is_due(began)
+        is_turn_due = self.turn.is_due(began)
         self._upload_limit.expire(began)
 
         await self._read_new_files(teams)
@@ -88,20 +88,20 @@ class RoundRunner:
         local_states = await self._read_teams(teams, packs, is_former_place=is_former_place)
 
         await self._unread_work.update(local_states, packs, saved.number)
-        self._record_leftovers(local_states)
+        self._record_guests_and_leftovers(local_states)
         if is_former_place and not self._storage.find_problem():
             self._status.is_read_since_move = True
 
         if local_states[0].team.mailbox_changes != team.mailbox_changes:
             self.next_work_at = self._env.now()  # The place must be judged again.
         elif is_former_place and saved.move == team.last_mailbox_move:
-            await self._wind_down(local_states, plan_update_notice)
+            await self._wind_down_former_place(local_states, plan_update_notice)
         elif is_former_place:
-            await self._wind_down(local_states, plan_move_notices)
+            await self._wind_down_former_place(local_states, plan_move_notices)
         elif not team.mailbox_hint:
-            await self._wind_down(local_states, plan_letters)
+            await self._wind_down_former_place(local_states, plan_letters)
         else:
-            await self._post_all(local_states, packs, saved, began=began, has_turn=has_turn)
+            await self._post_all_team_files(local_states, packs, saved, began=began, has_turn=is_turn_due)
 
     async def accept_unread_work(self, team: Team, people: Collection[AuthorId]) -> None:
         """Store the records of these former members that wait in a team's packs."""
@@ -169,10 +169,10 @@ class RoundRunner:
             if snapshot.local_state.is_member:
                 halted_by |= snapshot.halted_by
         self._status.halted_by = halted_by
-        heard_times = last_heard_times(other_members_files(snapshots[0]))
-        self._status.last_receipt = max(heard_times.values(), default=None)
+        members_last_heard_at = last_heard_times(other_members_files(snapshots[0]))
+        self._status.last_receipt = max(members_last_heard_at.values(), default=None)
 
-    def _record_leftovers(self, local_states: Sequence[MailboxLocalState]) -> None:
+    def _record_guests_and_leftovers(self, local_states: Sequence[MailboxLocalState]) -> None:
         """Record the waiting guests, and the packs that former members and removed devices left."""
         me = self._env.keys.author
         snapshots = [self._take_snapshot(local_state) for local_state in local_states]
@@ -184,7 +184,7 @@ class RoundRunner:
         self._status.erased_with = _find_authors_with_erased_work(managed)
         self._status.dropped = _find_dropped_packs(snapshots, me)
 
-    async def _wind_down(
+    async def _wind_down_former_place(
         self,
         local_states: Sequence[MailboxLocalState],
         planner: Callable[[MailboxSnapshot], list[LetterPlan]],
@@ -193,7 +193,7 @@ class RoundRunner:
         await write_letters(self._deps, self._storage, self._take_snapshot(local_states[0]), planner)
         await self._fetch_large_files(local_states)
 
-    async def _post_all(
+    async def _post_all_team_files(
         self,
         local_states: Sequence[MailboxLocalState],
         packs: Packs,
@@ -205,7 +205,8 @@ class RoundRunner:
         """Write the files of the team and its sections, and schedule the work that is left."""
         try:
             postings = [
-                await self._write_team(local_state, packs, has_turn=has_turn) for local_state in local_states
+                await self._write_team_files(local_state, packs, has_turn=has_turn)
+                for local_state in local_states
             ]
             has_deferred_work = any(posting.has_deferred_work for posting in postings)
             member_count = len(local_states[0].team.people)
@@ -239,7 +240,7 @@ class RoundRunner:
 
         self._status.held_back = await self._env.store.read(find_oversized)
 
-    async def _write_team(
+    async def _write_team_files(
         self, local_state: MailboxLocalState, packs: Packs, *, has_turn: bool
     ) -> PostingPlan:
         """Delete a team's outdated files, and write its letters, packs and receipt, in this order."""
@@ -339,9 +340,9 @@ def _find_dropped_packs(snapshots: Sequence[MailboxSnapshot], me: AuthorId) -> d
 
     An admin learns of all such packs, and other members only of their own.
     """
-    dropped: list[tuple[int, AuthorId]] = []
+    drop_times_and_authors: list[tuple[int, AuthorId]] = []
     for snapshot in snapshots:
         is_admin = me in snapshot.local_state.team.admins
         packs = [pack for pack in removed_device_packs(snapshot) if is_admin or pack.cover.author == me]
-        dropped += [(pack.entry.void_since, pack.cover.author) for pack in packs]
-    return {person: since for since, person in sorted(dropped)}
+        drop_times_and_authors += [(pack.entry.void_since, pack.cover.author) for pack in packs]
+    return {person: dropped_at for dropped_at, person in sorted(drop_times_and_authors)}

@@ -84,7 +84,7 @@ class MailboxService:
         """List the mailboxes of the same team as `box`, including those at replaced storage locations."""
         return [other for other in self.boxes if other is box or _is_same_team(other.saved, box.saved)]
 
-    def _left_behind_address(self, box: Mailbox) -> str | None:
+    def _find_left_behind_address(self, box: Mailbox) -> str | None:
         """Find an earlier address of the mailbox that other members may still be using.
 
         That happens if the user, as an admin, switched to the storage of `box` without announcing a move in
@@ -101,20 +101,20 @@ class MailboxService:
         unread_contributions = [
             contribution for place in self.places_of(box) for contribution in await place.unread_work()
         ]
-        undecided = [
+        undecided_descriptions = [
             *dict.fromkeys(
                 f"{contribution.name}'s work" + f' on "{contribution.title}"' * bool(contribution.title)
                 for contribution in unread_contributions
             ),
             *(f"the request of “{guest.name}” to join" for guest in listed_guests),
         ]
-        if unlisted := undecided[MAX_LISTED:]:
-            undecided[MAX_LISTED:] = [count(len(unlisted), "other")]
+        if overflow_descriptions := undecided_descriptions[MAX_LISTED:]:
+            undecided_descriptions[MAX_LISTED:] = [count(len(overflow_descriptions), "other")]
         return replace(
             await box.state(),
             guests=listed_guests,
-            undecided=tuple(undecided),
-            left_behind=self._left_behind_address(box),
+            undecided=tuple(undecided_descriptions),
+            left_behind=self._find_left_behind_address(box),
         )
 
     async def decide_on_guest(self, ref: str, decision: GuestDecision) -> None:
@@ -160,7 +160,7 @@ class MailboxService:
             for box in list(self.boxes)
             for alert in mailbox_alerts(
                 box,
-                replace(await box.state(), left_behind=self._left_behind_address(box)),
+                replace(await box.state(), left_behind=self._find_left_behind_address(box)),
                 self._people.view,
                 self._env.now(),
                 has_unread_work=bool(await box.unread_work()),
@@ -172,19 +172,19 @@ class MailboxService:
     ) -> MailboxState:
         circle = self._find_known_circle(ref)
         me = self._env.keys.author
-        _check_not_section(circle)
+        _reject_team_section(circle)
         if hint is not None:
             hint = _checked_hint(hint)
             find_managed_circle(self._people.view, ref)
-        saved = SavedMailbox(
+        saved_mailbox = SavedMailbox(
             0, address, self._env.now(), circle.id if circle else None, " ".join(ref.split())
         )
-        async with self._try_place(
-            saved, login, may_create=circle is not None and me in circle.admins
+        async with self._open_place_on_trial(
+            saved_mailbox, login, may_create=circle is not None and me in circle.admins
         ) as box:
             circle = self._people.view.circles.get(box.saved.circle or "")
             current_hint = box.team and box.team.mailbox_hint
-            _check_not_section(circle)
+            _reject_team_section(circle)
             if circle is None and not box.waits_until:
                 raise DomainError(
                     ErrorCode.NO_SUCH_CIRCLE,
@@ -192,15 +192,20 @@ class MailboxService:
                     "check the name, and that the place has finished syncing; a newcomer needs an invitation",
                 )
             if circle is not None and (current_hint or me in circle.admins) and not yes:
-                self._check_not_other_teams(box, circle)
-            is_move = bool(current_hint) and self._is_move(
+                self._confirm_if_foreign_mailbox(box, circle)
+            is_move = bool(current_hint) and self._is_mailbox_move(
                 box, is_new_hint=hint not in (None, current_hint), yes=yes
             )
             is_move |= current_hint == "" and not _has_team_files(box)
-            if circle and current_hint and hint in (None, current_hint) and self._is_admins_new_place(box):
+            if (
+                circle
+                and current_hint
+                and hint in (None, current_hint)
+                and self._is_user_switching_place(box)
+            ):
                 # A later letter in the old place would confirm it to the members.
-                for old in self.places_of(box):
-                    await old.retire()
+                for old_box in self.places_of(box):
+                    await old_box.retire()
                 await self._write_mailbox_change(circle, current_hint)
             elif circle is not None and (
                 (not current_hint and not box.waits_until) or hint not in (None, current_hint)
@@ -213,12 +218,12 @@ class MailboxService:
                 )
             if team := box.team:
                 box.saved = replace(box.saved, move=team.last_mailbox_move, confirmed=team.mailbox_update)
-        if self._left_behind_address(box):
+        if self._find_left_behind_address(box):
             await box.flush()  # Its new letter tells whether the old path leads to the same place.
         await asyncio.gather(*(place.flush() for place in self.places_of(box)))
         return await self.state(box)
 
-    def _is_admins_new_place(self, box: Mailbox) -> bool:
+    def _is_user_switching_place(self, box: Mailbox) -> bool:
         """Tell whether the user, as an admin, is the one who switches the team to the storage of `box`.
 
         Return False if the user merely follows a switch that a colleague made.
@@ -233,7 +238,7 @@ class MailboxService:
             return team.mailbox_changes[-1].by == keys.device
         return old.saved.address != box.saved.address and not (old.is_former_place or old.is_unconfirmed)
 
-    def _check_not_other_teams(self, box: Mailbox, circle: AnyCircle) -> None:
+    def _confirm_if_foreign_mailbox(self, box: Mailbox, circle: AnyCircle) -> None:
         """Ask the user to confirm if the storage seems to hold only another team's mailbox.
 
         The letters (membership files) in the storage show whose mailbox it is. The question is raised as a
@@ -250,7 +255,7 @@ class MailboxService:
                 f'"{address}" has the mailbox of another team', f"name the place of {circle.name}"
             )
 
-    def _is_move(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
+    def _is_mailbox_move(self, box: Mailbox, *, is_new_hint: bool, yes: bool) -> bool:
         """Tell whether the user's choice of the storage of `box` moves the team's mailbox there.
 
         Raise DomainError if the choice may split the team between two storage locations.
@@ -260,7 +265,7 @@ class MailboxService:
         old = next((other for other in self.current_boxes if other.saved.circle == team.id), None)
         is_in_use = old is not None and not old.is_former_place
         if old and is_in_use and old.saved.address == address:
-            return is_new_hint and self._left_behind_address(box) is not None
+            return is_new_hint and self._find_left_behind_address(box) is not None
         has_own_team_files = _has_team_files(box)
         seems_abandoned = is_place_abandoned(team, box.entries, None)
         if is_new_hint:
@@ -283,38 +288,38 @@ class MailboxService:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "this invitation is not for a team", "leave out the mailbox"
             )
-        saved = SavedMailbox(0, address, self._env.now(), invitation=write_invitation(link))
-        async with self._try_place(saved, login, may_create=False) as box:
-            joining = await self._deps.join_service.join(request, via_mailbox=True)
+        saved_mailbox = SavedMailbox(0, address, self._env.now(), invitation=write_invitation(link))
+        async with self._open_place_on_trial(saved_mailbox, login, may_create=False) as box:
+            join_status = await self._deps.join_service.join(request, via_mailbox=True)
         await box.flush()
-        return await self._deps.join_service.refresh_status(joining)
+        return await self._deps.join_service.refresh_status(join_status)
 
     async def stop_using(self, ref: str) -> MailboxState:
         async with self._change_lock:
             circle = self._find_known_circle(ref)
             if (box := self.find(ref) or self.find_ended(ref)) is None:
                 return state_from_log(self._people.view, find_circle(self._people.view, ref))
-            _check_not_section(circle)
-            undecided = (await self.state(box)).undecided
+            _reject_team_section(circle)
+            undecided_descriptions = (await self.state(box)).undecided
             for place in self.places_of(box):
                 await self._remove_mailbox(place)
         state = state_from_log(self._people.view, box.team) if box.team else MailboxState(None, ref)
-        return replace(state, undecided=undecided)
+        return replace(state, undecided=undecided_descriptions)
 
     async def end_for_team(self, ref: str) -> MailboxState:
         circle = find_managed_circle(self._people.view, ref)
-        _check_not_section(circle)
+        _reject_team_section(circle)
         if not state_from_log(self._people.view, circle).hint:
             raise conflict_error(f"{circle.name} has no mailbox", "nothing was changed")
         box = self.find(ref)
-        undecided = (await self.state(box)).undecided if box else ()
+        undecided_descriptions = (await self.state(box)).undecided if box else ()
         await self._write_mailbox_change(circle, "")
         if box:
             await box.flush()
-        return replace(state_from_log(self._people.view, circle), undecided=undecided)
+        return replace(state_from_log(self._people.view, circle), undecided=undecided_descriptions)
 
     @asynccontextmanager
-    async def _try_place(
+    async def _open_place_on_trial(
         self, saved: SavedMailbox, login: Login | None, *, may_create: bool
     ) -> AsyncIterator[Mailbox]:
         """Open a storage location on trial, read its letters (membership files), and yield its mailbox.
@@ -433,7 +438,7 @@ def _is_same_team(old: SavedMailbox, new: SavedMailbox) -> bool:
     )
 
 
-def _check_not_section(circle: AnyCircle | None) -> None:
+def _reject_team_section(circle: AnyCircle | None) -> None:
     if circle is not None and followed_team(circle):
         raise conflict_error(f"{circle.name} is a section, and uses the mailbox of its team", "name the team")
 

@@ -35,12 +35,12 @@ from pknd.storage.store.social.mailboxes import save_file_entries
 
 T = TypeVar("T")
 
-_MAX_FAILURES = 3
+_MAX_FAILURES_PER_ROUND = 3
 """Number of failed fetches after which a sync round stops.
 
 The files that failed are skipped for a while, so that the next round gets to the other files.
 """
-_PLACEHOLDER_NAME = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
+_CLOUD_PLACEHOLDER_PATTERN = re.compile(r"\.?(.+\.pkn)\.(?:icloud|nextcloud|owncloud|cloud|rsls)")
 """The name that a sync client gives to a file which it has not downloaded."""
 _KEEP_FILES_HINT = "let your sync program keep the folder on this computer, or the server hand out .pkn files"
 
@@ -56,8 +56,8 @@ class MailboxStorage:
         self.failures: dict[str, PlaceError] = {}
         """The error for each listed file that could not be fetched or deleted."""
         self._failed_fetch_count = 0
-        self._placeholders: dict[str, str] = {}
-        self._failed_before = {name for name, entry in catalogue.entries.items() if entry.failed}
+        self._cloud_placeholder_names: dict[str, str] = {}
+        self._previously_failed_names = {name for name, entry in catalogue.entries.items() if entry.failed}
 
     @property
     def entries(self) -> Collection[CatalogueEntry]:
@@ -67,11 +67,13 @@ class MailboxStorage:
         """List the files in the storage, update the catalogue, and return the entries of lost files."""
         sizes = await self.place.list()
         entries = self.catalogue.entries
-        matches = filter(None, map(_PLACEHOLDER_NAME.fullmatch, sizes))
-        self._placeholders = {match[1]: match[0] for match in matches if match[1] not in sizes}
-        sizes |= {name: entries[name].size if name in entries else 0 for name in self._placeholders}
-        self._failed_before = {name for name, entry in entries.items() if entry.failed}.union(
-            self._placeholders
+        matches = filter(None, map(_CLOUD_PLACEHOLDER_PATTERN.fullmatch, sizes))
+        self._cloud_placeholder_names = {match[1]: match[0] for match in matches if match[1] not in sizes}
+        sizes |= {
+            name: entries[name].size if name in entries else 0 for name in self._cloud_placeholder_names
+        }
+        self._previously_failed_names = {name for name, entry in entries.items() if entry.failed}.union(
+            self._cloud_placeholder_names
         )
         self._failed_fetch_count, self.failures = (
             0,
@@ -87,7 +89,7 @@ class MailboxStorage:
         now = self._env.now()
         return [
             entry
-            for entry in filter(None, map(self.catalogue.entries.get, sorted(self._failed_before)))
+            for entry in filter(None, map(self.catalogue.entries.get, sorted(self._previously_failed_names)))
             if not entry.missing_since
             and (entry.status is FileStatus.RUINED or is_within(entry.failed, 2 * HOUR_MS, now))
         ]
@@ -125,16 +127,16 @@ class MailboxStorage:
 
     async def save_catalogue(self, mailbox: int) -> None:
         catalogue = self.catalogue
-        if changed := {name: catalogue.entries.get(name) for name in catalogue.changed}:
+        if changed_entries := {name: catalogue.entries.get(name) for name in catalogue.changed}:
             await self._env.store.write(
                 lambda db: save_file_entries(
                     db,
                     mailbox,
-                    {name: encode_entry(entry) if entry else None for name, entry in changed.items()},
+                    {name: encode_entry(entry) if entry else None for name, entry in changed_entries.items()},
                 )
             )
             catalogue.changed -= {
-                name for name, entry in changed.items() if catalogue.entries.get(name) is entry
+                name for name, entry in changed_entries.items() if catalogue.entries.get(name) is entry
             }
 
     async def fetch(self, entry: CatalogueEntry) -> bytes | None:
@@ -146,7 +148,7 @@ class MailboxStorage:
             self.catalogue.put(replace(entry, failed=self._env.now()))
             self.failures[entry.name] = error
             self._failed_fetch_count += 1
-            if self._failed_fetch_count >= _MAX_FAILURES or error.kind is PlaceFailure.LOGIN:
+            if self._failed_fetch_count >= _MAX_FAILURES_PER_ROUND or error.kind is PlaceFailure.LOGIN:
                 raise
             return None
         is_intact = data is not None and len(data) == entry.size
@@ -173,14 +175,14 @@ class MailboxStorage:
         if (data := await self.fetch(entry)) is None:
             return None
         try:
-            updated_entry, opened = await asyncio.to_thread(verify_and_decrypt, data)
+            updated_entry, decrypted_content = await asyncio.to_thread(verify_and_decrypt, data)
         except BadFile as error:
             self.mark_invalid(entry, error)
             return None
-        if opened is None:
+        if decrypted_content is None:
             self.catalogue.put(updated_entry)
             return None
-        return replace(updated_entry, status=FileStatus.OPEN), opened
+        return replace(updated_entry, status=FileStatus.OPEN), decrypted_content
 
     def mark_invalid(self, entry: CatalogueEntry, error: ValueError) -> None:
         log.event("mailbox.invalid_file", LogLevel.WARNING, file=entry.name, error=str(error))
@@ -258,13 +260,13 @@ class MailboxStorage:
         failure_count = 0
         for name in sorted(names, key=self.failures.__contains__):
             try:
-                await self.place.delete(self._placeholders.get(name, name))
+                await self.place.delete(self._cloud_placeholder_names.get(name, name))
             except PlaceError as error:
                 # Apache refuses a deletion as it does a password, and that must not stop the rest.
                 is_login = error.kind is PlaceFailure.LOGIN
                 failure_count = failure_count + 1
                 self.failures[name] = PlaceError(PlaceFailure.DENIED, error.message) if is_login else error
-                if is_login or failure_count >= _MAX_FAILURES:
+                if is_login or failure_count >= _MAX_FAILURES_PER_ROUND:
                     return
             else:
                 self.catalogue.forget(name)

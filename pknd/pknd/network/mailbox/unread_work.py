@@ -19,9 +19,9 @@ from pknd.storage.store.settings import UNREAD_WORK
 
 _MAX_UNREAD_RECORDS = 1000
 """Most unread records of one circle that its admin is shown. A former member must not fill the store."""
-_WRITTEN_KINDS = ITEM_KINDS | {"comment"}
+_ITEM_AND_COMMENT_KINDS = ITEM_KINDS | {"comment"}
 
-_Row: TypeAlias = list[Any]
+_UnreadRecordRow: TypeAlias = list[Any]
 """A record in the setting `UNREAD_WORK`: its circle, its id, and the fields of `UnreadRecord`."""
 
 
@@ -40,69 +40,71 @@ class UnreadWork:
         self, local_states: Sequence[MailboxLocalState], packs: Packs, mailbox_number: int
     ) -> None:
         """Tell the store which records wait for the user's decision, in the circles that the user manages."""
-        setting = UNREAD_WORK.of(mailbox_number)
+        unread_work_setting = UNREAD_WORK.of(mailbox_number)
         cached = self._unread_by_pack
         self._unread_by_pack = {}
-        stored_rows = await self._env.store.read(setting.get) or []
-        rows: list[_Row] = []
+        stored_rows = await self._env.store.read(unread_work_setting.get) or []
+        rows: list[_UnreadRecordRow] = []
         for local_state in local_states:
             if local_state.me in local_state.team.admins:
-                waiting = await self._find_waiting(local_state, packs, cached, stored_rows)
-                rows += _to_rows(local_state.team.id, waiting)
-        undecided = {cid: author for _, cid, author, kind, *_ in stored_rows if kind in _WRITTEN_KINDS}
-        self._record_vanished(local_states, undecided)
+                waiting = await self._find_waiting_records(local_state, packs, cached, stored_rows)
+                rows += _unread_records_to_rows(local_state.team.id, waiting)
+        undecided = {
+            cid: author for _, cid, author, kind, *_ in stored_rows if kind in _ITEM_AND_COMMENT_KINDS
+        }
+        self._record_vanished_work(local_states, undecided)
         if rows != stored_rows:
-            await self._env.store.write(lambda db: setting.put(db, rows))
+            await self._env.store.write(lambda db: unread_work_setting.put(db, rows))
 
     async def accept(self, snapshot: MailboxSnapshot, packs: Packs, people: Collection[AuthorId]) -> None:
         """Store the waiting records of these people."""
         for pack in unread_packs(snapshot):
-            unread = self._unread_by_pack.get(pack.name, {})
-            their_ids = {cid for cid, record in unread.items() if record.author in people}
+            unread_records = self._unread_by_pack.get(pack.name, {})
+            their_ids = {cid for cid, record in unread_records.items() if record.author in people}
             if their_ids or pack.cover.author in people:
                 await packs.accept_unread_work(pack.entry, people)
                 self._accepted_ids |= their_ids
 
-    async def _find_waiting(
+    async def _find_waiting_records(
         self,
         local_state: MailboxLocalState,
         packs: Packs,
         cached: Mapping[str, dict[Cid, UnreadRecord]],
-        stored_rows: Sequence[_Row],
+        stored_rows: Sequence[_UnreadRecordRow],
     ) -> dict[Cid, UnreadRecord]:
         """Find the records in a circle's unread packs that are not stored, accepted or erased."""
         snapshot = MailboxSnapshot(local_state, self._storage.catalogue.entries)
-        waiting: dict[Cid, UnreadRecord] = {}
+        waiting_records: dict[Cid, UnreadRecord] = {}
         for pack in unread_packs(snapshot):
-            unread = cached.get(pack.name)
-            if unread is None and pack.entry.may_fetch(local_state.now):
-                unread = await packs.list_unread(pack.entry)
-            if unread is None:
+            unread_records = cached.get(pack.name)
+            if unread_records is None and pack.entry.may_fetch(local_state.now):
+                unread_records = await packs.list_unread(pack.entry)
+            if unread_records is None:
                 # The pack cannot be read now, so its saved list stays.
-                unread = _from_rows(stored_rows, pack)
+                unread_records = _unread_records_from_rows(stored_rows, pack)
             else:
-                self._unread_by_pack[pack.name] = unread
+                self._unread_by_pack[pack.name] = unread_records
             settled_ids = self._accepted_ids.union(pack.entry.contents.erased)
-            for cid in unread.keys() - settled_ids:
+            for cid in unread_records.keys() - settled_ids:
                 if cid not in local_state.stored_records:
-                    waiting[cid] = unread[cid]
-        return waiting
+                    waiting_records[cid] = unread_records[cid]
+        return waiting_records
 
-    def _record_vanished(
+    def _record_vanished_work(
         self, local_states: Sequence[MailboxLocalState], undecided: Mapping[Cid, AuthorId]
     ) -> None:
         """Record the undecided records that are now neither in the mailbox nor in the store."""
         now = self._env.now()
         candidates = self._status.vanished | {cid: (author, now) for cid, author in undecided.items()}
         listed_ids = self._collect_listed_ids() if candidates else set()
-        vanished = {}
+        vanished_records = {}
         for cid, (author, since) in candidates.items():
             if now - since >= RETENTION_MS or cid in listed_ids:
                 continue
             is_stored = any(cid in local_state.stored_records for local_state in local_states)
             if not is_stored:
-                vanished[cid] = (author, since)
-        self._status.vanished = vanished
+                vanished_records[cid] = (author, since)
+        self._status.vanished = vanished_records
 
     def _collect_listed_ids(self) -> set[Cid]:
         """Collect the records that the listed files contain, or name as erased."""
@@ -113,12 +115,12 @@ class UnreadWork:
         return ids
 
 
-def _to_rows(circle: str, waiting: Mapping[Cid, UnreadRecord]) -> list[_Row]:
+def _unread_records_to_rows(circle: str, waiting: Mapping[Cid, UnreadRecord]) -> list[_UnreadRecordRow]:
     """List a circle's waiting records up to the limit, beginning with those that delete something."""
     ordered_ids = sorted(waiting, key=lambda cid: (waiting[cid].kind not in DELETING_KINDS, cid))
     return [[circle, cid, *waiting[cid]] for cid in ordered_ids[:_MAX_UNREAD_RECORDS]]
 
 
-def _from_rows(rows: Sequence[_Row], pack: SignedFile) -> dict[Cid, UnreadRecord]:
+def _unread_records_from_rows(rows: Sequence[_UnreadRecordRow], pack: SignedFile) -> dict[Cid, UnreadRecord]:
     """Return the saved records that belong to a pack."""
     return {cid: UnreadRecord(*fields) for _, cid, *fields in rows if cid in pack.entry.contents.records}

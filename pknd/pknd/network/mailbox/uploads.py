@@ -12,10 +12,10 @@ from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, PackPlan
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.records.deliveries import undelivered_ids
 
-_LIMIT_LIFETIME_MS = 6 * HOUR_MS
+_UPLOAD_LIMIT_LIFETIME_MS = 6 * HOUR_MS
 _MIN_UPLOAD_BYTES = 32 * 1024
 """Lowest upload limit. A storage that refuses smaller files is taken to be full."""
-_REFUSED_REASON = "is larger than the mailbox's server allows for an upload"
+_UPLOAD_REFUSED_REASON = "is larger than the mailbox's server allows for an upload"
 _TOO_LARGE_REASON = f"is larger than the {MAX_PAYLOAD_BYTES >> 20} MiB that a mailbox carries"
 
 
@@ -31,7 +31,7 @@ class UploadLimit:
 
     def expire(self, now: int) -> None:
         """Forget the learned limit from time to time, since the server's limit may have been raised."""
-        if not is_within(self._reset_at, _LIMIT_LIFETIME_MS, now):
+        if not is_within(self._reset_at, _UPLOAD_LIMIT_LIFETIME_MS, now):
             self.pack_bytes = None
             self.refused_ids = set()
             self._reset_at = now
@@ -49,10 +49,10 @@ class UploadLimit:
             ):
                 return False
             self.refused_ids.add(cid)
-        elif (half := (self.pack_bytes or FULL_PACK_BYTES) // 2) < _MIN_UPLOAD_BYTES:
+        elif (halved_pack_bytes := (self.pack_bytes or FULL_PACK_BYTES) // 2) < _MIN_UPLOAD_BYTES:
             return False
         else:
-            self.pack_bytes = half
+            self.pack_bytes = halved_pack_bytes
         return True
 
     def oversized_records(
@@ -61,4 +61,4 @@ class UploadLimit:
         """Yield the user's undelivered records that are too large, each with the reason."""
         for cid in sorted(undelivered_ids(db, local_state.team.id) & local_state.stored_records.keys()):
             if cid in self.refused_ids or local_state.stored_records[cid].parts == ():
-                yield cid, _REFUSED_REASON if cid in self.refused_ids else _TOO_LARGE_REASON
+                yield cid, _UPLOAD_REFUSED_REASON if cid in self.refused_ids else _TOO_LARGE_REASON

@@ -69,16 +69,16 @@ class AddressBook:
 
     def add(self, entries: Iterable[AddressEntry]) -> bool:
         """Add addresses, the best first. Return whether there is a new one to dial."""
-        before = self.addresses_to_dial()
-        known = {entry.address: entry for entry in self.entries}
-        added = {entry.address: entry for entry in entries}
-        for address, new in added.items():
-            old = known.pop(address, new)
+        previous_addresses = self.addresses_to_dial()
+        known_entries = {entry.address: entry for entry in self.entries}
+        added_entries = {entry.address: entry for entry in entries}
+        for address, new in added_entries.items():
+            old = known_entries.pop(address, new)
             is_higher = _PINNED_ORIGIN_RANKS.get(new.origin, 0) > _PINNED_ORIGIN_RANKS.get(old.origin, 0)
-            added[address] = replace(old, origin=new.origin) if is_higher else old
-        self.wrong_addresses -= added.keys()
-        self._rank_and_trim([*added.values(), *known.values()])
-        return not set(self.addresses_to_dial()) <= set(before)
+            added_entries[address] = replace(old, origin=new.origin) if is_higher else old
+        self.wrong_addresses -= added_entries.keys()
+        self._rank_and_trim([*added_entries.values(), *known_entries.values()])
+        return not set(self.addresses_to_dial()) <= set(previous_addresses)
 
     def add_announced(self, addresses: tuple[Address, ...]) -> None:
         """Add the addresses of an mDNS announcement, in place of earlier ones that never worked."""
@@ -139,8 +139,8 @@ class AddressBook:
             ),
         )
         learned = [entry for entry in ranked if not entry.is_pinned]
-        surplus = [entry for entry in learned if entry.last_success][MAX_LEARNED_ADDRESSES:]
-        surplus += [entry for entry in learned if not entry.last_success][MAX_LEARNED_ADDRESSES:]
+        surplus_entries = [entry for entry in learned if entry.last_success][MAX_LEARNED_ADDRESSES:]
+        surplus_entries += [entry for entry in learned if not entry.last_success][MAX_LEARNED_ADDRESSES:]
         ranked.sort(key=lambda entry: entry.is_failing and entry.address != self._preferred_address)
-        self.entries = tuple(entry for entry in ranked if entry not in surplus)
+        self.entries = tuple(entry for entry in ranked if entry not in surplus_entries)
         self.wrong_addresses &= {entry.address for entry in self.entries if not entry.is_pinned}

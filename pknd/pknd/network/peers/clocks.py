@@ -28,59 +28,59 @@ class ClockMonitor:
         self._env = env
         self._people = people
         self._network = network
-        self._reported_origins: dict[DeviceId, int] = {}
-        self._agreed_origins: dict[DeviceId, int] = {}
+        self._reported_clock_origins: dict[DeviceId, int] = {}
+        self._assumed_clock_origins: dict[DeviceId, int] = {}
         """Assumed clock origins of the devices that reported only an hour, and about the right one.
 
         Each value is the origin that this machine's own clock had at the time of the report.
         """
-        self._newest_receipts: dict[str, tuple[int, AuthorId, DeviceId]] = {}
-        self._last_origin = self._own_origin()
+        self._newest_receipt_by_circle: dict[str, tuple[int, AuthorId, DeviceId]] = {}
+        self._last_own_clock_origin = self._wall_minus_monotonic_ms()
 
     def record_time(self, device: DeviceId, time_ms: int) -> None:
         """Record the time that a device has reported."""
         self._env.store.changes.notify(Topic.CLOCKS)
-        self._reported_origins[device] = time_ms - self._elapsed_ms()
+        self._reported_clock_origins[device] = time_ms - self._elapsed_ms()
 
     def record_comparison_hour(self, device: DeviceId, instant: int) -> None:
         """Record the full hour that a device named when it began a sync comparison.
 
         That hour comes from the device's clock, but reveals only errors of several hours.
         """
-        if device in self._reported_origins:
+        if device in self._reported_clock_origins:
             if (
-                abs(comparison_instant(self._reported_origins[device] + self._elapsed_ms()) - instant)
+                abs(comparison_instant(self._reported_clock_origins[device] + self._elapsed_ms()) - instant)
                 <= HOUR_MS
             ):
                 return
-            del self._reported_origins[device]  # Its clock was set.
-        ahead = comparison_instant(self._env.now()) - instant
-        if abs(ahead) > HOUR_MS:
-            self.record_time(device, self._env.now() - ahead)
+            del self._reported_clock_origins[device]  # Its clock was set.
+        own_clock_ahead_ms = comparison_instant(self._env.now()) - instant
+        if abs(own_clock_ahead_ms) > HOUR_MS:
+            self.record_time(device, self._env.now() - own_clock_ahead_ms)
             return
-        if device not in self._agreed_origins:
+        if device not in self._assumed_clock_origins:
             self._env.store.changes.notify(Topic.CLOCKS)
-        self._agreed_origins[device] = self._own_origin()
+        self._assumed_clock_origins[device] = self._wall_minus_monotonic_ms()
 
     def record_receipt_time(self, circle: str, time_ms: int, author: AuthorId, device: DeviceId) -> None:
         """Record the date of the newest receipt file that another person wrote to a circle's mailbox.
 
         Members renew their receipts daily, so the date is evidence of the present time.
         """
-        if self._newest_receipts.get(circle) != (time_ms, author, device):
+        if self._newest_receipt_by_circle.get(circle) != (time_ms, author, device):
             self._env.store.changes.notify(Topic.CLOCKS)
-        self._newest_receipts[circle] = (time_ms, author, device)
+        self._newest_receipt_by_circle[circle] = (time_ms, author, device)
 
     def forget_device(self, device: DeviceId) -> None:
         """Forget a device that has disconnected."""
-        self._reported_origins.pop(device, None)
-        self._agreed_origins.pop(device, None)
+        self._reported_clock_origins.pop(device, None)
+        self._assumed_clock_origins.pop(device, None)
 
     def has_jumped(self) -> bool:
         """Tell whether this clock was set, or the machine slept long, since the last call."""
-        before = self._last_origin
-        self._last_origin = self._own_origin()
-        return abs(before - self._last_origin) > MAX_AHEAD_MS
+        previous_clock_origin = self._last_own_clock_origin
+        self._last_own_clock_origin = self._wall_minus_monotonic_ms()
+        return abs(previous_clock_origin - self._last_own_clock_origin) > MAX_AHEAD_MS
 
     def agreeing_devices(self) -> dict[DeviceId, AuthorId]:
         """Find the devices of known people whose clocks roughly agree with this machine's clock.
@@ -98,7 +98,9 @@ class ClockMonitor:
         }
         recent = range(now - REFUSED_AHEAD_MS, now + HOUR_MS)
         agreeing |= {
-            device: author for time, author, device in self._newest_receipts.values() if time in recent
+            device: author
+            for time, author, device in self._newest_receipt_by_circle.values()
+            if time in recent
         }
         return {device: author for device, author in agreeing.items() if author in known}
 
@@ -111,7 +113,8 @@ class ClockMonitor:
         # A device that has named only the hour has no say on minutes.
         coarse_offset = _majority_offset(offsets.values(), HOUR_MS)
         precise_offset = _majority_offset(
-            [offset for device, offset in offsets.items() if device in self._reported_origins], MAX_AHEAD_MS
+            [offset for device, offset in offsets.items() if device in self._reported_clock_origins],
+            MAX_AHEAD_MS,
         )
         return coarse_offset or (
             precise_offset if precise_offset and abs(precise_offset) <= 2 * HOUR_MS else None
@@ -135,7 +138,7 @@ class ClockMonitor:
                 f"{summarise_names(names, _MAX_NAMED_DEVICES)}"
             )
             return [Alert(CLOCK, text, "set the date and time of this computer")]
-        step = (
+        advice_text = (
             "correct the clock that is wrong"
             if own_offset
             else "have the date and time of that computer corrected"
@@ -144,7 +147,7 @@ class ClockMonitor:
             Alert(
                 CLOCK,
                 f"the clock of {self._device_label(device)} is {_describe_offset(-offset)} this one",
-                step,
+                advice_text,
             )
             for device, offset in differing.items()
             if own_offset or self._author_of(device) in self._people.view.neighbours
@@ -175,11 +178,11 @@ class ClockMonitor:
 
         Strangers' devices are included only if no known person's device has reported its time.
         """
-        own_origin = self._own_origin()
-        origins = self._agreed_origins | self._reported_origins
-        connected = [device for device in origins if device in self._network.connections]
+        own_origin = self._wall_minus_monotonic_ms()
+        clock_origins = self._assumed_clock_origins | self._reported_clock_origins
+        connected = [device for device in clock_origins if device in self._network.connections]
         known = [device for device in connected if self._author_of(device) in self._people.view.neighbours]
-        return {device: own_origin - origins[device] for device in known or connected}
+        return {device: own_origin - clock_origins[device] for device in known or connected}
 
     def _author_of(self, device: DeviceId) -> AuthorId:
         return self._network.connections[device].peer.author
@@ -191,7 +194,7 @@ class ClockMonitor:
             f"your computer {device.hex()[:8]}" if author == view.me else f"{view.name(author)[0]}'s computer"
         )
 
-    def _own_origin(self) -> int:
+    def _wall_minus_monotonic_ms(self) -> int:
         return self._env.now() - self._elapsed_ms()
 
     def _elapsed_ms(self) -> int:

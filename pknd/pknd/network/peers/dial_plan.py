@@ -116,12 +116,12 @@ class DialPlan:
         self._own_device = own_device
         self._random = random
         self.targets: dict[Key, Target] = {}
-        self._dialling: dict[Key, set[Address]] = {}
+        self._addresses_being_dialled: dict[Key, set[Address]] = {}
 
     def ensure_target(self, key: Key, found_by: str, now: float) -> Target:
         """Return the target with this key. Add the target first if it is new."""
         if key not in self.targets:
-            self._make_room()
+            self._evict_target_if_full()
             self.targets[key] = Target(found_by, now + JITTER_SECONDS * self._random())
         return self.targets[key]
 
@@ -142,13 +142,13 @@ class DialPlan:
         if device is not None:
             self.identify_instance(name, device, now)
         target = self.ensure_target(device or name, "mdns", now)
-        has_returned = target.instance != name and target.outcome is not DialOutcome.REFUSED
+        has_peer_reappeared = target.instance != name and target.outcome is not DialOutcome.REFUSED
         known_addresses = {entry.address for entry in target.address_book.entries}
         target.address_book.add_announced(addresses := tuple(addresses))
         if target.instance != name:
             target.forget_announcement()
         target.instance, target.announced_at, target.is_blocked = name, now, target.is_unanswered
-        if has_new_information := has_returned or not known_addresses.issuperset(addresses):
+        if has_new_information := has_peer_reappeared or not known_addresses.issuperset(addresses):
             self._reset_backoff(target, now)
         elif target.outcome is DialOutcome.FAILED:
             target.due_at = min(target.due_at, target.dialled_at + DUPLICATE_BACKOFF_SECONDS)
@@ -183,7 +183,7 @@ class DialPlan:
         return [
             key
             for key, target in self.targets.items()
-            if isinstance(key, str) and target.due_at <= now and key not in self._dialling
+            if isinstance(key, str) and target.due_at <= now and key not in self._addresses_being_dialled
         ]
 
     def begin_dials(
@@ -197,7 +197,7 @@ class DialPlan:
         idle = self._idle_targets(is_connected)
         ready = [key for key, target in idle.items() if target.due_at <= now]
         # A target that could not be reached does not count as present.
-        available_count = len(self._dialling) + sum(
+        available_count = len(self._addresses_being_dialled) + sum(
             target.due_at <= now or target.failures == 0 for target in idle.values()
         )
         announced = {key for key, target in self.targets.items() if target.is_announced(now)}
@@ -206,18 +206,25 @@ class DialPlan:
         dials: list[Dial] = []
         for is_announced in (True, False):
             keys = [
-                key for key in ready if (key in announced) == is_announced and self._free_addresses(key, now)
+                key
+                for key in ready
+                if (key in announced) == is_announced and self._list_non_busy_addresses(key, now)
             ]
-            in_progress = list(self._dialling.keys() & announced if is_announced else self._dialling)
+            in_progress = list(
+                self._addresses_being_dialled.keys() & announced
+                if is_announced
+                else self._addresses_being_dialled
+            )
             if keys and choose is not None:
                 keys = choose(keys, in_progress, available_count - len(keys) - len(in_progress))
             free_slots = min(
-                MAX_CONCURRENT_DIALS - len(in_progress), 2 * MAX_CONCURRENT_DIALS - len(self._dialling)
+                MAX_CONCURRENT_DIALS - len(in_progress),
+                2 * MAX_CONCURRENT_DIALS - len(self._addresses_being_dialled),
             )
             for key in keys[: max(0, free_slots)]:
-                if addresses := self._free_addresses(key, now):
+                if addresses := self._list_non_busy_addresses(key, now):
                     idle[key].dialled_at, idle[key].should_retry_now = now, False
-                    self._dialling[key] = set(addresses)
+                    self._addresses_being_dialled[key] = set(addresses)
                     dials.append(
                         Dial(key, addresses, key if isinstance(key, bytes) else None, idle[key].found_by)
                     )
@@ -227,26 +234,26 @@ class DialPlan:
         return {
             key: target
             for key, target in self.targets.items()
-            if key not in self._dialling
+            if key not in self._addresses_being_dialled
             and not _is_connected(key, is_connected)
             and target.address_book.addresses_to_dial()
         }
 
-    def _free_addresses(self, key: Key, now: float) -> tuple[Address, ...]:
+    def _list_non_busy_addresses(self, key: Key, now: float) -> tuple[Address, ...]:
         """List a target's addresses, except those at which another dial may be reaching the same peer.
 
         If no address is left, postpone the target by a second.
         """
         target = self.targets[key]
-        busy_sets = [
+        busy_address_sets = [
             busy_addresses
-            for other_key, busy_addresses in self._dialling.items()
+            for other_key, busy_addresses in self._addresses_being_dialled.items()
             if isinstance(key, str) or isinstance(other_key, str)
         ]
         addresses = tuple(
             address
             for address in target.address_book.addresses_to_dial()
-            if not any(address in busy_addresses for busy_addresses in busy_sets)
+            if not any(address in busy_addresses for busy_addresses in busy_address_sets)
         )
         if not addresses:
             target.due_at = now + 1.0
@@ -255,7 +262,7 @@ class DialPlan:
 
     def on_address_failed(self, key: Key, address: Address, failure: DialFailure, wall_ms: int) -> None:
         """Record that one address has failed. The dial may continue with the target's other addresses."""
-        self._dialling.get(key, set()).discard(address)
+        self._addresses_being_dialled.get(key, set()).discard(address)
         if key in self.targets and failure.outcome is not DialOutcome.DUPLICATE:
             self.targets[key].address_book.record_failure(address, failure, wall_ms)
 
@@ -263,7 +270,7 @@ class DialPlan:
         self, dial: Dial, outcome: DialOutcome, now: float, *, device: DeviceId | None = None
     ) -> None:
         """Record the outcome of a dial, and schedule the next. `device` is the device that answered."""
-        del self._dialling[dial.key]
+        del self._addresses_being_dialled[dial.key]
         target = self.targets.get(dial.key)
         if target is None:
             return
@@ -299,8 +306,8 @@ class DialPlan:
         target.forget_announcement()
         target.is_passed_over = False
         target.outcome = DialOutcome.REFUSED if refused else None
-        is_short = connected_at is not None and now - connected_at < SHORT_CONNECTION_SECONDS
-        target.short_connections = target.short_connections + 1 if is_short else 0
+        was_short_connection = connected_at is not None and now - connected_at < SHORT_CONNECTION_SECONDS
+        target.short_connections = target.short_connections + 1 if was_short_connection else 0
         target.failures = max(1, target.failures, target.short_connections)
         if refused:
             target.due_at = now + REFUSAL_BACKOFF_SECONDS * (0.5 + self._random() / 2)
@@ -360,7 +367,7 @@ class DialPlan:
             return False
         return target.due_at <= now + SHORT_CONNECTION_SECONDS
 
-    def _make_room(self) -> None:
+    def _evict_target_if_full(self) -> None:
         if len(self.targets) < MAX_TARGETS:
             return
         ranked = [
@@ -371,7 +378,7 @@ class DialPlan:
                 key,
             )
             for key, target in self.targets.items()
-            if key not in self._dialling
+            if key not in self._addresses_being_dialled
         ]
         # A peer that dialled us will do so again, and one found on the local network is announced again.
         del self.targets[max(ranked, key=lambda ranking: ranking[:3])[3]]

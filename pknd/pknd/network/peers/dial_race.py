@@ -39,11 +39,11 @@ async def race_dials(
     handshake_lock = asyncio.Lock()
 
     async def dial(key: K) -> Connection | None:
-        has_turn = False
+        holds_handshake_lock = False
 
         async def wait_for_turn() -> None:
-            nonlocal has_turn
-            has_turn = await handshake_lock.acquire()
+            nonlocal holds_handshake_lock
+            holds_handshake_lock = await handshake_lock.acquire()
 
         try:
             return await attempts[key](await_turn=wait_for_turn)
@@ -51,17 +51,17 @@ async def race_dials(
             if not isinstance(error, ChannelError | OSError):
                 log.failure("peer.dial_fault", error)
             on_failure(key, explain_failure(error))
-        if has_turn:
+        if holds_handshake_lock:
             handshake_lock.release()
         return None
 
-    waiting = list(attempts)
+    waiting_keys = list(attempts)
     running: set[asyncio.Task[Connection | None]] = set()
     try:
-        while waiting or running:
-            if waiting:
-                running.add(asyncio.create_task(dial(waiting.pop(0))))
-            delay = stagger(waiting[0]) if waiting else None
+        while waiting_keys or running:
+            if waiting_keys:
+                running.add(asyncio.create_task(dial(waiting_keys.pop(0))))
+            delay = stagger(waiting_keys[0]) if waiting_keys else None
             done, running = await asyncio.wait(running, timeout=delay, return_when=asyncio.FIRST_COMPLETED)
             for task in done:
                 if connection := task.result():

@@ -25,7 +25,7 @@ from pknd.network.peers.mdns import MAX_INSTANCES, FoundInstance, blinded_id
 
 _MIN_WAIT_SECONDS = 0.02
 _MAX_WAIT_SECONDS = 60.0
-_OUTDATED_DIAL_SECONDS = 1.0
+_DIAL_CANCEL_GRACE_SECONDS = 1.0
 """Minimum time that a dial runs before new addresses or a new network may cancel it.
 
 The dial may be just about to succeed.
@@ -94,25 +94,25 @@ class Dialer:
         self._network = network
         self._clock = clock
         self._known_devices = known_devices
-        self._describe = describe
+        self._describe_device = describe
         self._plan = DialPlan(own_device, random=random)
-        self._neighbourhood: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
-        self._surplus_devices: dict[DeviceId, None] = {}
-        self._arriving_devices: set[DeviceId] = set()
+        self._neighbour_selector: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
+        self._devices_to_disconnect: dict[DeviceId, None] = {}
+        self._newly_dialled_devices: set[DeviceId] = set()
         """Dialled devices not yet reported to `on_connected`. They already count as neighbours."""
-        self._crowded_devices: set[DeviceId] = set()
+        self._devices_dropped_for_capacity: set[DeviceId] = set()
         """Known people's devices that were disconnected because one side had too many connections."""
         self._guest_deadlines: dict[DeviceId, float] = {}
         self._blinded_ids: FIFOCache[str, bytes] = FIFOCache(MAX_INSTANCES)
-        self._instance_owners: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = FIFOCache(
-            MAX_INSTANCES
+        self._devices_by_mdns_instance: FIFOCache[tuple[str, bytes], tuple[DeviceId | None, object]] = (
+            FIFOCache(MAX_INSTANCES)
         )
         """Cache of the device behind each mDNS announcement, or None if no known device matched.
 
         Each entry also notes the state of `_known_devices` at the lookup, to tell when to search again.
         """
         self._awaited_devices: list[Collection[DeviceId]] = []
-        self._round_ended = asyncio.Event()
+        self._dial_round_ended = asyncio.Event()
         self._wake = Wakeup()
 
     def on_announcement(self, announcement: FoundInstance) -> None:
@@ -152,8 +152,8 @@ class Dialer:
         if device in self.found_by:
             return self.found_by[device]
         is_announced = any(
-            blinded_id(device, _instance_label(name)) == blinded
-            for name, blinded in self._blinded_ids.items()
+            blinded_id(device, _instance_label(name)) == announced_blinded_id
+            for name, announced_blinded_id in self._blinded_ids.items()
         )
         return "mdns" if is_announced else None
 
@@ -178,7 +178,7 @@ class Dialer:
     def retry_now(self) -> None:
         """Dial some friends and colleagues before their backoff is over, since the user is waiting."""
         if self._plan.retry_now(
-            lambda device: self._is_unreached(device) and self._describe(device).near, self._clock()
+            lambda device: self._is_unreached(device) and self._describe_device(device).near, self._clock()
         ):
             self._wake.set()
 
@@ -209,8 +209,8 @@ class Dialer:
 
     def on_connected(self, device: DeviceId) -> None:
         """Note a new connection, in either direction."""
-        is_full = len(self._neighbourhood.neighbours) >= self._neighbourhood.limits.most
-        if device in self._arriving_devices:
+        is_full = len(self._neighbour_selector.neighbours) >= self._neighbour_selector.limits.most
+        if device in self._newly_dialled_devices:
             self._wake.set()
         self._admit_neighbour(device, may_be_guest=is_full)
 
@@ -220,14 +220,14 @@ class Dialer:
         The evicted device is disconnected. If `may_be_guest`, a stranger or the new device itself stays
         connected briefly, since it may have an invitation.
         """
-        self._arriving_devices.discard(device)
-        evicted = self._neighbourhood.connected(self._describe(device))
+        self._newly_dialled_devices.discard(device)
+        evicted = self._neighbour_selector.connected(self._describe_device(device))
         if isinstance(evicted, bytes):
-            self._neighbourhood.disconnected(evicted)
-            if may_be_guest and (evicted == device or not self._describe(DeviceId(evicted)).near):
+            self._neighbour_selector.disconnected(evicted)
+            if may_be_guest and (evicted == device or not self._describe_device(DeviceId(evicted)).near):
                 self._guest_deadlines[DeviceId(evicted)] = self._clock() + GUEST_GRACE_SECONDS
             else:
-                self._surplus_devices[DeviceId(evicted)] = None
+                self._devices_to_disconnect[DeviceId(evicted)] = None
             self._wake.set()
 
     def on_disconnected(self, device: DeviceId, *, refused: bool = False, crowded: bool = False) -> None:
@@ -236,27 +236,27 @@ class Dialer:
         `crowded` means that one side closed the connection because it had too many. If the device belongs to
         a known person, it is dialled again early once no other known person's device is connected.
         """
-        self._neighbourhood.disconnected(device)
-        self._surplus_devices.pop(device, None)
+        self._neighbour_selector.disconnected(device)
+        self._devices_to_disconnect.pop(device, None)
         self._guest_deadlines.pop(device, None)
-        self._arriving_devices.discard(device)
+        self._newly_dialled_devices.discard(device)
         self._plan.on_disconnected(device, self._clock(), refused=refused)
-        self._crowded_devices.discard(device)
-        if crowded and self._describe(device).near:
-            self._crowded_devices.add(device)
-        if self._crowded_devices and not any(
-            self._describe_target(neighbour).near for neighbour in self._neighbourhood.neighbours
+        self._devices_dropped_for_capacity.discard(device)
+        if crowded and self._describe_device(device).near:
+            self._devices_dropped_for_capacity.add(device)
+        if self._devices_dropped_for_capacity and not any(
+            self._describe_target(neighbour).near for neighbour in self._neighbour_selector.neighbours
         ):
-            while self._crowded_devices:
-                self._plan.shorten_refusal_backoff(self._crowded_devices.pop(), self._clock())
+            while self._devices_dropped_for_capacity:
+                self._plan.shorten_refusal_backoff(self._devices_dropped_for_capacity.pop(), self._clock())
         self._wake.set()
 
     def on_people_changed(self, wanted_authors: Collection[AuthorId]) -> None:
         """Choose neighbours again, after the wanted or trusted authors have changed."""
-        self._neighbourhood.wanted(wanted_authors)
-        for key in list(self._neighbourhood.neighbours):
+        self._neighbour_selector.wanted(wanted_authors)
+        for key in list(self._neighbour_selector.neighbours):
             if isinstance(key, bytes):
-                self._neighbourhood.describe(self._describe(DeviceId(key)))
+                self._neighbour_selector.describe(self._describe_device(DeviceId(key)))
         self._wake.set()
 
     def address_book(self, key: Key) -> AddressBook:
@@ -282,7 +282,7 @@ class Dialer:
                 self._plan.is_untried(device, self._clock()) and not self._network.is_connected(device)
                 for device in devices
             ):
-                await self._round_ended.wait()
+                await self._dial_round_ended.wait()
         finally:
             self._awaited_devices.remove(devices)
 
@@ -297,28 +297,28 @@ class Dialer:
                 for device in [guest for guest, deadline in self._guest_deadlines.items() if deadline <= now]:
                     del self._guest_deadlines[device]
                     self._admit_neighbour(device, may_be_guest=False)
-                while self._surplus_devices:
-                    device, _ = self._surplus_devices.popitem()
+                while self._devices_to_disconnect:
+                    device, _ = self._devices_to_disconnect.popitem()
                     await self._network.drop(device, "too many neighbours")
                 for dial in self._plan.begin_dials(now, self._network.is_connected, self._choose_targets):
                     tasks.create_task(self._dial(dial))
-                self._round_ended.set()
-                self._round_ended.clear()
+                self._dial_round_ended.set()
+                self._dial_round_ended.clear()
                 await self._wait_until_due(now)
 
     def _choose_targets(self, ready: list[Key], in_progress: list[Key], later_count: int) -> list[Key]:
         ready = [key for key in ready if not self._is_excluded(key)]
         # A device that somebody waits for is dialled even if there are enough neighbours.
         awaited = [key for key in ready if any(key in devices for devices in self._awaited_devices)]
-        return awaited + self._neighbourhood.choose(
+        return awaited + self._neighbour_selector.choose(
             [self._describe_target(key) for key in ready if key not in awaited],
-            [self._describe_target(key) for key in (*awaited, *in_progress, *self._arriving_devices)],
+            [self._describe_target(key) for key in (*awaited, *in_progress, *self._newly_dialled_devices)],
             later_count,
             self._clock(),
         )
 
     def _describe_target(self, key: Key) -> NeighbourCandidate[Key]:
-        return self._describe(DeviceId(key)) if isinstance(key, bytes) else NeighbourCandidate(key)
+        return self._describe_device(DeviceId(key)) if isinstance(key, bytes) else NeighbourCandidate(key)
 
     async def _wait_until_due(self, now: float) -> None:
         due = self._plan.next_due_time(self._network.is_connected)
@@ -334,21 +334,21 @@ class Dialer:
                 async with asyncio.timeout(None) as timer:
                     self._dial_timers[dial.key] = (
                         timer,
-                        asyncio.get_running_loop().time() + _OUTDATED_DIAL_SECONDS,
+                        asyncio.get_running_loop().time() + _DIAL_CANCEL_GRACE_SECONDS,
                     )
                     device = await self._race_addresses(dial, outcomes)
         finally:
             del self._dial_timers[dial.key]
             if device is None or device != dial.key:
-                self._neighbourhood.gave_up(dial.key)
+                self._neighbour_selector.gave_up(dial.key)
             precedence = (DialOutcome.DUPLICATE, DialOutcome.REFUSED, DialOutcome.FAILED)
             outcome = DialOutcome.CONNECTED if device else next(filter(outcomes.__contains__, precedence))
             self._plan.on_dial_finished(dial, outcome, self._clock(), device=device)
             self._wake.set()
         if device is not None:
             self.found_by.setdefault(device, dial.found_by)
-            if self._network.is_connected(device) and device not in self._neighbourhood.neighbours:
-                self._arriving_devices.add(device)
+            if self._network.is_connected(device) and device not in self._neighbour_selector.neighbours:
+                self._newly_dialled_devices.add(device)
 
     async def _race_addresses(self, dial: Dial, outcomes: set[DialOutcome]) -> DeviceId | None:
         def on_failure(address: Address, failure: DialFailure) -> None:
@@ -360,10 +360,10 @@ class Dialer:
                 and self.address_book(dial.key).is_unproven(address)
             ):
                 self._on_wrong_device(dial.expected_device, address, failure.answering_device)
-            refused = failure.outcome is DialOutcome.REFUSED
+            was_refused = failure.outcome is DialOutcome.REFUSED
             log.event(
-                "peer.refused" if refused else "peer.not_reached",
-                LogLevel.INFO if refused else LogLevel.DEBUG,
+                "peer.refused" if was_refused else "peer.not_reached",
+                LogLevel.INFO if was_refused else LogLevel.DEBUG,
                 address=address[0],
                 port=address[1],
                 reason=failure.problem,
@@ -381,16 +381,16 @@ class Dialer:
 
         The result is cached, since the search hashes the key of every known device.
         """
-        owner, searched_state = self._instance_owners.get((instance, blinded), (None, None))
+        owner, devices_stamp_at_search = self._devices_by_mdns_instance.get((instance, blinded), (None, None))
         if owner is None:
             known_devices = self._known_devices()
             name = _instance_label(instance)
             # A new device comes last, also when it pushes out another.
-            if searched_state != (state := (len(known_devices), known_devices[-1:])):
+            if devices_stamp_at_search != (known_devices_stamp := (len(known_devices), known_devices[-1:])):
                 owner = next(
                     (device for device in known_devices if blinded_id(device, name) == blinded), None
                 )
-                self._instance_owners[instance, blinded] = owner, state
+                self._devices_by_mdns_instance[instance, blinded] = owner, known_devices_stamp
         return owner
 
 

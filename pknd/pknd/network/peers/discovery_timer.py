@@ -19,16 +19,16 @@ class DiscoveryTimer:
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._waiting_until = clock() + USER_WAIT_SECONDS
+        self._user_waiting_until = clock() + USER_WAIT_SECONDS
         self.wake = Wakeup()
 
     @property
     def is_user_waiting(self) -> bool:
-        return self._clock() < self._waiting_until
+        return self._clock() < self._user_waiting_until
 
     def renew(self, seconds: float = USER_WAIT_SECONDS) -> None:
         """Search often for the next `seconds`, since the user seems to be waiting for a peer."""
-        self._waiting_until = max(self._waiting_until, self._clock() + seconds)
+        self._user_waiting_until = max(self._user_waiting_until, self._clock() + seconds)
         self.wake.set()
 
     async def run(self, search: Callable[[], None], expects_guests: Callable[[], Awaitable[bool]]) -> None:

@@ -46,12 +46,12 @@ class KnownDevices:
         self._authors.pop(device, None)
         if len(self._authors) >= self._limit:
             oldest = next(iter(self._authors))
-            unprotected = (
+            evictable_devices = (
                 known_device
                 for known_device, known_author in self._authors.items()
                 if not self._is_protected(known_device, known_author)
             )
-            del self._authors[next(unprotected, oldest)]
+            del self._authors[next(evictable_devices, oldest)]
         self._authors[device] = author
 
 
@@ -71,7 +71,9 @@ class NeighbourCandidates:
         self._sync = sync
         self._network = network
         self._devices = KnownDevices(MAX_PEERS, self._is_protected)
-        self._stored_authors: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(MAX_DEVICES_WITH_AUTHORS)
+        self._stored_authors_by_device: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(
+            MAX_DEVICES_WITH_AUTHORS
+        )
         """Authors whose records each device stores, as learned while it was a neighbour."""
 
     def devices(self) -> list[DeviceId]:
@@ -93,7 +95,9 @@ class NeighbourCandidates:
         if author is None:
             return NeighbourCandidate(device)
         stored_authors = (
-            self._stored_authors.get(device, frozenset()) | {author} | view.vouches.get(author, frozenset())
+            self._stored_authors_by_device.get(device, frozenset())
+            | {author}
+            | view.vouches.get(author, frozenset())
         )
         for members in map(view.members, view.circles):
             if author in members:
@@ -113,7 +117,7 @@ class NeighbourCandidates:
         for device in self._sync.peers():
             authors = self._sync.exchanged_authors(device)
             if authors:
-                self._stored_authors[device] = authors
+                self._stored_authors_by_device[device] = authors
             await asyncio.sleep(0)
 
     def _is_protected(self, device: DeviceId, author: AuthorId | None) -> bool:

@@ -38,9 +38,9 @@ from pknd.base.tasks import Tasks
 from pknd.network.peers.dial_outcome import ALLOW_NETWORK_ADVICE
 
 SERVICE_TYPE = "_pkn._tcp.local."
-BLINDED_BYTES = 8
+BLINDED_ID_BYTES = 8
 """Length of the hash that `blinded_id` returns."""
-_NAME_BYTES = 8
+_INSTANCE_NAME_BYTES = 8
 _HASH_PERSONALISATION = b"pkn mdns id    1"
 MAX_INSTANCES = 1024
 """Limit on remembered instances, which bounds the cost of a flood of names."""
@@ -61,7 +61,7 @@ _LINK_LOCAL_PREFIX = "169.254."
 _SELF_ASSIGNED_PREFIXES = (_LINK_LOCAL_PREFIX, "192.0.0.")
 """Prefixes of the addresses that a system gives itself where the network has no IPv4 (RFC 3927, 7335)."""
 _MULTICAST_GROUP = ("224.0.0.251", 5353)
-_EMPTY_QUERY = bytes(12)
+_EMPTY_DNS_QUERY = bytes(12)
 _TYPE_PTR = 12
 _CLASS_IN = 1
 _PTR_TTL_SECONDS = 4500
@@ -89,7 +89,7 @@ class FoundInstance:
 def blinded_id(device: DeviceId, instance: str) -> bytes:
     """Hash a device's key with an instance name. Only a peer that knows the key can recognise the result."""
     return blake2b(
-        device + instance.encode(), digest_size=BLINDED_BYTES, person=_HASH_PERSONALISATION
+        device + instance.encode(), digest_size=BLINDED_ID_BYTES, person=_HASH_PERSONALISATION
     ).digest()
 
 
@@ -135,8 +135,8 @@ class LocalDiscovery(RecordUpdateListener):
     def announcement_state(self) -> Announcement:
         """Whether our own announcement came back to us over the network."""
         if self._state is Announcement.WAITING:
-            waited = asyncio.get_running_loop().time() - self._started_at
-            return Announcement.NOT_SEEN if waited > ECHO_TIMEOUT_SECONDS else Announcement.WAITING
+            waited_seconds = asyncio.get_running_loop().time() - self._started_at
+            return Announcement.NOT_SEEN if waited_seconds > ECHO_TIMEOUT_SECONDS else Announcement.WAITING
         return self._state
 
     @property
@@ -222,7 +222,7 @@ class LocalDiscovery(RecordUpdateListener):
 
     async def start(self, host: str | None, port: int, *, announces: bool = True) -> None:
         """Announce this daemon and look for others. On a network without multicast, only log the failure."""
-        self._instance_name = self._random_bytes(_NAME_BYTES).hex()
+        self._instance_name = self._random_bytes(_INSTANCE_NAME_BYTES).hex()
         self._own_names.append(f"{self._instance_name}.{SERVICE_TYPE}")
         self._port, self._subnets = port, _own_subnets()
         self._state = Announcement.WAITING if announces else Announcement.OFF
@@ -237,10 +237,10 @@ class LocalDiscovery(RecordUpdateListener):
             [address for address in addresses if is_ipv6(address) == wants_ipv6]
             for wants_ipv6 in (False, True)
         )
-        successes = await asyncio.gather(
+        family_start_results = await asyncio.gather(
             *(self._start_family(family, announced_addresses, port) for family in families if family)
         )
-        if announces and not any(successes):
+        if announces and not any(family_start_results):
             self._state = Announcement.NOT_SEEN
 
     async def _start_family(self, interfaces: list[str], announced_addresses: list[str], port: int) -> bool:
@@ -428,7 +428,7 @@ def read_announcement(
     if properties.get(b"v") != b"1" or info.port is None or not 0 < info.port < 65_536:
         return None
     id_hex = properties.get(b"id") or b""
-    if len(id_hex) != 2 * BLINDED_BYTES or not id_hex.isalnum():
+    if len(id_hex) != 2 * BLINDED_ID_BYTES or not id_hex.isalnum():
         return None
     try:
         blinded = bytes.fromhex(id_hex.decode("ascii"))
@@ -475,7 +475,7 @@ def _is_multicast_denied(address: str) -> bool:
         probe.setblocking(False)
         try:
             probe.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(address))
-            probe.sendto(_EMPTY_QUERY, _MULTICAST_GROUP)
+            probe.sendto(_EMPTY_DNS_QUERY, _MULTICAST_GROUP)
         except OSError as error:
             # macOS says that there is no route.
             return isinstance(error, PermissionError) or error.errno == errno.EHOSTUNREACH

@@ -13,7 +13,7 @@ from pknd.base.wakeup import Wakeup
 
 POLL_SECONDS = 5.0
 """Time between polls. It is short enough for the daemon to announce itself within 15 s of a change."""
-_SETTLE_SECONDS = 0.3
+_DELAY_AFTER_CHANGE_SECONDS = 0.3
 """Delay after the system reports a network change. Routes and further addresses often appear just after."""
 SLEEP_THRESHOLD_SECONDS = 10.0
 """Drift between the wall clock and the monotonic clock, within one poll interval, that counts as sleep.
@@ -100,7 +100,7 @@ class NetworkWatch:
         )
         while True:
             if is_reported := await self._wake.wait(self._poll_seconds):
-                await asyncio.sleep(_SETTLE_SECONDS)
+                await asyncio.sleep(_DELAY_AFTER_CHANGE_SECONDS)
             addresses = await self._read_addresses() if is_reported or must_poll else self._last_addresses
             reason = state.detect_change(
                 addresses,

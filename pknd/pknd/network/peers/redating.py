@@ -36,11 +36,11 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.people import devices_of
 
-_CHECK_SECONDS = 60.0
+_CHECK_INTERVAL_SECONDS = 60.0
 """Time between checks, since the user can correct the clock while peers stay connected."""
-_GATHER_SECONDS = 1.0
+_DEBOUNCE_SECONDS = 1.0
 """Wait for more peers to report their time, since their clocks may contradict the first peer's clock."""
-_CATCH_UP_SECONDS = 30.0
+_SYNC_TIMEOUT_SECONDS = 30.0
 _BATCH_SIZE = 50
 _MAX_NAMED_ITEMS = 5
 _MEMBER_CHANGE_LABEL = "a change of members or readers"
@@ -58,7 +58,7 @@ class DateRepairer:
     def __init__(self, env: Environment, people: People, clocks: ClockMonitor, sync: Sync) -> None:
         self._env = env
         self._people = people
-        self._clocks = clocks
+        self._clock_monitor = clocks
         self._sync = sync
         self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.CLOCKS)
 
@@ -74,13 +74,13 @@ class DateRepairer:
             )
 
         while True:
-            await self._wakeup.wait(_CHECK_SECONDS, debounce=_GATHER_SECONDS)
+            await self._wakeup.wait(_CHECK_INTERVAL_SECONDS, debounce=_DEBOUNCE_SECONDS)
             if await self._may_repair() and await env.store.read(is_due):
                 # Peers may know of an erasure or a removal that forbids the copies.
-                await self._sync.wait_until_caught_up(_CATCH_UP_SECONDS, compared=True)
+                await self._sync.wait_until_caught_up(_SYNC_TIMEOUT_SECONDS, compared=True)
                 if await self._may_repair():
                     await self._repair_members()
-                    await self._repair_items()
+                    await self._redate_future_items()
 
     async def alerts(self) -> list[Alert]:
         """List alerts for clocks that disagree, and for the user's changes that are dated in the future.
@@ -89,8 +89,8 @@ class DateRepairer:
         """
         env = self._env
         view = self._people.view
-        clock_offset_ms = self._clocks.offset_ms() or 0
-        witnesses = self._clocks.agreeing_devices()
+        clock_offset_ms = self._clock_monitor.offset_ms() or 0
+        agreeing_devices = self._clock_monitor.agreeing_devices()
         now = env.now() - clock_offset_ms
 
         def build_alerts(db: sqlite3.Connection) -> list[Alert]:
@@ -103,7 +103,7 @@ class DateRepairer:
             listing = ", ".join(dict.fromkeys(names)) + more_text
             if clock_offset_ms:
                 advice = "correct the clock that is wrong; pkn then sends them again"
-            elif witnesses and not _is_clock_confirmed(db, witnesses, now):
+            elif agreeing_devices and not _is_clock_confirmed(db, agreeing_devices, now):
                 advice = "if today's date is right here, connect to a friend whose clock was never wrong"
             else:
                 advice = "check this computer's clock; pkn sends them again once somebody is online"
@@ -115,7 +115,7 @@ class DateRepairer:
                 )
             ]
 
-        return self._clocks.alerts() + await env.store.read(build_alerts)
+        return self._clock_monitor.alerts() + await env.store.read(build_alerts)
 
     def _old_release_alerts(self, db: sqlite3.Connection, latest_allowed: int) -> list[Alert]:
         """Build an alert about people whose older pkn ignores a future-dated change of the user's devices.
@@ -143,10 +143,10 @@ class DateRepairer:
         The peer's agreement is needed because a clock that is behind makes all records look future-dated.
         """
         env = self._env
-        witnesses = self._clocks.agreeing_devices()
-        if not witnesses or env.store.pause.is_active:
+        agreeing_devices = self._clock_monitor.agreeing_devices()
+        if not agreeing_devices or env.store.pause.is_active:
             return False
-        return await env.store.read(lambda db: _is_clock_confirmed(db, witnesses, env.now()))
+        return await env.store.read(lambda db: _is_clock_confirmed(db, agreeing_devices, env.now()))
 
     async def _repair_members(self) -> None:
         env = self._env
@@ -162,7 +162,7 @@ class DateRepairer:
             # Peers remember what they have refused, and get past keys once a connection.
             self._sync.reconnect()
 
-    async def _repair_items(self) -> None:
+    async def _redate_future_items(self) -> None:
         env = self._env
         for batch in slice_into_batches(
             await env.store.read(lambda db: future_dated_items(db, env, env.now())), _BATCH_SIZE
@@ -190,11 +190,11 @@ def _is_clock_confirmed(db: sqlite3.Connection, witnesses: Mapping[DeviceId, Aut
     its clock was once ahead too.
     """
     query = "SELECT min(time), max(time) FROM record WHERE author = ? AND time > ? AND signer = ?"
-    latest_allowed = now + REFUSED_AHEAD_MS
+    latest_allowed_time = now + REFUSED_AHEAD_MS
     for device, author in witnesses.items():
-        first, last = db.execute(query, (author, latest_allowed, device)).fetchone()
-        if not has_joined_after(db, device, latest_allowed) and (
-            first is None or last - first < first - latest_allowed
+        first, last = db.execute(query, (author, latest_allowed_time, device)).fetchone()
+        if not has_joined_after(db, device, latest_allowed_time) and (
+            first is None or last - first < first - latest_allowed_time
         ):
             return True
     return False

@@ -61,7 +61,7 @@ from pknd.storage.store.social.peers import (
 )
 from pknd.storage.store.social.people import author_of, devices_of
 
-_MIN_PREFIX_CHARS = 8
+_MIN_DEVICE_PREFIX_CHARS = 8
 _MAX_NAMED_PEERS = 3
 CONNECT_TIMEOUT_SECONDS = 10.0
 
@@ -91,10 +91,10 @@ class PeerDirectory:
         self._network = network
         self._dialer = dialer
         self._discovery = discovery
-        self._candidates = candidates
+        self._neighbour_candidates = candidates
         self._discovery_timer = discovery_timer
         self.reachability = reachability
-        self._meeting_problem = meeting_problem
+        self._get_introduction_problem = meeting_problem
 
     def listen_addresses(self) -> tuple[str, ...]:
         """List the addresses at which others can dial this device."""
@@ -114,7 +114,7 @@ class PeerDirectory:
         alerts = tuple(self._own_alerts())
         is_explained = unreached or alerts or any(peer.state is PeerState.ONLINE for peer in known_peers)
         hint = "" if is_explained else self._no_peers_hint()
-        hidden = self._config.config.hidden
+        is_hidden_mode = self._config.config.hidden
         announcement = self._discovery.announcement_state
         return Peers(
             known_peers,
@@ -122,7 +122,7 @@ class PeerDirectory:
             announcement,
             hint,
             self.reachability(),
-            hidden,
+            is_hidden_mode,
             unreached,
             alerts,
         )
@@ -134,8 +134,8 @@ class PeerDirectory:
         fault if it belongs to a friend or colleague and seems to be blocked, for example by a firewall.
         """
         alerts = self._own_alerts()
-        unreached = self._unreached_peers()
-        if alerts or not unreached:
+        unreached_peers = self._unreached_peers()
+        if alerts or not unreached_peers:
             return alerts
         stale_before = self._env.monotonic() - USER_WAIT_SECONDS
         if any(
@@ -146,7 +146,7 @@ class PeerDirectory:
         blocked_peers = self._unreached_peers(only_faults=True)
         names = [
             f"{peer.name or 'a computer'} at {peer.address_book[0].address}"
-            for peer in blocked_peers or unreached
+            for peer in blocked_peers or unreached_peers
         ]
         text = f"seen on this network, but not reached: {summarise_names(names, _MAX_NAMED_PEERS)}"
         remedy = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
@@ -164,18 +164,18 @@ class PeerDirectory:
 
     def _unreached_peers(self, *, only_faults: bool = False) -> tuple[UnreachedPeer, ...]:
         view = self._people.view
-        unreached = []
+        unreached_peers = []
         for key, target in self._dialer.unreached_targets().items():
-            author = self._candidates.author_of(key)
+            author = self._neighbour_candidates.author_of(key)
             is_near = author and (author in (view.me, *view.trusted) or view.circles_with(author))
             if author not in view.blocked and ((is_near and target.is_blocked) or not only_faults):
                 seen_at = self._env.now() - round(1000 * (self._env.monotonic() - (target.announced_at or 0)))
                 device = key.hex() if isinstance(key, bytes) else None
                 name = view.name(author)[0] if author else None
-                unreached.append(
+                unreached_peers.append(
                     UnreachedPeer(device, name, seen_at, _to_peer_addresses(target.address_book))
                 )
-        return tuple(unreached)
+        return tuple(unreached_peers)
 
     async def find_peer(self, ref: str) -> Peer:
         """Find a device by the beginning of its key, by its name, or by its owner's name."""
@@ -183,15 +183,17 @@ class PeerDirectory:
         all_peers = await self._read_peers()
         text = ref.casefold()
         matching = [
-            peer for peer in all_peers if len(text) >= _MIN_PREFIX_CHARS and peer.device.startswith(text)
+            peer
+            for peer in all_peers
+            if len(text) >= _MIN_DEVICE_PREFIX_CHARS and peer.device.startswith(text)
         ]
         matching = matching or await self._find_by_name(ref, all_peers)
         if not matching:
-            if re.fullmatch(f"[0-9a-f]{{{_MIN_PREFIX_CHARS},}}", text):
+            if re.fullmatch(f"[0-9a-f]{{{_MIN_DEVICE_PREFIX_CHARS},}}", text):
                 raise DomainError(
                     ErrorCode.NO_SUCH_PEER, f"no device matches {ref!r}", NextStep(Step.LIST_PEERS)
                 )
-            hint = f"type a name, or {_MIN_PREFIX_CHARS} or more characters of a device"
+            hint = f"type a name, or {_MIN_DEVICE_PREFIX_CHARS} or more characters of a device"
             raise DomainError(
                 ErrorCode.BAD_REFERENCE, f"no peer is called {ref!r}", Notice(hint, NextStep(Step.LIST_PEERS))
             )
@@ -285,8 +287,8 @@ class PeerDirectory:
         view = self._people.view
         if author is None or not view.circles_with(author) or (author, actual_device) in view.removed_devices:
             return
-        if self._candidates.author_of(actual_device) is None:
-            self._candidates.add_device(actual_device, author)
+        if self._neighbour_candidates.author_of(actual_device) is None:
+            self._neighbour_candidates.add_device(actual_device, author)
         self._dialer.address_book(device).remove(address)
         self._dialer.add_entries(actual_device, [AddressEntry(address, INVITATION)], Found.INTRODUCED.value)
         books = {peer: to_saved_book(self._dialer.address_book(peer)) for peer in (device, actual_device)}
@@ -306,16 +308,16 @@ class PeerDirectory:
         rows = await self._env.store.read(peers)
         is_direct = self._config.config.reach == "direct"
         for row in reversed(rows):  # the devices met last come first
-            self._candidates.add_device(row.device, row.author)
+            self._neighbour_candidates.add_device(row.device, row.author)
         for row in rows:
             if not is_direct:
                 self._dialer.address_book(row.device).set_public(None)
             # The user's other computers add to `addresses` alone.
             book: SavedAddressBook = dict.fromkeys(row.addresses, (Found.INTRODUCED.value, None))
             book |= {
-                address: saved
-                for address, saved in row.address_book.items()
-                if is_direct or saved[0] != PUBLIC
+                address: saved_entry
+                for address, saved_entry in row.address_book.items()
+                if is_direct or saved_entry[0] != PUBLIC
             }
             self._dialer.add_entries(
                 row.device,
@@ -471,7 +473,7 @@ class PeerDirectory:
             bytes_out=connection.bytes_out if connection is not None else 0,
             problem=None
             if connection is not None
-            else self._meeting_problem(device)
+            else self._get_introduction_problem(device)
             or next((entry.error for entry in book if entry.failing), None),
             address_book=book,
             way=None if connection is None else "relayed" if connection.is_relayed else "direct",

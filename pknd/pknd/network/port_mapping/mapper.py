@@ -37,7 +37,7 @@ A router that restarts forgets its leases.
 _MIN_RENEWAL_SECONDS = 30.0
 _CLOSE_TIMEOUT_SECONDS = 1.0
 """Longest time that the daemon waits for the router to close the port, for example at shutdown."""
-_FIRST_ANSWER_SECONDS = 8.0
+_ROUTER_ANSWER_TIMEOUT_SECONDS = 8.0
 """Longest time that making an invitation waits for the router. It is enough to try PCP, NAT-PMP and UPnP."""
 
 PROBLEM_NOT_ASKED = Notice(
@@ -73,11 +73,11 @@ class PortMapper:
         self._port = port
         self._nonce = random_bytes(NONCE_BYTES)
         self._route: RouterAddresses | None = None
-        self._mapping: tuple[MappingClient, Lease] | None = None
+        self._client_and_lease: tuple[MappingClient, Lease] | None = None
         self._wake = changes.wakeup(Topic.SETTINGS)
         self._is_needed = is_needed
         self._was_needed = False
-        self._pending_invitations = 0
+        self._pending_invitation_count = 0
         self._answered = asyncio.Event()
         """Event that is set once the router has been asked about the port.
 
@@ -87,11 +87,15 @@ class PortMapper:
     @property
     def external_address(self) -> tuple[str, int] | None:
         """The address at which the internet reaches this daemon."""
-        return None if self._mapping is None else (self._mapping[1].host, self._mapping[1].port)
+        return (
+            None
+            if self._client_and_lease is None
+            else (self._client_and_lease[1].host, self._client_and_lease[1].port)
+        )
 
     @property
     def protocol_name(self) -> str | None:
-        return None if self._mapping is None else self._mapping[0].name
+        return None if self._client_and_lease is None else self._client_and_lease[0].name
 
     def refresh(self) -> None:
         """Ask the router again, after the network has changed."""
@@ -122,21 +126,21 @@ class PortMapper:
     @contextlib.asynccontextmanager
     async def open_for_invitation(self) -> AsyncIterator[None]:
         """Keep the port open while an invitation is made, so the invitation can name the external address."""
-        self._pending_invitations += 1
+        self._pending_invitation_count += 1
         try:
             await self.recheck_need()
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._answered.wait(), _FIRST_ANSWER_SECONDS)
+                await asyncio.wait_for(self._answered.wait(), _ROUTER_ANSWER_TIMEOUT_SECONDS)
             yield
         finally:
-            self._pending_invitations -= 1
+            self._pending_invitation_count -= 1
             await self.recheck_need()
 
     async def run(self) -> None:
         try:
             while True:
                 before = self.external_address, self.problem
-                await self._keep_open()
+                await self._maintain_port_mapping()
                 if not self._wake.is_set():
                     self._answered.set()
                 if (self.external_address, self.problem) != before:
@@ -146,7 +150,9 @@ class PortMapper:
                     )
                     self._changes.notify(Topic.PORT)
                 renewal_seconds = (
-                    MAX_RENEWAL_SECONDS if self._mapping is None else self._mapping[1].seconds / 2
+                    MAX_RENEWAL_SECONDS
+                    if self._client_and_lease is None
+                    else self._client_and_lease[1].seconds / 2
                 )
                 await self._wake.wait(min(max(renewal_seconds, _MIN_RENEWAL_SECONDS), MAX_RENEWAL_SECONDS))
         finally:
@@ -156,9 +162,9 @@ class PortMapper:
         return (await self._config.setting("open_port")).source is not SettingSource.DEFAULT
 
     async def _should_open(self) -> bool:
-        return await self._is_set_by_user() or await self._is_needed() or self._pending_invitations > 0
+        return await self._is_set_by_user() or await self._is_needed() or self._pending_invitation_count > 0
 
-    async def _keep_open(self) -> None:
+    async def _maintain_port_mapping(self) -> None:
         self._was_needed = await self._should_open()
         available_route = await self._find_route()
         route = available_route if self._was_needed else None
@@ -170,7 +176,7 @@ class PortMapper:
             self.problem = None if available_route is None else PROBLEM_NOT_ASKED
             return
         problem = PROBLEM_NO_ANSWER
-        preferred_port = self._port() if self._mapping is None else self._mapping[1].port
+        preferred_port = self._port() if self._client_and_lease is None else self._client_and_lease[1].port
         async for client in self._clients_to_try(route):
             try:
                 lease = await client.open(preferred_port)
@@ -184,13 +190,13 @@ class PortMapper:
             if not lease.port or not lease.seconds:
                 problem = PROBLEM_REFUSED
                 continue
-            self._mapping = (client, lease)
+            self._client_and_lease = (client, lease)
             self.problem = None
             if not ip_address(lease.host).is_global:
                 await self._close()
                 self.problem = PROBLEM_SECOND_ROUTER
             return
-        self._mapping = None
+        self._client_and_lease = None
         self.problem = problem
 
     async def _find_route(self) -> RouterAddresses | None:
@@ -205,8 +211,8 @@ class PortMapper:
         return route if host is None or host.is_unspecified or str(host) == route.local else None
 
     async def _clients_to_try(self, route: RouterAddresses) -> AsyncIterator[MappingClient]:
-        if self._mapping is not None:
-            yield self._mapping[0]
+        if self._client_and_lease is not None:
+            yield self._client_and_lease[0]
         yield PcpClient(route, self._port(), self._nonce)
         yield NatPmpClient(route, self._port())
         # The library is slow to load, and many daemons never need it.
@@ -216,8 +222,8 @@ class PortMapper:
         yield UpnpClient(route, self._port())
 
     async def _close(self) -> None:
-        if self._mapping is not None:
-            (client, lease), self._mapping = self._mapping, None
+        if self._client_and_lease is not None:
+            (client, lease), self._client_and_lease = self._client_and_lease, None
             with contextlib.suppress(NoAnswer, MappingRefused, TimeoutError):
                 async with asyncio.timeout(_CLOSE_TIMEOUT_SECONDS):
                     await client.close(lease)

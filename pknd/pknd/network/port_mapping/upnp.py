@@ -29,7 +29,7 @@ from pknd.network.port_mapping.router import (
 _GATEWAY_DEVICE_TYPE = "urn:schemas-upnp-org:device:InternetGatewayDevice:1"
 """The UPnP device type to search for. Gateways of version 2 also answer a search for version 1."""
 _MAX_SEARCHES = 3
-_SEARCH_SECONDS = 1
+_SEARCH_TIMEOUT_SECONDS = 1
 _TIMEOUT_SECONDS = 20.0
 """Timeout for all requests of one operation together.
 
@@ -38,7 +38,7 @@ A small router takes a second to send each of the XML files that describe its se
 _MAX_RESPONSE_BYTES = 256 * 1024
 """Size limit of a router's HTTP response. The XML description of a router has about 20 KiB."""
 _ERROR_PORT_TAKEN = 718
-_ERROR_ONLY_PERMANENT = 725
+_ERROR_ONLY_PERMANENT_LEASES = 725
 _MAX_TRIES = 8
 """Limit on the external ports to try, counting up from the preferred port.
 
@@ -88,7 +88,7 @@ class UpnpClient:
             except UpnpActionError as error:
                 if error.error_code == _ERROR_PORT_TAKEN:
                     port += 1
-                elif error.error_code == _ERROR_ONLY_PERMANENT:
+                elif error.error_code == _ERROR_ONLY_PERMANENT_LEASES:
                     seconds = 0
                 else:
                     raise
@@ -121,14 +121,14 @@ class UpnpClient:
         listener = SsdpSearchListener(
             callback=on_response,
             source=(self._route.local, 0),
-            timeout=_SEARCH_SECONDS,
+            timeout=_SEARCH_TIMEOUT_SECONDS,
             search_target=_GATEWAY_DEVICE_TYPE,
         )
         try:
             await listener.async_start()
             for _ in range(_MAX_SEARCHES):
                 listener.async_search()
-                await asyncio.wait((location,), timeout=_SEARCH_SECONDS)
+                await asyncio.wait((location,), timeout=_SEARCH_TIMEOUT_SECONDS)
                 if location.done():
                     return location.result()
         finally:

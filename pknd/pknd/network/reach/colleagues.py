@@ -23,12 +23,12 @@ _MAX_ACCEPTED_ADDRESSES = 2 * m.MAX_COLLEAGUES
 
 The limit bounds the number of dials that a dishonest peer can cause.
 """
-_SECONDS_PER_MEMBER, _MAX_COUNTED_MEMBERS = 1.0, 60
+_DELAY_SECONDS_PER_MEMBER, _DIAL_DELAY_MEMBER_CAP = 1.0, 60
 """The delay between two dials to colleagues: seconds per team member, and the most members that count.
 
 The delay grows with the team, so that the members of a large team do not all dial at once.
 """
-_ENOUGH_COLLEAGUES = 8
+_TARGET_CONNECTED_COLLEAGUES = 8
 """Number of connected colleagues at which no more are dialled. Even an idle connection costs CPU time."""
 
 
@@ -47,8 +47,8 @@ class ColleagueAddresses:
         self._people = people
         self._memory = memory
         self._dialer = dialer
-        self._candidates = candidates
-        self._accepted_by_sender: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
+        self._neighbour_candidates = candidates
+        self._accepted_addresses_by_sender: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
         self._dial_queue: list[tuple[m.Contact, m.Endpoint]] = []
         self._delay_started_at: float | None = None
         self._sharing_consents: dict[Connection, bool] = {}
@@ -121,7 +121,7 @@ class ColleagueAddresses:
         ]
         if (
             not self._dial_queue
-            or sum(map(self.may_share_with, self._sharing_consents)) >= _ENOUGH_COLLEAGUES
+            or sum(map(self.may_share_with, self._sharing_consents)) >= _TARGET_CONNECTED_COLLEAGUES
         ):
             self._delay_started_at = None
             return None
@@ -133,7 +133,7 @@ class ColleagueAddresses:
             ),
             default=1,
         )
-        delay = _SECONDS_PER_MEMBER * min(member_count, _MAX_COUNTED_MEMBERS)
+        delay = _DELAY_SECONDS_PER_MEMBER * min(member_count, _DIAL_DELAY_MEMBER_CAP)
         if self._delay_started_at is None:
             self._delay_started_at = now
         elif now >= self._delay_started_at + delay:
@@ -148,19 +148,21 @@ class ColleagueAddresses:
         """
         if not self._sharing_consents.get(connection):
             return ()
-        colleagues = self._filter_shareable(connection, tuple(self._memory.shareable_addresses.items()))
+        colleagues = self._filter_shareable_addresses(
+            connection, tuple(self._memory.shareable_addresses.items())
+        )
         colleagues.sort(key=lambda colleague: lookup_hash(colleague[0].author, connection.peer.transcript))
         return tuple(colleagues[: m.MAX_COLLEAGUES])
 
     def _accept_addresses(self, connection: Connection, report: m.Present) -> None:
-        for colleague in self._filter_shareable(connection, report.colleagues):
-            accepted = self._accepted_by_sender.setdefault(connection.peer.author, set())
-            if colleague not in accepted and len(accepted) < _MAX_ACCEPTED_ADDRESSES:
-                accepted.add(colleague)
+        for colleague in self._filter_shareable_addresses(connection, report.colleagues):
+            accepted_addresses = self._accepted_addresses_by_sender.setdefault(connection.peer.author, set())
+            if colleague not in accepted_addresses and len(accepted_addresses) < _MAX_ACCEPTED_ADDRESSES:
+                accepted_addresses.add(colleague)
                 self._memory.received_addresses.update([colleague])
                 self._dial_queue.append(colleague)
 
-    def _filter_shareable(
+    def _filter_shareable_addresses(
         self, connection: Connection, colleagues: tuple[tuple[m.Contact, m.Endpoint], ...]
     ) -> list[tuple[m.Contact, m.Endpoint]]:
         if not (colleagues and self.may_share_with(connection)):
@@ -178,6 +180,6 @@ class ColleagueAddresses:
         ]
 
     def _dial(self, contact: m.Contact, listener: m.Endpoint) -> None:
-        if contact.device not in self._candidates.devices():
-            self._candidates.add_device(contact.device, contact.author)
+        if contact.device not in self._neighbour_candidates.devices():
+            self._neighbour_candidates.add_device(contact.device, contact.author)
         self._dialer.add_addresses(contact.device, (listener,), Found.INTRODUCED.value)

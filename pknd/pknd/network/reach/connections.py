@@ -23,7 +23,7 @@ from pknd.network.reach.sockets import connect, send_ticket
 
 MAX_INTRODUCERS = 3
 """Limit on the friends who are asked to arrange one connection."""
-_LOCAL_TIMEOUT_SECONDS = 1.5
+_LAN_CONNECT_TIMEOUT_SECONDS = 1.5
 """Timeout on the local network. A listener there that stays silent this long is behind a firewall."""
 
 
@@ -119,9 +119,9 @@ class SocketOpener:
         listener = (connection.address, connection.peer.port)
         if not is_public(connection.address):
             with contextlib.suppress(OSError):
-                return await connect(listener, seconds=_LOCAL_TIMEOUT_SECONDS)
+                return await connect(listener, seconds=_LAN_CONNECT_TIMEOUT_SECONDS)
         # A peer that dialled from the internet is most likely behind a router, so it has to dial again.
-        with contextlib.suppress(Declined), self._network.tickets.issue() as (ticket, arrival):
+        with contextlib.suppress(Declined), self._network.tickets.issue() as (ticket, socket_future):
             await self._requests.ask(connection, m.Come(ticket))
-            return (await arrival).dup()
+            return (await socket_future).dup()
         return await connect(listener)

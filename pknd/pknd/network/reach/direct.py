@@ -36,25 +36,25 @@ from pknd.network.reach.sockets import (
 
 RELAY_FALLBACK_SECONDS = 0.25
 """Time to wait for a direct socket after addresses were exchanged, before a relay is tried as well."""
-OFFER_BURST, OFFER_RATE = 32, 0.1
+ADDRESS_OFFER_BURST_SIZE, ADDRESS_OFFERS_PER_SECOND = 32, 0.1
 """Rate limit on the address offers from or through one person: the burst size, and offers per second.
 
 The limit bounds the packets that a dishonest peer can make this machine send to third parties.
 """
-CALLER_BURST, CALLER_RATE = 8, 0.05
+CALLER_BURST, CALLER_OFFERS_PER_SECOND = 8, 0.05
 """Rate limit on the address offers that one introducer (a common friend) forwards from a single caller.
 
 The values are the burst size, and offers per second.
 """
-_HEAD_START_SECONDS = 0.02
+_ROUTE_HEAD_START_SECONDS = 0.02
 """Head start that the better of two routes gets.
 
 The local network is preferred to the internet. An ordinary dial is preferred to hole punching.
 """
-_CALL_BACK_SECONDS = 0.1
+_CALL_BACK_DELAY_SECONDS = 0.1
 """Delay before the called side dials the caller too. The delay makes a duplicate connection rare."""
 
-_Attempt = tuple[RouteKind, Callable[[], Awaitable[socket.socket]]]
+_ConnectAttempt = tuple[RouteKind, Callable[[], Awaitable[socket.socket]]]
 
 
 class DirectConnector:
@@ -79,8 +79,8 @@ class DirectConnector:
         self._memory = memory
         self._requests = requests
         self._tasks = tasks
-        self._offer_limit = RateLimit(OFFER_BURST, OFFER_RATE, clock)
-        self._caller_limit = RateLimit(CALLER_BURST, CALLER_RATE, clock)
+        self._offer_rate_limit = RateLimit(ADDRESS_OFFER_BURST_SIZE, ADDRESS_OFFERS_PER_SECOND, clock)
+        self._per_caller_rate_limit = RateLimit(CALLER_BURST, CALLER_OFFERS_PER_SECOND, clock)
 
     def is_direct(self, device: DeviceId) -> bool:
         connection = self._network.connections.get(device)
@@ -103,10 +103,10 @@ class DirectConnector:
         is_peer_itself = connection.peer.device == contact.device
         interfaces = self._addresses.interfaces
         self._check_consent(connection, None if is_peer_itself else contact)
-        self._offer_limit.take(connection.peer.author)
-        with reserve_port() as reserved:
+        self._offer_rate_limit.take(connection.peer.author)
+        with reserve_port() as reserved_socket:
             own_offer = self._addresses.make_offer(
-                reserved.getsockname()[1] if punching else 0, include_local=is_peer_itself
+                reserved_socket.getsockname()[1] if punching else 0, include_local=is_peer_itself
             )
             request = m.Meet(own_offer) if is_peer_itself else m.Introduce(contact.device, own_offer)
             peer_offer = (await self._requests.ask(connection, request)).offer
@@ -130,8 +130,8 @@ class DirectConnector:
 
     async def punch_extra_socket(self, connection: Connection) -> socket.socket:
         """Open another socket by hole punching, to a peer that was reached that way. Raises OSError."""
-        with reserve_port() as reserved:
-            own_offer = self._addresses.make_offer(reserved.getsockname()[1], include_local=False)
+        with reserve_port() as reserved_socket:
+            own_offer = self._addresses.make_offer(reserved_socket.getsockname()[1], include_local=False)
             peer_offer = (await self._requests.ask(connection, m.Meet(own_offer))).offer
             return await _punch(
                 own_offer, self._extra_punch_target(connection, own_offer, peer_offer), CALLER_PUNCH_SCHEDULE
@@ -146,21 +146,21 @@ class DirectConnector:
         contact = request.caller or contact_of(connection.peer)
         is_peer_itself = request.caller is None
         with contextlib.ExitStack() as stack:
-            reserved = stack.enter_context(reserve_port())
+            reserved_socket = stack.enter_context(reserve_port())
             own_offer = self._addresses.make_offer(
-                reserved.getsockname()[1], include_local=connection.is_relayed
+                reserved_socket.getsockname()[1], include_local=connection.is_relayed
             )
             if is_peer_itself and not connection.is_relayed:
                 targets = [self._extra_punch_target(connection, own_offer, request.offer)]
                 dials = []
             else:
-                self._caller_limit.take((connection.peer.author, contact.author))
-                self._offer_limit.take(connection.peer.author)
+                self._per_caller_rate_limit.take((connection.peer.author, contact.author))
+                self._offer_rate_limit.take(connection.peer.author)
                 targets = punch_targets(own_offer, request.offer)
                 dials = self._dial_attempts(contact, own_offer, request.offer, include_local=is_peer_itself)
             delay = min(m.MAX_WAIT_MS, request.wait_ms + (connection.rtt_ms or 0) / 2) / 1000
             task = self._tasks.begin(self._connect_to_caller(contact, own_offer, targets, dials, delay))
-            task.add_done_callback(lambda _: reserved.close())
+            task.add_done_callback(lambda _: reserved_socket.close())
             stack.pop_all()
         return m.Arranged(offer=own_offer)
 
@@ -183,19 +183,19 @@ class DirectConnector:
             for host, port in punch_targets(own_offer, as_observed(peer_offer, connection.address)):
                 if is_ipv6(host) == is_ipv6(connection.address):
                     if host != connection.address:
-                        self._offer_limit.take(connection.peer.author)
+                        self._offer_rate_limit.take(connection.peer.author)
                     return host, port
         raise Declined
 
     def _dial_attempts(
         self, contact: m.Contact, own_offer: m.Offer, peer_offer: m.Offer, *, include_local: bool
-    ) -> list[_Attempt]:
+    ) -> list[_ConnectAttempt]:
         targets = dial_targets(own_offer, peer_offer, self._addresses.interfaces if include_local else ())
-        has_local = not all(is_public(host) for host, _ in targets)
+        has_local_target = not all(is_public(host) for host, _ in targets)
 
         async def dial(target: m.Endpoint) -> socket.socket:
-            if has_local and is_public(target[0]):
-                await asyncio.sleep(_HEAD_START_SECONDS)
+            if has_local_target and is_public(target[0]):
+                await asyncio.sleep(_ROUTE_HEAD_START_SECONDS)
             try:
                 return await connect(target)
             except OSError:
@@ -210,7 +210,7 @@ class DirectConnector:
         contact: m.Contact,
         own_offer: m.Offer,
         targets: list[m.Endpoint],
-        dials: list[_Attempt],
+        dials: list[_ConnectAttempt],
         delay: float,
     ) -> None:
         async def serve(target: m.Endpoint) -> None:
@@ -222,11 +222,14 @@ class DirectConnector:
         async with asyncio.TaskGroup() as group:
             for target in targets:
                 group.create_task(serve(target))
-            await asyncio.sleep(_CALL_BACK_SECONDS)
+            await asyncio.sleep(_CALL_BACK_DELAY_SECONDS)
             await self._race_attempts(contact, dials)
 
     async def _race_attempts(
-        self, contact: m.Contact, openings: Iterable[_Attempt], on_opened: Callable[[], None] = lambda: None
+        self,
+        contact: m.Contact,
+        openings: Iterable[_ConnectAttempt],
+        on_opened: Callable[[], None] = lambda: None,
     ) -> None:
         """Open all sockets at once, and try the handshake on each in turn until the device answers."""
         handshake_lock = asyncio.Lock()
@@ -235,7 +238,7 @@ class DirectConnector:
             with contextlib.suppress(OSError, ChannelError), await open_socket() as connection:
                 on_opened()
                 if way is RouteKind.PUNCHED:
-                    await asyncio.sleep(_HEAD_START_SECONDS)
+                    await asyncio.sleep(_ROUTE_HEAD_START_SECONDS)
                 async with handshake_lock:
                     if not self.is_direct(contact.device):
                         await self._network.dial_over(connection.dup(), Route(way, contact))

@@ -19,7 +19,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import saved_invitations
 
-_USED_INVITATION_MS = 24 * 3_600_000
+_USED_INVITATION_GRACE_MS = 24 * 3_600_000
 """Time for which introducers still accept an invitation after it was used.
 
 The invited person may have missed the answer, and try again.
@@ -42,9 +42,9 @@ class Friends:
 
         Each value is the time (ms) until which the invitation admits a guest, and the circle that it is for.
         """
-        self._wanted_cache: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
+        self._wanted_people_cache: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Connection, m.Present] = {}
-        self._lookup_hashes: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
+        self._wanted_people_hash_cache: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
         """Cache of the people whom each peer is asked to introduce, and of the hashes that name them.
 
         Without the cache, every event would compute all the hashes again.
@@ -78,7 +78,7 @@ class Friends:
                 valid_until = (
                     content.expires
                     if invitation.joined_at is None
-                    else invitation.joined_at + _USED_INVITATION_MS
+                    else invitation.joined_at + _USED_INVITATION_GRACE_MS
                 )
                 handles[invitation_handle(content.secret)] = valid_until, invitation.circle
                 if content.introducers and invitation.person and invitation.person not in self._memory.guests:
@@ -97,10 +97,10 @@ class Friends:
         if not self.allows_introductions:
             return frozenset()
         view = self._people.view
-        if self._wanted_cache[0] is not view:
+        if self._wanted_people_cache[0] is not view:
             people = view.trusted.union({view.me}, *(circle.people for circle in view.circles.values()))
-            self._wanted_cache = view, people - view.blocked
-        return self._wanted_cache[1]
+            self._wanted_people_cache = view, people - view.blocked
+        return self._wanted_people_cache[1]
 
     def wanted_through(self, connection: Connection) -> frozenset[AuthorId]:
         """Return the people to whom a peer may introduce this machine.
@@ -129,12 +129,12 @@ class Friends:
 
         Removed devices are left out, since a stolen device must not learn this machine's address.
         """
-        wanted = self.wanted_through(connection)
-        removed = self._people.view.removed_devices
+        wanted_authors = self.wanted_through(connection)
+        removed_devices = self._people.view.removed_devices
         return [
             contact
             for contact in contacts
-            if contact.author in wanted and (contact.author, contact.device) not in removed
+            if contact.author in wanted_authors and (contact.author, contact.device) not in removed_devices
         ]
 
     def may_bring_guests(self, connection: Connection, circle: str | None) -> bool:
@@ -155,15 +155,18 @@ class Friends:
         """Build the `Seek` message for a peer, which says whom this machine wants to be introduced to."""
         wanted = self.wanted_through(connection)
         transcript = connection.peer.transcript
-        if connection not in self._lookup_hashes or self._lookup_hashes[connection][0] != wanted:
-            self._lookup_hashes[connection] = (
+        if (
+            connection not in self._wanted_people_hash_cache
+            or self._wanted_people_hash_cache[connection][0] != wanted
+        ):
+            self._wanted_people_hash_cache[connection] = (
                 wanted,
                 tuple(sorted(lookup_hash(author, transcript) for author in wanted)),
             )
         guest_hashes = tuple(
             lookup_hash(guest, transcript) for guest in self._memory.guests if guest in wanted
         )
-        people_hashes = self._lookup_hashes[connection][1]
+        people_hashes = self._wanted_people_hash_cache[connection][1]
         return m.Seek(
             people_hashes[: m.MAX_LOOKUP_HASHES], guest_hashes[-m.MAX_GUESTS :], self.handles_for(connection)
         )
@@ -173,19 +176,19 @@ class Friends:
 
     def forget(self, connection: Connection) -> None:
         self._reports.pop(connection, None)
-        self._lookup_hashes.pop(connection, None)
+        self._wanted_people_hash_cache.pop(connection, None)
 
     def reports(self) -> list[tuple[Connection, m.Present]]:
         """List the last `Present` message (a report of who is online) of each peer that may introduce.
 
         Helpers (always-on machines) come first. Within each group, the shortest round-trip time comes first.
         """
-        accepted = [
+        accepted_reports = [
             (connection, report)
             for connection, report in self._reports.items()
             if self._is_introducer(connection)
         ]
-        return sorted(accepted, key=lambda pair: (not pair[1].helper, pair[0].rtt_ms or 0))
+        return sorted(accepted_reports, key=lambda pair: (not pair[1].helper, pair[0].rtt_ms or 0))
 
     def _is_introducer(self, connection: Connection) -> bool:
         """Tell whether a peer may introduce this machine to anybody.

@@ -35,8 +35,8 @@ async def reach_holder(meetings: MeetingScheduler, record: Record) -> None:
     contacts = [Contact(device, author) for author, device in copies if device != env.keys.device]
     if any(network.is_connected(contact.device) for contact in contacts):
         return
-    present = meetings.friends.present_contacts()
-    contacts.sort(key=lambda contact: contact not in present)
+    present_contacts = meetings.friends.present_contacts()
+    contacts.sort(key=lambda contact: contact not in present_contacts)
     attempts = [
         meetings.tasks.begin(reach_device(meetings, contact)) for contact in contacts[:_MAX_DIALLED_HOLDERS]
     ]

@@ -70,7 +70,7 @@ class Introducer:
         self._tasks = tasks
         self._eligible_people_cache: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
         self._seek_requests: dict[Connection, _SeekRequest] = {}
-        self._pair_limit = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
+        self._peer_pair_rate_limit = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
 
     def on_seek(self, connection: Connection, seek: m.Seek) -> None:
         """Remember whom a peer wants to meet. This includes strangers, whom the user may trust later."""
@@ -89,19 +89,19 @@ class Introducer:
         contacts = tuple(
             contact_of(other.peer) for other in self._seek_requests if self._may_meet(connection, other)
         )
-        is_served = self._is_eligible_for_help(connection)
-        if not (is_served or contacts):
+        is_eligible_for_help = self._is_eligible_for_help(connection)
+        if not (is_eligible_for_help or contacts):
             return m.Present()
         # A peer on the local network is behind the same router as this machine.
         observed_address = (
             connection.address if is_public(connection.address) else self._addresses.router_address()
         )
-        listeners = self._addresses.open_listeners() if is_served else ()
+        listeners = self._addresses.open_listeners() if is_eligible_for_help else ()
         return m.Present(
             contacts[: m.MAX_PRESENT_CONTACTS],
             observed_address,
             listeners,
-            is_served,
+            is_eligible_for_help,
             self._config.config.helper,
         )
 
@@ -113,7 +113,7 @@ class Introducer:
         other = self._network.connections.get(request.device)
         if other is None or not self._may_meet(connection, other):
             raise Declined
-        self._pair_limit.take((connection.peer.author, request.device))
+        self._peer_pair_rate_limit.take((connection.peer.author, request.device))
         wait_ms = min(m.MAX_WAIT_MS, round((connection.rtt_ms or 0) / 2))
         meet = m.Meet(as_observed(request.offer, connection.address), contact_of(connection.peer), wait_ms)
         reply = await self._requests.ask(other, meet)
@@ -125,7 +125,7 @@ class Introducer:
         The reply has the ticket (a one-time token) that the asking peer must send on a new socket.
         """
         other, handle = self._find_other_end(connection, request)
-        self._pair_limit.take((handle or connection.peer.author, other.peer.device))
+        self._peer_pair_rate_limit.take((handle or connection.peer.author, other.peer.device))
         granted_ticket: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         pipe_task = self._tasks.begin(self._run_pipe(connection, other, handle, granted_ticket))
         await asyncio.wait((granted_ticket, pipe_task), return_when=asyncio.FIRST_COMPLETED)
@@ -141,18 +141,18 @@ class Introducer:
         handle: bytes | None,
         granted_ticket: asyncio.Future[bytes],
     ) -> None:
-        served_ends = [end for end in (connection, other) if self._is_eligible_for_help(end)]
-        if not served_ends:
+        eligible_connections = [end for end in (connection, other) if self._is_eligible_for_help(end)]
+        if not eligible_connections:
             raise Declined
 
         def is_allowed() -> bool:
             blocked = self._people.view.blocked
-            return all(map(self._is_eligible_for_help, served_ends)) and blocked.isdisjoint(
+            return all(map(self._is_eligible_for_help, eligible_connections)) and blocked.isdisjoint(
                 (connection.peer.author, other.peer.author)
             )
 
-        guest = None if served_ends[0] is connection else handle or connection.peer.author
-        pipe = Pipe(served_ends[0].peer.author, guest, is_allowed)
+        guest = None if eligible_connections[0] is connection else handle or connection.peer.author
+        pipe = Pipe(eligible_connections[0].peer.author, guest, is_allowed)
         tickets = self._network.tickets
         with (
             self.pipes.reserve(pipe),
@@ -187,9 +187,9 @@ class Introducer:
             self._is_eligible_for_help(connection) or self._is_eligible_for_help(other)
         ):
             return False
-        return self._asks_for(connection, other) and self._asks_for(other, connection)
+        return self._peer_seeks_other(connection, other) and self._peer_seeks_other(other, connection)
 
-    def _asks_for(self, connection: Connection, other: Connection) -> bool:
+    def _peer_seeks_other(self, connection: Connection, other: Connection) -> bool:
         seek = self._seek_requests.get(connection)
         if seek is None:
             return False

@@ -40,7 +40,7 @@ DIALER_HEAD_START_SECONDS = 0.5
 
 It applies to a device on the local network, or with an address that worked before.
 """
-SECOND_CALLER_SECONDS = 3.0
+SECOND_CALLER_DELAY_SECONDS = 3.0
 """Extra delay before the device with the greater key calls the other device.
 
 Both devices learn of each other at the same moment, and would otherwise call each other at once.
@@ -163,7 +163,7 @@ class MeetingScheduler:
         head_start = (
             DIALER_HEAD_START_SECONDS if self.dialer.address_book(device).addresses_to_dial() else 0.0
         )
-        return head_start + (SECOND_CALLER_SECONDS if self.env.keys.device > device else 0.0)
+        return head_start + (SECOND_CALLER_DELAY_SECONDS if self.env.keys.device > device else 0.0)
 
     async def _run_attempt(self, contact: m.Contact, plan: _MeetingPlan) -> None:
         due_at = plan.due_at
@@ -210,12 +210,12 @@ class MeetingScheduler:
         """
         started_at = self.env.monotonic()
         relay_is_due = asyncio.Event()
-        punching = not self.memory.is_unpunchable(contact.device)
+        should_hole_punch = not self.memory.is_unpunchable(contact.device)
         direct_call_task = self.tasks.begin(
-            self.direct_connector.call(friend, contact, punching=punching, on_slow=relay_is_due.set)
+            self.direct_connector.call(friend, contact, punching=should_hole_punch, on_slow=relay_is_due.set)
         )
         direct_call_task.add_done_callback(lambda _: relay_is_due.set())
-        if punching:
+        if should_hole_punch:
             await relay_is_due.wait()
         try:
             connection = self.network.connections.get(contact.device)

@@ -37,7 +37,7 @@ class ReachMemory:
         """Addresses of colleagues, as received from other colleagues."""
         self._failed_punches: FIFOCache[DeviceId, int] = FIFOCache(_MAX_ENTRIES)
         self._env = env
-        self._saved: dict[str, Any] | None = None
+        self._last_saved_state: dict[str, Any] | None = None
         """The facts as they were last loaded or saved, or None before `load`.
 
         Nothing is saved while this is None, since that would erase the stored facts.
@@ -45,7 +45,7 @@ class ReachMemory:
 
     async def load(self) -> None:
         saved = await self._env.store.read(PEER_REACHABILITY.get)
-        self._saved = facts = saved or self._encode()
+        self._last_saved_state = facts = saved or self._encode()
         self.guests = [_decode_author(guest) for guest in facts.get("guests", ())]
         self.inviters = [
             (_decode_author(inviter), _decode_author(friend)) for inviter, friend in facts.get("inviters", ())
@@ -58,11 +58,11 @@ class ReachMemory:
 
     async def save(self) -> None:
         """Write the facts to the store if they have changed."""
-        if self._saved is not None and (encoded := self._encode()) != self._saved:
+        if self._last_saved_state is not None and (encoded := self._encode()) != self._last_saved_state:
             # The write happens even if this call is cancelled.
-            self._saved = {}
+            self._last_saved_state = {}
             await self._env.store.write(lambda db: PEER_REACHABILITY.put(db, encoded))
-            self._saved = encoded
+            self._last_saved_state = encoded
 
     def is_unpunchable(self, device: DeviceId) -> bool:
         return 0 <= self._env.now() - self._failed_punches.get(device, 0) < PUNCH_BACKOFF_MS
@@ -96,9 +96,9 @@ def save_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId)
 
     `friend` can introduce this machine to `inviter`. This function is for use before the daemon starts.
     """
-    facts = PEER_REACHABILITY.get(db) or {}
-    facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
-    PEER_REACHABILITY.put(db, facts)
+    reachability_state = PEER_REACHABILITY.get(db) or {}
+    reachability_state.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
+    PEER_REACHABILITY.put(db, reachability_state)
 
 
 def _decode_listeners(saved: list[tuple[str, str, str, int]]) -> dict[Contact, Endpoint]:

@@ -34,7 +34,7 @@ class OwnAddresses:
         )
         self._network = network
         self._friends = friends
-        self._mapper = mapper
+        self._port_mapper = mapper
 
     async def read_interfaces(self) -> None:
         """Read the addresses of the interfaces that the daemon listens on."""
@@ -55,8 +55,8 @@ class OwnAddresses:
 
         Without such reports, return the address of the port that the router has opened, or None.
         """
-        mapped = self._mapper.external_address
-        return self._observed_address(from_outside=True) or (mapped[0] if mapped else None)
+        mapped_address = self._port_mapper.external_address
+        return self._observed_address(from_outside=True) or (mapped_address[0] if mapped_address else None)
 
     def public_ipv4(self) -> str | None:
         """Return the best guess at the address from which this machine's connections reach the internet."""
@@ -71,7 +71,9 @@ class OwnAddresses:
         if not self._friends.allows_direct:
             return ()
         host = self.public_ipv4() if self.was_dialled else self.interface_public_ipv4()
-        listener = self._mapper.external_address or (None if host is None else (host, self._network.port))
+        listener = self._port_mapper.external_address or (
+            None if host is None else (host, self._network.port)
+        )
         return () if listener is None else (listener,)
 
     def make_offer(self, port: int, *, include_local: bool) -> m.Offer:
@@ -88,10 +90,10 @@ class OwnAddresses:
         return m.Offer(port, hosts, tuple(listeners)[: m.MAX_LISTENERS])
 
     def _observed_address(self, *, from_outside: bool) -> str | None:
-        votes = Counter(
+        report_counts_by_address = Counter(
             report.seen
             for connection, report in self._friends.reports()
             if report.seen and is_public(report.seen) and not is_ipv6(report.seen)
             if is_public(connection.address) == from_outside and connection.route.tunnel is None
         )
-        return votes.most_common(1)[0][0] if votes else None
+        return report_counts_by_address.most_common(1)[0][0] if report_counts_by_address else None

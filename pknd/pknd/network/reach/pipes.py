@@ -26,7 +26,7 @@ A guest needs several: for the main connection, and for downloads of file blocks
 """
 IDLE_TIMEOUT_SECONDS = 120.0
 """Time without traffic after which a relayed connection is closed. Live peers ping every 30 seconds."""
-_CLOSING_SECONDS = 2.0
+_CLOSE_TIMEOUT_SECONDS = 2.0
 _CHUNK_BYTES = 128 * KIB
 _DAY_MS = 24 * 3_600_000
 
@@ -75,15 +75,15 @@ class Pipes:
         self._limits = pipe_limits(config.config)
         self._open_pipes: set[Pipe] = set()
         self._rate_buckets: dict[AuthorId, TokenBucket] = {}
-        self._day = 0
+        self._quota_day_number = 0
         self._bytes_by_payer: Counter[AuthorId] = Counter()
 
     def __len__(self) -> int:
         return len(self._open_pipes)
 
     def bytes_today(self) -> int:
-        if (day := self._env.now() // _DAY_MS) != self._day:
-            self._day = day
+        if (day := self._env.now() // _DAY_MS) != self._quota_day_number:
+            self._quota_day_number = day
             self._bytes_by_payer = Counter()
         return self._bytes_by_payer.total()
 
@@ -103,11 +103,11 @@ class Pipes:
         Raise `Declined` if a limit is reached.
         """
         self._check_daily_limit(pipe.payer)
-        payer_guests = [other.guest for other in self._open_pipes if other.payer == pipe.payer]
+        guests_on_payers_pipes = [other.guest for other in self._open_pipes if other.payer == pipe.payer]
         if (
             len(self._open_pipes) >= self._limits.total_pipes
-            or len(payer_guests) >= self._limits.pipes_per_person
-            or (pipe.guest is not None and payer_guests.count(pipe.guest) >= MAX_GUEST_PIPES)
+            or len(guests_on_payers_pipes) >= self._limits.pipes_per_person
+            or (pipe.guest is not None and guests_on_payers_pipes.count(pipe.guest) >= MAX_GUEST_PIPES)
         ):
             raise Declined(ReachState.BUSY)
         self._open_pipes.add(pipe)
@@ -124,7 +124,7 @@ class Pipes:
                 group.create_task(self._copy(pipe.payer, *direction, idle_timer)) for direction in directions
             ]
             await asyncio.wait(copy_tasks, return_when=asyncio.FIRST_COMPLETED)
-            await asyncio.wait(copy_tasks, timeout=_CLOSING_SECONDS)
+            await asyncio.wait(copy_tasks, timeout=_CLOSE_TIMEOUT_SECONDS)
             for copy_task in copy_tasks:
                 copy_task.cancel()
 

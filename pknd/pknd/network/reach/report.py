@@ -79,10 +79,10 @@ class ReachReporter:
             port_advice = "ask your provider for a public address or IPv6"
         if introducers:
             names = summarise_names(introducers, _MAX_NAMED_INTRODUCERS)
-            is_slow = friends.allows_direct and any(
+            has_unwanted_relaying = friends.allows_direct and any(
                 connection.is_relayed for connection in self.network.connections.values()
             )
-            advice = f"for direct connections, {port_advice}" if is_slow else ""
+            advice = f"for direct connections, {port_advice}" if has_unwanted_relaying else ""
             return Reachability("introduced", f"reachable through {names}", advice)
         if NoticeCode.PORT_NOT_ASKED.matches(problem):
             return Reachability("closed", f"not open to the internet: {problem}")

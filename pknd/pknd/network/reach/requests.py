@@ -22,7 +22,7 @@ Exceeding the limit is a protocol violation, so this machine sends at most half 
 """
 HOP_TIMEOUT_SECONDS = 4.0
 """Timeout of a request per hop. A request that a friend forwards has two hops."""
-_MAX_BUCKETS = 4096
+_MAX_TOKEN_BUCKETS = 4096
 _DECLINE_MESSAGES = {
     m.ReachState.UNAVAILABLE: "the other machine is not connected there, or declines",
     m.ReachState.BUSY: "too many connections at the moment",
@@ -45,7 +45,7 @@ class RateLimit:
         self._burst = burst
         self._rate = rate
         self._clock = clock
-        self._buckets: LRUCache[Hashable, TokenBucket] = LRUCache(_MAX_BUCKETS)
+        self._buckets: LRUCache[Hashable, TokenBucket] = LRUCache(_MAX_TOKEN_BUCKETS)
 
     def take(self, key: Hashable) -> None:
         """Take one token from the bucket of `key`. Raise `Declined` if the bucket is empty."""
@@ -59,8 +59,8 @@ class RequestLimiter:
     """Rate limits on the requests to and from each device."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
-        self._send_limit = RateLimit(REQUEST_BURST / 2, REQUEST_RATE / 2, clock)
-        self._receive_limit = RateLimit(REQUEST_BURST, REQUEST_RATE, clock)
+        self._send_rate_limit = RateLimit(REQUEST_BURST / 2, REQUEST_RATE / 2, clock)
+        self._receive_rate_limit = RateLimit(REQUEST_BURST, REQUEST_RATE, clock)
 
     async def ask(self, connection: Connection, request: Request) -> m.Arranged:
         """Send a request, and return the reply that grants it.
@@ -68,13 +68,13 @@ class RequestLimiter:
         Raise `Declined` if this machine's own rate limit is reached, or if the peer does not grant the
         request.
         """
-        self._send_limit.take(connection.peer.device)
+        self._send_rate_limit.take(connection.peer.device)
         return await request_or_raise(connection, request)
 
     def count_incoming(self, connection: Connection) -> None:
         """Count a request from a peer. Raise ChannelError if the peer exceeds its rate limit."""
         try:
-            self._receive_limit.take(connection.peer.device)
+            self._receive_rate_limit.take(connection.peer.device)
         except Declined:
             raise ChannelError(CloseCode.OVER_BUDGET, "too many requests for connections") from None
 

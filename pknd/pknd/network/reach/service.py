@@ -35,14 +35,14 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 
-_MIN_INTERVAL_SECONDS = 0.1
+_MIN_LOOP_INTERVAL_SECONDS = 0.1
 """Shortest time between two rounds of the main loop, so that a flood of changes is handled in one round."""
-_STRANGER_BURST, _STRANGER_RATE = 16, 0.1
+_STRANGER_WAKEUP_BURST, _STRANGER_WAKEUPS_PER_SECOND = 16, 0.1
 """Rate limit on how often an untrusted device's messages wake the main loop: burst size, and per second.
 
 Messages beyond the limit are handled in the loop's next round.
 """
-_MAX_INTERVAL_SECONDS = 30.0
+_MAX_LOOP_INTERVAL_SECONDS = 30.0
 """Longest time between two rounds of the main loop.
 
 Some changes, such as an invitation's expiry, come without an event.
@@ -81,14 +81,16 @@ class Reach:
         self._network = network
         self._wake = env.store.changes.wakeup(Topic.PEOPLE, Topic.PORT)
         self._sent_messages: dict[Connection, _SentMessages] = {}
-        self._last_offer = m.Offer()
+        self._last_address_offer = m.Offer()
         self._tasks = tasks = Tasks(_log_task_failure)
         self._requests = requests = RequestLimiter(env.monotonic)
-        self._stranger_limit = RateLimit(_STRANGER_BURST, _STRANGER_RATE, env.monotonic)
+        self._stranger_wakeup_limit = RateLimit(
+            _STRANGER_WAKEUP_BURST, _STRANGER_WAKEUPS_PER_SECOND, env.monotonic
+        )
         self.memory = memory = ReachMemory(env)
         self.friends = friends = Friends(env, config, people, memory)
         self.addresses = addresses = OwnAddresses(config.config.listen.host, network, friends, mapper)
-        self._colleagues = ColleagueAddresses(config, people, memory, dialer, candidates)
+        self._colleague_addresses = ColleagueAddresses(config, people, memory, dialer, candidates)
         self.public_addresses = PublicAddresses(env, config, network, friends, dialer, {})
         self.introducer = Introducer(env, config, people, network, addresses, requests, tasks)
         self._direct_connector = direct = DirectConnector(
@@ -103,22 +105,25 @@ class Reach:
     async def run(self) -> None:
         """Send peers updates on who is online, and start due connection attempts, until the daemon stops."""
         await self.memory.load()
-        self._colleagues.dial_saved_colleagues()
+        self._colleague_addresses.dial_saved_colleagues()
         await self.friends.read_invitations()
         await self.addresses.read_interfaces()
         while True:
-            if (offer := self.addresses.make_offer(0, include_local=True)) != self._last_offer:
-                self._last_offer = offer
+            if (offer := self.addresses.make_offer(0, include_local=True)) != self._last_address_offer:
+                self._last_address_offer = offer
                 self.meetings.retry_all()
-            self._colleagues.process_messages()
+            self._colleague_addresses.process_messages()
             self._send_updates()
             if self.public_addresses.pending_reports:
                 self._tasks.begin(self.public_addresses.save_reported())
             self._tasks.begin(self.memory.save())
-            delays = self.meetings.start_due_meetings(), self._colleagues.dial_next_due(self._clock())
-            delay = min(filter(None, (*delays, _MAX_INTERVAL_SECONDS)))
-            await asyncio.sleep(_MIN_INTERVAL_SECONDS)
-            if not await self._wake.wait(delay - _MIN_INTERVAL_SECONDS):
+            delays = (
+                self.meetings.start_due_meetings(),
+                self._colleague_addresses.dial_next_due(self._clock()),
+            )
+            delay = min(filter(None, (*delays, _MAX_LOOP_INTERVAL_SECONDS)))
+            await asyncio.sleep(_MIN_LOOP_INTERVAL_SECONDS)
+            if not await self._wake.wait(delay - _MIN_LOOP_INTERVAL_SECONDS):
                 # Temporary IPv6 addresses change while the network stays the same.
                 await self.addresses.read_interfaces()
 
@@ -131,8 +136,8 @@ class Reach:
         """Note a new connection."""
         self._sent_messages[connection] = _SentMessages()
         # Neighbours on the local network have public addresses too in IPv6, which therefore proves nothing.
-        from_outside = is_public(connection.address) and not is_ipv6(connection.address)
-        if from_outside and not connection.outbound and connection.route.kind is RouteKind.DIALLED:
+        is_from_public_ipv4 = is_public(connection.address) and not is_ipv6(connection.address)
+        if is_from_public_ipv4 and not connection.outbound and connection.route.kind is RouteKind.DIALLED:
             self.addresses.was_dialled = True
         self._wake.set()
 
@@ -141,13 +146,13 @@ class Reach:
         self._sent_messages.pop(connection, None)
         self.public_addresses.pending_reports.pop(connection, None)
         self.friends.forget(connection)
-        self._colleagues.on_disconnected(connection)
+        self._colleague_addresses.on_disconnected(connection)
         self.introducer.forget(connection)
         self.meetings.on_disconnected(connection)
         self._wake.set()
 
     def receive(self, connection: Connection, message: m.Seek | m.Present) -> None:
-        self._colleagues.on_message(connection, message)
+        self._colleague_addresses.on_message(connection, message)
         if isinstance(message, m.Seek):
             self.introducer.on_seek(connection, message)
         else:
@@ -155,7 +160,7 @@ class Reach:
             self.public_addresses.pending_reports[connection] = message
         with contextlib.suppress(Declined):
             if not self.friends.is_trusted_or_colleague(connection):
-                self._stranger_limit.take(connection.peer.device)
+                self._stranger_wakeup_limit.take(connection.peer.device)
             self._wake.set()
 
     async def answer(self, connection: Connection, request: Request) -> m.Arranged:
@@ -194,24 +199,24 @@ class Reach:
         self._wake.set()
 
     def _send_updates(self) -> None:
-        for connection, sent in self._sent_messages.items():
+        for connection, sent_state in self._sent_messages.items():
             messages = (
                 replace(
                     self.friends.seek_message_for(connection),
-                    listed=self._colleagues.may_share_with(connection),
+                    listed=self._colleague_addresses.may_share_with(connection),
                 ),
                 replace(
                     self.introducer.present_message_for(connection),
-                    colleagues=self._colleagues.addresses_for(connection),
+                    colleagues=self._colleague_addresses.addresses_for(connection),
                     public=self.public_addresses.address_for(connection),
                 ),
             )
-            if messages != sent.messages and not sent.is_sending:
-                changed = [message for message in messages if message not in sent.messages]
-                sent.messages = messages
-                sent.is_sending = True
+            if messages != sent_state.messages and not sent_state.is_sending:
+                changed_messages = [message for message in messages if message not in sent_state.messages]
+                sent_state.messages = messages
+                sent_state.is_sending = True
                 # A task of its own, since a peer that reads slowly must not hold up the others.
-                self._tasks.begin(self._send_messages(connection, sent, changed))
+                self._tasks.begin(self._send_messages(connection, sent_state, changed_messages))
 
     async def _send_messages(
         self, connection: Connection, sent: _SentMessages, messages: list[m.Seek | m.Present]

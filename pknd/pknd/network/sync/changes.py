@@ -59,7 +59,7 @@ _PULL_TIMEOUT_SECONDS = 60.0
 _COMPARE_TIMEOUT_SECONDS = 5.0
 """Time that a command waits for connected members to exchange a team's changes."""
 _RETRY_SECONDS = 5.0
-_RESYNC_SECONDS = 3600.0
+_RESYNC_INTERVAL_SECONDS = 3600.0
 """Interval at which a team's changes are offered again to members who stay connected, so that none lags."""
 _GATHER_SECONDS = 0.05
 
@@ -77,12 +77,12 @@ class ChangeExchange:
         self._people = people
         self._network = network
         self._pull_locks: WeakKeyDictionary[Connection, asyncio.Lock] = WeakKeyDictionary()
-        self._stranger_slots = asyncio.Semaphore(2)
+        self._stranger_pull_semaphore = asyncio.Semaphore(2)
         """Limit on concurrent pulls from strangers, which bounds memory use.
 
         A whole answer is held in memory, since only its last change may show who is a member.
         """
-        self._upkeep_due = env.store.changes.wakeup(Topic.PEOPLE)
+        self._upkeep_wakeup = env.store.changes.wakeup(Topic.PEOPLE)
         self._tasks = Tasks(None)
         self._disputed_teams: frozenset[str] = frozenset()
         """The teams whose members this machine still notifies, although the user was removed."""
@@ -92,7 +92,7 @@ class ChangeExchange:
     async def run(self) -> None:
         while True:
             await self.write_due_changes()
-            await self._upkeep_due.wait(debounce=_GATHER_SECONDS)
+            await self._upkeep_wakeup.wait(debounce=_GATHER_SECONDS)
 
     async def stop(self) -> None:
         await self._tasks.stop()
@@ -111,12 +111,12 @@ class ChangeExchange:
             }
 
         disputes = await env.store.read(read_disputes) if former_teams else {}
-        disputed = frozenset(circle for circle, (is_disputed, _) in disputes.items() if is_disputed)
+        disputed_team_ids = frozenset(circle for circle, (is_disputed, _) in disputes.items() if is_disputed)
         self.uninformed_members = (
             frozenset(person for _, people in disputes.values() for person in people) - view.blocked
         )
-        if disputed != self._disputed_teams:
-            self._disputed_teams = disputed
+        if disputed_team_ids != self._disputed_teams:
+            self._disputed_teams = disputed_team_ids
             env.store.changes.notify(Topic.PEOPLE)
 
     async def write_due_changes(self) -> None:
@@ -138,7 +138,7 @@ class ChangeExchange:
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
         """Notify a peer of new member changes for the duration of an `async with` block."""
         async with asyncio.TaskGroup() as tasks:
-            notifier = tasks.create_task(self._keep_notifying(connection))
+            notifier = tasks.create_task(self._offer_changes_in_loop(connection))
             yield
             notifier.cancel()
 
@@ -172,9 +172,9 @@ class ChangeExchange:
             with suppress(TimeoutError):
                 yield m.Changes(refused=(await self._pull(connection, request.circle)).has_refusals)
             return
-        with_keys = self._people.may_get_key(request.circle, connection.peer.author)
+        may_send_keys = self._people.may_get_key(request.circle, connection.peer.author)
         full_reply = await self._env.store.read(
-            lambda db: answer_pull(db, self._env, connection.peer, request, with_keys=with_keys)
+            lambda db: answer_pull(db, self._env, connection.peer, request, with_keys=may_send_keys)
         )
         for blocks in in_parts(full_reply.blocks):
             yield m.Changes(blocks, more=True)
@@ -195,7 +195,7 @@ class ChangeExchange:
     async def _pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> PullResult:
         view = self._people.view
         author = connection.peer.author
-        slot = nullcontext() if wanted or author in view.neighbours else self._stranger_slots
+        slot = nullcontext() if wanted or author in view.neighbours else self._stranger_pull_semaphore
         async with (
             asyncio.timeout(_PULL_TIMEOUT_SECONDS),
             self._pull_locks.setdefault(connection, asyncio.Lock()),
@@ -206,7 +206,7 @@ class ChangeExchange:
             if team is not None and author in team.people:
                 request = m.Pull(circle, team.log.summary(), tuple(team.epochs)[-m.MAX_PROOFS :])
             try:
-                pulled = await asyncio.to_thread(
+                pull_reply = await asyncio.to_thread(
                     self._verify_replies, circle, team, await _collect_replies(connection, request)
                 )
             except (RecordError, BadEncoding) as error:
@@ -215,12 +215,12 @@ class ChangeExchange:
                 )
                 await connection.close(CloseCode.BAD_RECORD, "a change that is not valid")
                 raise ConnectionClosed(str(error)) from error
-            if not (pulled.changes or pulled.is_member or pulled.secrets):
+            if not (pull_reply.changes or pull_reply.is_member or pull_reply.secrets):
                 return PullResult()
             wanted = wanted or circle in view.circles or author == view.me or author in view.trusted
             # The daemon must hear of what was stored, also if the connection ends meanwhile.
             return await asyncio.shield(
-                self._tasks.begin(self._store_pulled(connection, pulled, wanted=wanted))
+                self._tasks.begin(self._store_pulled(connection, pull_reply, wanted=wanted))
             )
 
     def _verify_replies(self, circle: str, team: Team | None, replies: Sequence[m.Changes]) -> PullReply:
@@ -239,19 +239,19 @@ class ChangeExchange:
         )
         if outcome.has_new_data:
             await self._people.on_circles_changed(())
-        self._upkeep_due.set()
+        self._upkeep_wakeup.set()
         return outcome
 
-    async def _keep_notifying(self, connection: Connection) -> None:
+    async def _offer_changes_in_loop(self, connection: Connection) -> None:
         wakeup = self._env.store.changes.wakeup(Topic.PEOPLE)
         sent_offers = dict[str, object]()
-        resync_at = self._env.monotonic() + _RESYNC_SECONDS
+        resync_at = self._env.monotonic() + _RESYNC_INTERVAL_SECONDS
         backoff = _RETRY_SECONDS
         with suppress(ConnectionClosed):
             while not lacks_ability(connection.peer.agent, Ability.TEAM_LOG):
                 if self._env.monotonic() >= resync_at:
-                    sent_offers, resync_at = {}, self._env.monotonic() + _RESYNC_SECONDS
-                timeout = _RESYNC_SECONDS
+                    sent_offers, resync_at = {}, self._env.monotonic() + _RESYNC_INTERVAL_SECONDS
+                timeout = _RESYNC_INTERVAL_SECONDS
                 for circle, team in self._people.view.teams.items():
                     offer = self._summarise_available_changes(team, connection.peer.author)
                     if offer is not None and offer != sent_offers.get(circle):
@@ -259,7 +259,7 @@ class ChangeExchange:
                         if (reply := await self._notify_peer(connection, circle)) and not reply.refused:
                             sent_offers[circle] = offer
                         else:
-                            timeout, backoff = backoff, min(2 * backoff, _RESYNC_SECONDS)
+                            timeout, backoff = backoff, min(2 * backoff, _RESYNC_INTERVAL_SECONDS)
                 await wakeup.wait(timeout, debounce=_GATHER_SECONDS)
 
     def _summarise_available_changes(self, team: Team, person: AuthorId) -> object:
@@ -306,8 +306,8 @@ class ChangeExchange:
             and not reply.refused
         ):
             with suppress(DiskFull):
-                if pending := await store.read(lambda db: unconfirmed_removals(db, me, team)):
-                    await store.write(lambda db: mark_confirmed(db, pending))
+                if pending_removals := await store.read(lambda db: unconfirmed_removals(db, me, team)):
+                    await store.write(lambda db: mark_confirmed(db, pending_removals))
         return reply
 
 

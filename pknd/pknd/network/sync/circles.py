@@ -23,30 +23,30 @@ def describe_circles(
     # Teams come last and so prevail, since a removed founder may name a team's epochs in another roster.
     circles = sorted(view.circles.values(), key=lambda circle: circle.id in view.teams)
     circles_by_tag = {tag: circle for circle in circles for tag in circle.epochs}
-    described = {}
+    descriptions_by_tag = {}
     for tag, epoch in epochs.items():
         if tag in circles_by_tag:
-            described[tag] = _describe_current_circle(view, circles_by_tag[tag], epoch)
+            descriptions_by_tag[tag] = _describe_current_circle(view, circles_by_tag[tag], epoch)
         elif epoch.circle == PRIVATE:
-            described[tag] = Circle(epoch.key, view.me, members=frozenset())
+            descriptions_by_tag[tag] = Circle(epoch.key, view.me, members=frozenset())
         elif name_in(epoch.circle) is None:
-            described[tag] = _describe_unnamed_circle(epoch)
+            descriptions_by_tag[tag] = _describe_unnamed_circle(epoch)
         else:
-            described[tag] = _describe_left_circle(view, epoch, circle_tags)
-    return described
+            descriptions_by_tag[tag] = _describe_left_circle(view, epoch, circle_tags)
+    return descriptions_by_tag
 
 
 def _describe_current_circle(view: PeopleView, circle: AnyCircle, epoch: Epoch) -> Circle:
     """Describe an epoch of one of the user's named circles. Members due for removal count as former ones."""
     members = circle.members
-    former = circle.former
+    former_members = circle.former
     due_removals = view.stale_members.get(circle.id)
     if due_removals:
         members = members - due_removals
-        former = former | due_removals
+        former_members = former_members | due_removals
     owner = circle.owner if circle.owner in view.members(circle.id) else view.me
     has_ended = circle.has_epoch_ended(epoch.key.tag)
-    return Circle(epoch.key, owner, members, open=True, former=former, ended=has_ended)
+    return Circle(epoch.key, owner, members, open=True, former=former_members, ended=has_ended)
 
 
 def _describe_unnamed_circle(epoch: Epoch) -> Circle:

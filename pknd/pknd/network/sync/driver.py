@@ -68,7 +68,7 @@ class SyncDriver:
         except* ConnectionClosed:
             await connection.close(CloseCode.GOING_AWAY, "the connection was lost")
         finally:
-            self._update_counts(peer)
+            self._update_record_counts(peer)
             self.active_peers.pop(peer.connection_id, None)
             self.run_effects(self._node.disconnected(peer.connection_id, self._env.now()))
             log.event(
@@ -153,7 +153,7 @@ class SyncDriver:
         identity = peer.connection.peer
         self.active_peers[peer.connection_id] = peer
         pair_key = PairKey.of(self._env.keys.device_key, identity.device)
-        meeting = ConnectionInfo(
+        connection_info = ConnectionInfo(
             identity.device,
             identity.author,
             peer.connection.outbound,
@@ -161,13 +161,13 @@ class SyncDriver:
             pair_key,
             identity.device_record.block,
         )
-        self.run_effects(self._node.connected(peer.connection_id, meeting, self._env.now()))
-        is_exchanged = partial(self._node.brings, peer.connection_id)
-        peer.spawn(push_future_devices(self._env, peer, pair_key, is_exchanged))
+        self.run_effects(self._node.connected(peer.connection_id, connection_info, self._env.now()))
+        is_author_exchanged = partial(self._node.brings, peer.connection_id)
+        peer.spawn(push_future_devices(self._env, peer, pair_key, is_author_exchanged))
         may_see = partial(self._node.may_see, peer.connection_id)
         peer.spawn(send_late_retractions(self._env.store, peer, may_see))
 
-    def _update_counts(self, peer: SyncPeer) -> None:
+    def _update_record_counts(self, peer: SyncPeer) -> None:
         if peer.connection_id in self.active_peers:
             peer.records_in, peer.records_out = self._node.counts(peer.connection_id)
 
@@ -181,7 +181,7 @@ class SyncDriver:
             case e.Reply(number=number, records=records):
                 peer.add_reply(number, records)
             case e.InStep():
-                self._update_counts(peer)
+                self._update_record_counts(peer)
                 peer.in_step.set()
                 peer.devices_due.set()
             case _:

@@ -44,7 +44,7 @@ class GrantExchange:
     def __init__(
         self, env: Environment, people: People, caps: Callable[[AuthorId], Caps | None] = lambda author: None
     ) -> None:
-        self._caps = caps
+        self._get_storage_caps = caps
         self._env = env
         self._people = people
         self._receive_lock = asyncio.Lock()
@@ -154,7 +154,7 @@ class GrantExchange:
         device_key = self._env.keys.device_key
 
         def decrypt_stored_grants(db: sqlite3.Connection) -> bool:
-            has_news = False
+            has_new_keys = False
             # The store has checked that each was signed by a device of this author.
             rows = db.execute(
                 "SELECT block FROM record WHERE kind = 'grant' AND author = ?"
@@ -164,8 +164,8 @@ class GrantExchange:
             for record in (decode_record(block) for (block,) in reversed(rows)):
                 if not (is_about_named_circle(record) or is_void(db, record)):
                     with suppress(CannotOpen):
-                        has_news |= _add_keys(db, record, open_grant(record, device_key), now=now)
-            return has_news
+                        has_new_keys |= _add_keys(db, record, open_grant(record, device_key), now=now)
+            return has_new_keys
 
         return await self._env.store.write(decrypt_stored_grants)
 
@@ -175,7 +175,7 @@ class GrantExchange:
         tags = set(past_roster_tags.values())
 
         def open_records() -> list[tuple[Record, list[EpochKey]]]:
-            opened: list[tuple[Record, list[EpochKey]]] = []
+            opened_records: list[tuple[Record, list[EpochKey]]] = []
             for record in (
                 decode_record(block) for block in blocks if dag_cbor_cid(block) not in past_roster_tags
             ):
@@ -183,13 +183,13 @@ class GrantExchange:
                     continue
                 if isinstance(record.body, Device | DeviceRetraction):
                     verify_record(record)
-                    opened.append((record, []))
+                    opened_records.append((record, []))
                 elif isinstance(record.body, Grant) and (
                     record.author == connection.peer.author or is_about_named_circle(record)
                 ):
                     verify_record(record)
-                    opened.append((record, open_grant(record, self._env.keys.device_key)))
-            return opened
+                    opened_records.append((record, open_grant(record, self._env.keys.device_key)))
+            return opened_records
 
         try:
             received = await asyncio.to_thread(open_records)
@@ -203,15 +203,15 @@ class GrantExchange:
         blocked = self._people.view.blocked
 
         def store_received(db: sqlite3.Connection) -> bool:
-            cap_check = CapCheck(db, self._caps)
+            cap_check = CapCheck(db, self._get_storage_caps)
             # A grant that forwards another owner's key is not stored.
             admitted = [
                 pair for pair in received if _is_forwarded_key(pair[0]) or cap_check.try_admit(pair[0])
             ]
-            has_news = ingest_rosters(
+            has_stored_new_data = ingest_rosters(
                 db, self._env, [pair for pair in admitted if is_about_named_circle(pair[0])]
             )
-            has_news |= _store_removals(
+            has_stored_new_data |= _store_removals(
                 db, [record for record, _ in admitted if record.author not in blocked], known_people, now=now
             )
             for record, keys in admitted:
@@ -223,8 +223,8 @@ class GrantExchange:
                 ):
                     continue
                 ingest(db, record, now=now)
-                has_news |= _add_keys(db, record, keys, now=now)
-            return has_news
+                has_stored_new_data |= _add_keys(db, record, keys, now=now)
+            return has_stored_new_data
 
         has_news = await self._env.store.write(store_received)
         if has_news:
@@ -240,10 +240,10 @@ def _is_forwarded_key(record: Record) -> bool:
 
 def _add_keys(db: sqlite3.Connection, grant: Record, keys: Sequence[EpochKey], *, now: int) -> bool:
     circle = circle_granted(grant) or TRUSTED
-    has_news = False
+    has_new_keys = False
     for number, key in enumerate(keys):
-        has_news |= add_epoch(db, key, grant.author, circle, now=now, current=number == 0)
-    return has_news
+        has_new_keys |= add_epoch(db, key, grant.author, circle, now=now, current=number == 0)
+    return has_new_keys
 
 
 def _store_removals(

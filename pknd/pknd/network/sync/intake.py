@@ -150,13 +150,13 @@ class Intake:
         record.
         """
         result = IngestResult()
-        passed: list[IncomingRecord] = []
+        deliverable_arrivals: list[IncomingRecord] = []
         for arrival in await asyncio.to_thread(self._decode_and_verify, blocks, is_wanted, result):
             if arrival.inner is None or may_deliver(scope_of(arrival.record), arrival.inner):
-                passed.append(arrival)
+                deliverable_arrivals.append(arrival)
             else:
                 result.refuse(arrival.record.id, "not of this circle")
-        return CheckedBatch(passed, result)
+        return CheckedBatch(deliverable_arrivals, result)
 
     async def store(self, batch: CheckedBatch) -> IngestResult:
         """Store the records that passed a check, in one transaction."""
@@ -177,16 +177,16 @@ class Intake:
             new_blocks = self._env.store.read_blocking(lambda db: _filter_new_blocks(db, blocks, result))
             arrivals = list(_decode_blocks(new_blocks, self._epochs(), is_wanted, result))
             signatures_by_record = [
-                signatures_of(record) for arrival in arrivals for record in _outer_and_inner(arrival)
+                signatures_of(record) for arrival in arrivals for record in _outer_and_inner_records(arrival)
             ]
-        validities = iter(self._signatures.verify(list(chain.from_iterable(signatures_by_record))))
+        signature_results = iter(self._signatures.verify(list(chain.from_iterable(signatures_by_record))))
         verdicts = (
-            [next(validities) for _ in record_signatures] for record_signatures in signatures_by_record
+            [next(signature_results) for _ in record_signatures] for record_signatures in signatures_by_record
         )
         verified = [
             arrival
             for arrival in arrivals
-            if _is_valid(arrival, [next(verdicts) for _ in _outer_and_inner(arrival)], result)
+            if _is_valid(arrival, [next(verdicts) for _ in _outer_and_inner_records(arrival)], result)
         ]
         verified.sort(key=lambda arrival: _storage_order(arrival.record))
         return verified
@@ -196,9 +196,9 @@ class Intake:
         trust_network = self._near()
 
         def store_batch(db: sqlite3.Connection) -> None:
-            admitted = self._filter_by_caps(db, arrivals, result)
-            outcomes = ingest_many(db, admitted, now=now, near=trust_network)
-            for arrival, outcome in zip(admitted, outcomes, strict=True):
+            admitted_arrivals = self._filter_by_caps(db, arrivals, result)
+            outcomes = ingest_many(db, admitted_arrivals, now=now, near=trust_network)
+            for arrival, outcome in zip(admitted_arrivals, outcomes, strict=True):
                 if outcome.status is IngestStatus.ADDED:
                     result.added.append(arrival.record)
                     result.unsealed.append(arrival.cited_record)
@@ -238,20 +238,20 @@ class Intake:
         self, db: sqlite3.Connection, arrivals: Sequence[IncomingRecord], result: IngestResult
     ) -> list[IncomingRecord]:
         cap_check = CapCheck(db, self._caps)
-        admitted = []
+        admitted_arrivals = []
         # The user may have blocked somebody while the batch was verified.
-        blocked = {
+        blocked_authors = {
             author for (author,) in db.execute("SELECT author FROM person WHERE trust = ?", (BLOCKED,))
         }
         for arrival in arrivals:
-            if arrival.record.author in blocked:
+            if arrival.record.author in blocked_authors:
                 result.refuse(arrival.record.id, NOT_WANTED)
             elif cap_check.try_admit(arrival.record, arrival.inner):
-                admitted.append(arrival)
+                admitted_arrivals.append(arrival)
             else:
                 result.refuse(arrival.record.id, NO_ROOM)
         result.authors_over_cap = cap_check.exceeding_authors
-        return admitted
+        return admitted_arrivals
 
     def _enforce_quota(self, db: sqlite3.Connection, author: AuthorId) -> None:
         quota = self._quota(author)
@@ -285,7 +285,7 @@ def _decode_blocks(
             result.fault = _bad_record_error(error)
 
 
-def _outer_and_inner(arrival: IncomingRecord) -> tuple[Record, ...]:
+def _outer_and_inner_records(arrival: IncomingRecord) -> tuple[Record, ...]:
     return (arrival.record,) if arrival.inner is None else (arrival.record, arrival.inner)
 
 
@@ -296,7 +296,7 @@ def _is_valid(arrival: IncomingRecord, verdicts: Sequence[Sequence[bool]], resul
     reason for a rejection is noted in `result`.
     """
     try:
-        for record, valid in zip(_outer_and_inner(arrival), verdicts, strict=True):
+        for record, valid in zip(_outer_and_inner_records(arrival), verdicts, strict=True):
             check_signatures(record, valid)
     except RecordError as error:
         if isinstance(error, InvalidKey) and arrival.inner is None:

@@ -45,12 +45,12 @@ async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callab
     sent_ids: set[Cid] = set()
     await peer.proofs_received.wait()
     while True:
-        holders = await store.read(partial(key_holders, only_person=author))
-        tags = {tag for tag, people in holders.items() if author in people and not has_proven(tag)}
+        holders_by_tag = await store.read(partial(key_holders, only_person=author))
+        tags = {tag for tag, people in holders_by_tag.items() if author in people and not has_proven(tag)}
         if tags:
             sent_ids, blocks = await store.read(partial(_unsent_retractions, tags=tags, sent_ids=sent_ids))
-            for part in in_parts(blocks):
-                await peer.connection.send(Grants(part))
+            for block_batch in in_parts(blocks):
+                await peer.connection.send(Grants(block_batch))
                 await asyncio.sleep(_SEND_INTERVAL_SECONDS)
         await peer.retractions_due.wait(debounce=_SEND_INTERVAL_SECONDS)
 

@@ -29,15 +29,15 @@ from pknd.storage.store.social.leads import (
     unhide_leads,
 )
 
-_GATHER_SECONDS = 1.0
+_UPDATE_DEBOUNCE_SECONDS = 1.0
 _UPDATE_INTERVAL_SECONDS = 3600.0
 _REWRITE_INTERVAL_MS = 86_400_000
 """Time after which an unchanged list is written again."""
-_STRAGGLER_SECONDS = 120.0
+_HIDE_FORMER_LEAD_SECONDS = 120.0
 """A former lead stays hidden this long, since some of their records may still be on the way."""
 
 
-class _Changes(NamedTuple):
+class _LeadListChanges(NamedTuple):
     """Lists to save and to remove, and whether the view of people needs a refresh for another reason."""
 
     new_lists: Sequence[LeadList]
@@ -80,20 +80,20 @@ class LeadKeeper:
         while True:
             await self._update()
             await self._forget_former_leads()
-            timeout = _STRAGGLER_SECONDS if self._former_leads else _UPDATE_INTERVAL_SECONDS
-            await self._wakeup.wait(timeout, debounce=_GATHER_SECONDS)
+            timeout = _HIDE_FORMER_LEAD_SECONDS if self._former_leads else _UPDATE_INTERVAL_SECONDS
+            await self._wakeup.wait(timeout, debounce=_UPDATE_DEBOUNCE_SECONDS)
 
     async def _update(self) -> None:
         """Update the store, the view and sync from the lists, the setting and the friends who publish."""
         store = self._env.store
         view = self._people.view
         now = self._env.now()
-        received = [
+        received_lists = [
             LeadList(connection.peer.author, connection.peer.device, now, authors)
             for connection, authors in self._received_lists.items()
             if not connection.closed and connection.peer.author in view.partners.people
         ]
-        changes = await store.read(lambda db: self._find_changes(db, received, view, now))
+        changes = await store.read(lambda db: self._find_changes(db, received_lists, view, now))
         if changes.affects_lists:
             await store.write(partial(_replace_lists, changes=changes))
         if changes.affects_lists or changes.is_view_outdated:
@@ -102,7 +102,7 @@ class LeadKeeper:
 
     def _find_changes(
         self, db: sqlite3.Connection, received: Sequence[LeadList], view: PeopleView, now: int
-    ) -> _Changes:
+    ) -> _LeadListChanges:
         stored = {lead_list.device: lead_list for lead_list in lead_lists(db)}
         new_lists = [
             lead_list for lead_list in received if _needs_saving(lead_list, stored.get(lead_list.device))
@@ -111,7 +111,7 @@ class LeadKeeper:
         own_list = friends_given_as_leads(db, view, self._people.give_leads)
         has_own_list_changed = own_list != view.partners.own_friends
         is_view_outdated = has_own_list_changed or any(plan_lead_hiding(db, view.leads, ()))
-        return _Changes(new_lists, ended_lists, is_view_outdated)
+        return _LeadListChanges(new_lists, ended_lists, is_view_outdated)
 
     async def _forget_former_leads(self) -> None:
         """Delete the records of former leads, one author a transaction."""
@@ -123,7 +123,7 @@ class LeadKeeper:
         }
         for author in former_leads:
             is_new = author not in self._former_leads
-            deadline = self._former_leads.setdefault(author, now + _STRAGGLER_SECONDS)
+            deadline = self._former_leads.setdefault(author, now + _HIDE_FORMER_LEAD_SECONDS)
             is_final = now >= deadline
             if is_new or is_final:
                 await store.write(partial(self._forget_lead, author=author, is_final=is_final))
@@ -153,7 +153,7 @@ def _has_ended(lead_list: LeadList, view: PeopleView, now: int) -> bool:
     return lead_list.partner not in view.partners.people or is_expired
 
 
-def _replace_lists(db: sqlite3.Connection, changes: _Changes) -> None:
+def _replace_lists(db: sqlite3.Connection, changes: _LeadListChanges) -> None:
     for lead_list in changes.ended_lists:
         remove_lead_list(db, lead_list)
     for lead_list in changes.new_lists:

@@ -57,7 +57,7 @@ class SyncPeer:
         self.room_freed = asyncio.Event()
         """Set when the backlog of received work has shrunk, so that reading from the peer may resume."""
         self._send_queue: deque[Send | Close] = deque()
-        self._queue_filled = asyncio.Event()
+        self._send_queue_not_empty = asyncio.Event()
         self._request_numbers = itertools.count(1)
         self._open_requests: dict[int, tuple[asyncio.Queue[m.Records], BlockFilter]] = {}
         self._tasks: asyncio.TaskGroup | None = None
@@ -70,7 +70,7 @@ class SyncPeer:
         if isinstance(effect, Send) and effect.droppable and len(self._send_queue) >= MAX_QUEUED_MESSAGES:
             return False
         self._send_queue.append(effect)
-        self._queue_filled.set()
+        self._send_queue_not_empty.set()
         return True
 
     async def run(self, on_started: Callable[[], None]) -> None:
@@ -116,10 +116,10 @@ class SyncPeer:
         self._open_requests[request_number] = replies, block_filter
         try:
             start_request(request_number)
-            more = True
-            while more:
+            has_more_replies = True
+            while has_more_replies:
                 records = await replies.get()
-                more = records.more
+                has_more_replies = records.more
                 yield records
         finally:
             del self._open_requests[request_number]
@@ -135,8 +135,8 @@ class SyncPeer:
 
     async def _drain_queue(self) -> None:
         while True:
-            await self._queue_filled.wait()
-            self._queue_filled.clear()
+            await self._send_queue_not_empty.wait()
+            self._send_queue_not_empty.clear()
             while self._send_queue:
                 effect = self._send_queue.popleft()
                 if isinstance(effect, Close):

@@ -63,11 +63,11 @@ from pknd.storage.store.social.circles import Epoch, epochs
 from pknd.storage.store.social.teams import known_circles
 
 REMOVED_BY_OWNER = "the device was removed by its owner"
-_ROOM_CHECK_SECONDS = 60.0
+_DISK_CHECK_INTERVAL_SECONDS = 60.0
 """Interval between the checks for freed disk space and for authors whose pause has ended."""
-_BURST_GAP_SECONDS = 0.5
+_VOUCH_DEBOUNCE_SECONDS = 0.5
 """A burst of vouches ends after a gap of this length."""
-_MAX_BURST_WAITS = 10
+_MAX_VOUCH_DEBOUNCE_WAITS = 10
 """A burst of vouches ends at the latest after this many waits for a gap."""
 _MAX_BATCH_WRITES = 64
 """Limit on batches on their way to the disk. Further ones wait, and are dropped if their connection ends."""
@@ -96,16 +96,16 @@ class Sync:
         self._grants = GrantExchange(env, people, self.shares.caps)
 
         self._epochs: dict[bytes, Epoch] = {}
-        self._floors: Mapping[AuthorId, Floor] = {}
+        self._floors_by_author: Mapping[AuthorId, Floor] = {}
         self._partners = Partners()
         self._vouch_received = Wakeup()
         self._grants_due = False
-        self._refresh_due = env.store.changes.wakeup(Topic.FLOORS)
+        self._refresh_wakeup = env.store.changes.wakeup(Topic.FLOORS)
         self._refresh_lock = asyncio.Lock()
 
         self._write_tasks = Tasks()
-        self._batch_slots = asyncio.Semaphore(_MAX_BATCH_WRITES)
-        self._grant_slots = asyncio.Semaphore(_MAX_GRANT_WRITES)
+        self._batch_write_semaphore = asyncio.Semaphore(_MAX_BATCH_WRITES)
+        self._grant_write_semaphore = asyncio.Semaphore(_MAX_GRANT_WRITES)
         self._intake = Intake(
             env,
             epochs=lambda: {tag: epoch.key for tag, epoch in self._epochs.items()},
@@ -118,15 +118,17 @@ class Sync:
 
     async def start(self) -> None:
         """Read what the store knows of circles and floors, and follow it from now on."""
-        self._env.store.rows.watch(self._on_rows, lambda: comparison_instant(self._env.now()))
+        self._env.store.rows.watch(
+            self._on_row_changes_committed, lambda: comparison_instant(self._env.now())
+        )
         await self._refresh()
 
     async def run(self) -> None:
         """Run the state machine's timer and follow changes, as long as the daemon runs."""
         async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._follow_changes())
-            tasks.create_task(self._follow_vouches())
-            tasks.create_task(self._watch_for_room())
+            tasks.create_task(self._run_refresh_loop())
+            tasks.create_task(self._refresh_trust_after_vouches())
+            tasks.create_task(self._poll_for_freed_space())
             await self._driver.run_timer()
 
     async def stop(self) -> None:
@@ -138,7 +140,7 @@ class Sync:
         """Offer newly stored records to all connected peers that want them."""
         if any(isinstance(record.body, Grant) for record in records):
             self._grants_due = True
-            self._refresh_due.set()
+            self._refresh_wakeup.set()
         self._report_device_removals(records)
         self._wake_retraction_senders(records)
         if not self._driver.active_peers:
@@ -179,7 +181,7 @@ class Sync:
             result = await self._intake.store(CheckedBatch(passed, checked.result))
             await self._finish_file_ingest(result)
 
-        await self._run_shielded(store_batch, self._batch_slots)
+        await self._run_shielded(store_batch, self._batch_write_semaphore)
 
     def reconnect(self) -> None:
         """End all connections, so that the next ones begin without refused records."""
@@ -200,7 +202,7 @@ class Sync:
         for connection in self._network.connections.values():
             author = connection.peer.author
             is_known = author in view.distances or author in view.all_time_colleagues
-            if is_known and self._is_behind(connection, compared=compared):
+            if is_known and self._lacks_peer_records(connection, compared=compared):
                 return False
         return True
 
@@ -285,18 +287,18 @@ class Sync:
 
     async def use_freed_space(self) -> None:
         """Ask again for the records of circles that were cut off by a quota, if there is room now."""
-        if not self._floors:
+        if not self._floors_by_author:
             return
         if await self._env.store.read(self.shares.has_gained_room):
             await self.on_people_changed()
 
     async def update_leads(self) -> None:
         """Bring the leads that are named to peers, and wanted from them, up to the current view."""
-        before = self._partners
+        previous_partners = self._partners
         partners = self._people.view.partners
-        if partners != before:
+        if partners != previous_partners:
             await self._refresh()
-        if partners.lead_lists != before.lead_lists:
+        if partners.lead_lists != previous_partners.lead_lists:
             await self.enforce_lead_quota()
 
     async def enforce_lead_quota(self) -> None:
@@ -312,7 +314,7 @@ class Sync:
             # No record can be stored either; the next batch keeps the quota.
             log.failure("sync.leads_not_fitted", error)
 
-    def _is_behind(self, connection: Connection, *, compared: bool) -> bool:
+    def _lacks_peer_records(self, connection: Connection, *, compared: bool) -> bool:
         """Tell whether records of a peer are missing, or with `compared` may be."""
         peer = self._driver.find_peer(connection)
         if peer is None or not peer.started.is_set():
@@ -352,7 +354,7 @@ class Sync:
                 return e.GrantsRead(await self._grants_for(peer))
             case e.OpenGrants(blocks=blocks):
                 await self._run_shielded(
-                    partial(self._open_grants, blocks, peer.connection), self._grant_slots
+                    partial(self._open_grants, blocks, peer.connection), self._grant_write_semaphore
                 )
                 return e.GrantsOpened()
 
@@ -360,14 +362,14 @@ class Sync:
         """Store the keys, rosters, removals and late retractions of a `grants` message."""
         if await self._grants.receive(blocks, connection):
             await self._refresh()
-        sealed = await asyncio.to_thread(sealed_blocks, blocks)
-        if not sealed:
+        sealed_record_blocks = await asyncio.to_thread(sealed_blocks, blocks)
+        if not sealed_record_blocks:
             return
         view = self._people.view
         accepts_sealed = partial(is_late_retraction, view, self._epochs)
         authors = view.neighbours | view.former_contacts
-        checked = await self._intake.check(sealed, authors.__contains__, accepts_sealed)
-        result = await self._intake.store(checked)
+        checked_batch = await self._intake.check(sealed_record_blocks, authors.__contains__, accepts_sealed)
+        result = await self._intake.store(checked_batch)
         self.announce(result.added)
         await self._notify_received(result, connection)
 
@@ -395,7 +397,9 @@ class Sync:
         except Exception as error:
             self._on_store_failed(effect, error)
             return
-        await self._run_shielded(partial(self._store_batch, checked, effect, peer), self._batch_slots)
+        await self._run_shielded(
+            partial(self._store_batch, checked, effect, peer), self._batch_write_semaphore
+        )
 
     async def _run_shielded(self, write: Callable[[], Awaitable[None]], slots: asyncio.Semaphore) -> None:
         """Let a write outlive its connection, since the daemon must hear of all that it stores."""
@@ -441,12 +445,12 @@ class Sync:
         elif _has_vouch(result):
             self._vouch_received.set()
 
-    async def _follow_vouches(self) -> None:
+    async def _refresh_trust_after_vouches(self) -> None:
         """Compute the trust graph once for a burst of vouches."""
         while True:
             await self._vouch_received.wait()
-            for _ in range(_MAX_BURST_WAITS):
-                if not await self._vouch_received.wait(0, debounce=_BURST_GAP_SECONDS):
+            for _ in range(_MAX_VOUCH_DEBOUNCE_WAITS):
+                if not await self._vouch_received.wait(0, debounce=_VOUCH_DEBOUNCE_SECONDS):
                     break
             # Nothing else would repeat this, and a withdrawn vouch would count on.
             await run_with_restarts(
@@ -469,21 +473,21 @@ class Sync:
             if not all(self._node.may_see(peer.connection_id, tag) for tag in named_circle_tags):
                 peer.retractions_due.set()
 
-    async def _watch_for_room(self) -> None:
+    async def _poll_for_freed_space(self) -> None:
         """Ask again for records that a quota or a pause kept out, once there is room."""
         while True:
-            await asyncio.sleep(_ROOM_CHECK_SECONDS)
+            await asyncio.sleep(_DISK_CHECK_INTERVAL_SECONDS)
             await self.use_freed_space()
             if self.shares.end_expired_pauses():
-                self._refresh_due.set()
+                self._refresh_wakeup.set()
 
-    def _on_rows(self, news: CommittedRowChanges) -> None:
+    def _on_row_changes_committed(self, news: CommittedRowChanges) -> None:
         self._node.rows_changed(news.rows, news.version)
 
-    async def _follow_changes(self) -> None:
+    async def _run_refresh_loop(self) -> None:
         """Refresh whenever quotas or retention have raised floors, or grants were written."""
         while True:
-            await self._refresh_due.wait()
+            await self._refresh_wakeup.wait()
             are_grants_due = self._grants_due
             self._grants_due = False
             try:
@@ -499,7 +503,9 @@ class Sync:
         """Give the state machine the current people, circles and floors."""
         async with self._refresh_lock:
             await self._apply_departures()
-            known_epochs, circle_tags, self._floors = await self._env.store.read(_read_circles_and_floors)
+            known_epochs, circle_tags, self._floors_by_author = await self._env.store.read(
+                _read_circles_and_floors
+            )
             self._update_node(known_epochs, circle_tags)
 
     async def _apply_departures(self) -> None:
@@ -534,7 +540,12 @@ class Sync:
         self.shares.end_expired_pauses()
         self._partners = view.partners
         horizon = Horizon(
-            view.me, view.distances, view.blocked, self._floors, self.shares.paused_authors, view.partners
+            view.me,
+            view.distances,
+            view.blocked,
+            self._floors_by_author,
+            self.shares.paused_authors,
+            view.partners,
         )
         self._driver.run_effects(self._node.horizon_changed(horizon, now))
 

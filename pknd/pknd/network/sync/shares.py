@@ -38,12 +38,12 @@ MAX_STRANGERS = 1024
 The stranger who was seen longest ago is forgotten first. That stranger's records are also deleted first when
 room is needed.
 """
-PAUSE_MS = 3_600_000
+OVER_CAP_PAUSE_MS = 3_600_000
 """Time for which an author's records are not requested after the author exceeded a cap.
 
 After the pause, one sync fetches the records that fit, such as the removal of a stolen device.
 """
-STRANGER_PAUSE_MS = 24 * PAUSE_MS
+STRANGER_PAUSE_MS = 24 * OVER_CAP_PAUSE_MS
 
 
 class RecentStrangers:
@@ -156,31 +156,31 @@ class DiskShares:
 
     def end_expired_pauses(self) -> bool:
         """End the pauses that are over, and return whether there were any."""
-        expired = [author for author in self._pauses if self._is_pause_over(author)]
-        for author in expired:
+        authors_to_resume = [author for author in self._pauses if self._is_pause_over(author)]
+        for author in authors_to_resume:
             del self._pauses[author]
-        return bool(expired)
+        return bool(authors_to_resume)
 
     async def alerts(self) -> list[Alert]:
         """Return an alert for each paused author who is trusted or a writer in one of the user's circles."""
         view = self._people.view
-        raise_limit = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
+        raise_limit_step = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
         return [
             Alert(
                 "share-full",
                 f"{view.name(author)[0]} has filled their share of your disk,"
                 " so their pages come late or not at all",
-                Notice("block them, or allow more room", raise_limit),
+                Notice("block them, or allow more room", raise_limit_step),
             )
             for author in self._pauses
             if view.trust(author) is Trust.TRUSTED or self._is_member(author)
         ]
 
     def _is_pause_over(self, author: AuthorId) -> bool:
-        started_at, conditions = self._pauses[author]
+        started_at, conditions_at_start = self._pauses[author]
         is_near = author in self._people.view.distances or self._is_member(author)
-        is_running = 0 <= self._now() - started_at < (PAUSE_MS if is_near else STRANGER_PAUSE_MS)
-        return not is_running or conditions != self._pause_conditions(author)
+        is_running = 0 <= self._now() - started_at < (OVER_CAP_PAUSE_MS if is_near else STRANGER_PAUSE_MS)
+        return not is_running or conditions_at_start != self._pause_conditions(author)
 
     def _pause_conditions(self, author: AuthorId) -> object:
         view = self._people.view

@@ -18,21 +18,22 @@ from pkn_protocol.records.signing import SIGNATURE_BYTES, Signed, verify
 from pknd.base.worker import Pipes
 
 _KEY_BYTES = 32
-_HEADER = Struct(f">{_KEY_BYTES}s{SIGNATURE_BYTES}sI")
+_SIGNATURE_HEADER_STRUCT = Struct(f">{_KEY_BYTES}s{SIGNATURE_BYTES}sI")
 
 
 def encode_request(signatures: Sequence[Signed]) -> bytes:
     """Encode the request to verify some signatures."""
     return b"".join(
-        _HEADER.pack(key, signature, len(message)) + message for key, message, signature in signatures
+        _SIGNATURE_HEADER_STRUCT.pack(key, signature, len(message)) + message
+        for key, message, signature in signatures
     )
 
 
 def _verify_request(request: bytes) -> bytes:
     source = io.BytesIO(request)
     verdicts = []
-    while header := source.read(_HEADER.size):
-        public_key, signature, size = _HEADER.unpack(header)
+    while header := source.read(_SIGNATURE_HEADER_STRUCT.size):
+        public_key, signature, size = _SIGNATURE_HEADER_STRUCT.unpack(header)
         verdicts.append(verify(public_key, source.read(size), signature))
     return bytes(verdicts)
 

@@ -46,7 +46,7 @@ class SignatureVerifier:
         )
         self._is_single_core = (processors or system.usable_cores()) < 2
         self._clock = clock
-        self._next_start = 0.0
+        self._next_worker_start_time = 0.0
 
     @property
     def pid(self) -> int | None:
@@ -75,8 +75,8 @@ class SignatureVerifier:
             except WorkerFailed as error:
                 if not self._worker.closed:
                     log.event("signatures.process_lost", LogLevel.WARNING, why=str(error))
-        elif self._clock() >= self._next_start:
+        elif self._clock() >= self._next_worker_start_time:
             # For later batches: this one is verified sooner than the process is ready.
-            self._next_start = self._clock() + IDLE_SECONDS
+            self._next_worker_start_time = self._clock() + IDLE_SECONDS
             self._worker.start()
         return b""

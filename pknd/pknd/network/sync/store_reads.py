@@ -20,7 +20,7 @@ from pknd.storage.store.records.sums import PeriodRow, has_expired_or_future, id
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.teams import known_circle
 
-FULL_SCAN_THRESHOLD = 1000
+MAX_QUERIES_BEFORE_FULL_SCAN = 1000
 """Number of queries above which one scan of the whole checksum table is cheaper.
 
 Without the scan, each pair of an author and a scope (public, or one circle key) needs a query.
@@ -49,18 +49,18 @@ def read_rows(db: sqlite3.Connection, query: RowsQuery, feed: RowFeed) -> RowsRe
     version = feed.version_of(db)
     table: dict[Key, tuple[int, bytes]] = {}
     authors_with_expired_or_future: set[AuthorId] = set()
-    refused: dict[AuthorId, list[RowName]] = {}
+    refused_rows_by_author: dict[AuthorId, list[RowName]] = {}
     for name in query.refused:
-        refused.setdefault(name.author, []).append(name)
+        refused_rows_by_author.setdefault(name.author, []).append(name)
     unfiltered_authors: dict[AuthorId, bytes] = {}
     for author, floor in query.authors.items():
         if has_expired_or_future(db, author, query.at):
             authors_with_expired_or_future.add(author)
-        elif floor is None and author not in refused:
+        elif floor is None and author not in refused_rows_by_author:
             unfiltered_authors[author] = query.pair.hash(author)
             continue
         totals = sums_at(db, author, query.scopes_of(author), at=query.at, floor=floor)
-        for name in refused.get(author, ()):
+        for name in refused_rows_by_author.get(author, ()):
             row = PeriodRow(*name)
             if row in totals:
                 totals[row] = _subtract_refused(db, totals[row], row, query.refused[name], query)
@@ -81,9 +81,9 @@ def read_ids(db: sqlite3.Connection, rows: Sequence[Key], query: RowsQuery) -> d
         author = authors.get(author_hash)
         if author is None or not query.covers(scope, author):
             continue
-        refused = query.refused.get(RowName(scope, author, period), frozenset())
+        refused_ids = query.refused.get(RowName(scope, author, period), frozenset())
         ids = ids_in_period(db, PeriodRow(scope, author, period), at=query.at, floor=query.authors[author])
-        ids_by_row[(scope, author_hash, period)] = [cid for cid in ids if cid not in refused]
+        ids_by_row[(scope, author_hash, period)] = [cid for cid in ids if cid not in refused_ids]
     return ids_by_row
 
 
@@ -95,22 +95,22 @@ def read_records(
     A record that the peer may not see is reported as missing, like one that is not stored.
     """
     blocks: dict[bytes, None] = {}
-    missing: list[Cid] = []
-    requested = [(cid, get_wire_record(db, cid)) for cid in request.ids]
-    requested += [
+    missing_ids: list[Cid] = []
+    requested_records = [(cid, get_wire_record(db, cid)) for cid in request.ids]
+    requested_records += [
         match for author, short_ids in request.named for match in resolve_short_ids(db, author, short_ids)
     ]
-    sealed_ids = [cid for cid, wire_record in requested if wire_record and wire_record.scope]
-    withheld = _find_withheld_recognised_text(db, sealed_ids, peer, request.scopes - request.bare_scopes)
-    for index, (cid, wire_record) in enumerate(requested):
-        block = None if cid in withheld else _sendable_block(db, cid, wire_record, request.scopes)
+    sealed_ids = [cid for cid, wire_record in requested_records if wire_record and wire_record.scope]
+    withheld_ids = _find_withheld_recognised_text(db, sealed_ids, peer, request.scopes - request.bare_scopes)
+    for index, (cid, wire_record) in enumerate(requested_records):
+        block = None if cid in withheld_ids else _sendable_block(db, cid, wire_record, request.scopes)
         reply_blocks = [] if block is None else [*(_device_blocks(db, cid) if request.devices else ()), block]
         if index < len(request.ids):
             reply_blocks = block_filter(db, cid, reply_blocks)
         blocks.update(dict.fromkeys(reply_blocks))
         if not reply_blocks:
-            missing.append(cid)
-    return list(blocks), missing
+            missing_ids.append(cid)
+    return list(blocks), missing_ids
 
 
 def locate_records(db: sqlite3.Connection, ids: Sequence[Cid]) -> dict[Cid, RowName]:
@@ -136,7 +136,7 @@ def _stored_sums(
 ) -> Iterator[tuple[bytes, AuthorId, int, int, bytes]]:
     """Yield the stored checksum rows of `authors`, in the scopes (public, or circle keys) of the query."""
     columns = "SELECT scope, author, period, count, value FROM period_sum"
-    if len(authors) * (1 + len(query.open_scopes)) > FULL_SCAN_THRESHOLD:
+    if len(authors) * (1 + len(query.open_scopes)) > MAX_QUERIES_BEFORE_FULL_SCAN:
         for row in db.execute(columns):
             if row[1] in authors and query.covers(row[0], row[1]):
                 yield row

@@ -18,7 +18,7 @@ from pknd.storage.store.records.admins import stored_admins
 from pknd.storage.store.records.departures import apply_admin, digest_of, ids_with_admin_right
 from pknd.storage.store.records.lookup import decode_stored
 
-_VOID_PROMOTION = b"void"
+_INVALID_PROMOTION_MARKER = b"void"
 """Marker stored instead of a digest for a person whose promotion to admin turned out to be invalid."""
 
 
@@ -50,18 +50,18 @@ def find_former_admin_updates(
     known_admins = stored_admins(db)
     updates = []
     for audience, circle in view.circles.items():
-        former = {admin for circle_id, admin in known_admins if circle_id == audience}.union(
+        former_admins = {admin for circle_id, admin in known_admins if circle_id == audience}.union(
             circle.removers
         ) - circle.admins
-        departures = _read_valid_departures(db, circle) if former or circle.root else {}
+        departures = _read_valid_departures(db, circle) if former_admins or circle.root else {}
         declared_admins = {
             person for person, parts in departures.items() if any(part.was_admin for part in parts)
         }
-        for person in former | declared_admins - circle.admins:
+        for person in former_admins | declared_admins - circle.admins:
             parts = (
                 departures.get(person, []) if person in circle.removers or person in declared_admins else None
             )
-            digest = _VOID_PROMOTION if parts is None else digest_of(part.record for part in parts)
+            digest = _INVALID_PROMOTION_MARKER if parts is None else digest_of(part.record for part in parts)
             if known_admins.get((audience, person)) == digest:
                 continue
             ids = {cid for part in parts or () for cid in part.ids}

@@ -129,8 +129,8 @@ class CircleCommands:
     async def describe_latest(self, circle: AnyCircle) -> Circle:
         """Build the control API's description of a circle from its latest known state."""
         view = self._people.view
-        latest = view.circles.get(circle.id) or view.joinable_circles.get(circle.id) or circle
-        return await self._env.store.read(lambda db: describe_circle(db, view, latest))
+        latest_circle = view.circles.get(circle.id) or view.joinable_circles.get(circle.id) or circle
+        return await self._env.store.read(lambda db: describe_circle(db, view, latest_circle))
 
     async def change_members(
         self, circle: AnyCircle, write_change: Callable[[sqlite3.Connection, Membership], list[Record] | None]

@@ -60,11 +60,11 @@ def describe_takeover(view: PeopleView, old: AnyCircle, readmitted: Collection[A
 
     `readmitted` are the old admins and former members whom the user includes as ordinary members.
     """
-    added = {view.me, *readmitted} - old.people
+    added_people = {view.me, *readmitted} - old.people
     return (
         f"you would continue {old.name} as its only admin; admins now: "
         f"{format_people(view, old.admins, old.names)};"
-        f" added: {format_people(view, added, old.names)};"
+        f" added: {format_people(view, added_people, old.names)};"
         f" dropped: {format_people(view, old.admins.difference(readmitted), old.names)}"
     )
 

@@ -87,9 +87,9 @@ def follow_variant(db: sqlite3.Connection, circle: str, root: bytes) -> None:
     """
     choose_log_root(db, circle, root)  # `root` is the first change in the chosen list's log.
     set_circle_choice(db, circle, is_in=True)
-    for other in continuations(db):
-        if other.id == circle:
-            mark_offer_answered(db, other)
+    for continuation in continuations(db):
+        if continuation.id == circle:
+            mark_offer_answered(db, continuation)
 
 
 def mark_offer_answered(db: sqlite3.Connection, offer: Team) -> None:
@@ -112,18 +112,18 @@ def _other_variants(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 
     A circle has several variants once a member takes it over as its new admin. The original is one of them.
     """
-    continued = continuations(db)
+    continued_teams = continuations(db)
     roster_circles = rostered_circles(db)
-    originals = [
+    original_circles = [
         team_from_root(db, circle_id, ORIGINAL) or roster_circles.get(circle_id)
-        for circle_id in {team.id for team in continued}
+        for circle_id in {team.id for team in continued_teams}
     ]
     return [
         variant
-        for variant in (*originals, *continued)
+        for variant in (*original_circles, *continued_teams)
         if variant is not None
         and me in variant.people
-        and ((current := known_circle(db, variant.id)) is None or current.root != variant.root)
+        and ((current_circle := known_circle(db, variant.id)) is None or current_circle.root != variant.root)
     ]
 
 
@@ -181,8 +181,8 @@ def takeover_warnings(
         yield "you cannot read its earliest pages, so newcomers would not get them"
     if env.store.pause.is_active:
         yield "this computer is back at an earlier state, and may list people who were removed since"
-    if outdated := people_without_ability(db, old.people - old.admins, Ability.TEAM_LOG):
-        yield f"{view.join_names(outdated)} must update pkn to come along"
+    if people_with_old_pkn := people_without_ability(db, old.people - old.admins, Ability.TEAM_LOG):
+        yield f"{view.join_names(people_with_old_pkn)} must update pkn to come along"
 
 
 def find_offer(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:

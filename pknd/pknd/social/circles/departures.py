@@ -65,8 +65,8 @@ def write_sealed(
     """
     keys = env.keys
     now = env.now()
-    written = []
-    for extra in fields:
+    sealed_records = []
+    for extra_fields in fields:
         record = sign_record(
             author=keys.author,
             key=keys.device_key,
@@ -75,12 +75,12 @@ def write_sealed(
             body=Unknown(),
             audience=circle,
             expires=expires,
-            extra=extra,
+            extra=extra_fields,
         )
         sealed = seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
         if ingest(db, sealed, now=now, inner=record).status is IngestStatus.ADDED:
-            written.append(sealed)
-    return written
+            sealed_records.append(sealed)
+    return sealed_records
 
 
 def write_departure(
@@ -144,7 +144,7 @@ def lacks_admin_right(db: sqlite3.Connection, record: Record) -> bool:
     if record.kind == DROP:
         dropped_records = (stored for cid in record.replaces if (stored := get_record(db, cid)))
         return any(
-            dropped.record.author != record.author for dropped in dropped_records
+            dropped_record.record.author != record.author for dropped_record in dropped_records
         ) and not has_admin_right(db, record)
     if (sign_off := parse_sign_off(record)) is not None:
         return sign_off.needs_admin and not has_admin_right(db, record)
@@ -196,26 +196,26 @@ def pending_departures(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
     """Find the former members and readers whose records must now be hidden or shown again."""
-    by_circle: dict[str, list[Record]] = defaultdict(list)
+    records_by_circle: dict[str, list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
         if circle in view.circles and author in view.all_time_admins(circle):
-            by_circle[circle].append(decode_stored(block))
-    by_person: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
-    for circle, records in by_circle.items():
+            records_by_circle[circle].append(decode_stored(block))
+    records_by_person: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
+    for circle, records in records_by_circle.items():
         for record in authorised_departures(db, view.circles[circle], records):
             if isinstance(person_id := record.extra.get("person"), bytes):
-                by_person[person_id, circle].append(record)
+                records_by_person[person_id, circle].append(record)
     applied = former_members(db)
     # Maps (person, circle id) to the admins' lists of visible records, or to None if the person writes again.
-    pending: dict[tuple[AuthorId, str], list[Record] | None] = {}
+    departures_to_apply: dict[tuple[AuthorId, str], list[Record] | None] = {}
     for circle in view.circles:
         readers = readers_of(view.circles[circle])
-        pending |= {
+        departures_to_apply |= {
             (member, circle): None for member in view.members(circle) - readers if (member, circle) in applied
         }
         for person in view.former_members(circle) | readers:
-            records = by_person[person, circle]
+            records = records_by_person[person, circle]
             if applied.get((person, circle)) == _departure_digest(view.circles[circle], person, records):
                 continue
             # A reader's removal arrives before its departure. Their edits must not show in between.
@@ -225,8 +225,8 @@ def pending_departures(
                 and has_reader_role(db, circle, person)
                 and person not in view.circles[circle].never_seated
             ):
-                pending[person, circle] = records
-    return pending
+                departures_to_apply[person, circle] = records
+    return departures_to_apply
 
 
 def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:

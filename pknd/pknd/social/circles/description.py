@@ -26,13 +26,13 @@ def describe_circle(
     """Build the control API's description of a circle."""
 
     def describe_member(person: AuthorId) -> CircleMember:
-        name, is_claimed = view.name(person)
-        reads_past = circle.has_past(person) or person not in circle.people
+        name, is_self_chosen_name = view.name(person)
+        may_read_history = circle.has_past(person) or person not in circle.people
         return CircleMember(
             did_key(person),
             name,
-            is_claimed,
-            reads_past,
+            is_self_chosen_name,
+            may_read_history,
             person in circle.admins,
             reader=person in readers_of(circle),
         )
@@ -78,14 +78,14 @@ def describe_circle(
 
 def with_presence(db: sqlite3.Connection, circle: Circle, online: frozenset[AuthorId]) -> Circle:
     """Copy a circle's description, marking each member as online or adding when they were last heard from."""
-    heard_times = last_heard_times(db)
+    last_heard_by_person = last_heard_times(db)
 
     def add_presence(member: CircleMember) -> CircleMember:
         person = parse_did_key(member.id)
         return (
             replace(member, online=True)
             if person in online
-            else replace(member, last_heard=heard_times.get(person))
+            else replace(member, last_heard=last_heard_by_person.get(person))
         )
 
     return replace(circle, owner=add_presence(circle.owner), members=tuple(map(add_presence, circle.members)))

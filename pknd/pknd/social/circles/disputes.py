@@ -96,11 +96,11 @@ def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
 
     If the user has left the team and has no other name for the person, use the name in its member list.
     """
-    name, is_claimed = view.name(person)
+    name, is_self_chosen_name = view.name(person)
     if person == view.me:
         return "you"
     if team.id in view.circles or view.petname(person) or person in view.member_names.display_names:
-        return f"“{name}”" if is_claimed else name
+        return f"“{name}”" if is_self_chosen_name else name
     return team.names.get(person, name)
 
 
@@ -128,8 +128,8 @@ def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: in
         text = f"{name} has no admin left, and {name_in_team(view, team, team_offers[-1].owner)} continues it"
         join_step = NextStep(Step.JOIN_CIRCLE, {"circle": full_circle_name(view, team_offers[-1])})
         return Alert("circle-no-admin", text, Notice("come along if you agree", join_step))
-    if refused := refused_removals(db, me, team):
-        people = _format_people(view, team, (act.person for _, act in refused))
+    if refused_changes := refused_removals(db, me, team):
+        people = _format_people(view, team, (act.person for _, act in refused_changes))
         text = (
             f"members of {name} refused your removal of {people}, because your own removal reached them first"
         )

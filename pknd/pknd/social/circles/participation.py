@@ -44,7 +44,7 @@ _ROSTER_TIMEOUT_S = 5.0
 """Time that `join` waits for the new member list after an admin has agreed."""
 _HANDOVER_TIMEOUT_S = 15
 """Time that a leaving admin waits for members to copy the items that only this machine has."""
-_DEFAULT_REQUEST = CircleRequest()
+_DEFAULT_CIRCLE_REQUEST = CircleRequest()
 
 
 class ParticipationCommands(CircleCommands):
@@ -81,20 +81,20 @@ class ParticipationCommands(CircleCommands):
                 raise confirmation_error("; ".join(facts), "talk to the members first", excluded)
             return old, readmitted, continuations.continue_circle(db, env, old, readmitted)
 
-        old, readmitted, records = await env.store.write(take_over)
+        old, readmitted_people, records = await env.store.write(take_over)
         await self.announce_change(old.id, records)
         view = self._people.view
-        excluded = suggest_former_members(view, old, readmitted)
+        excluded = suggest_former_members(view, old, readmitted_people)
         warnings = [
             "you are its admin; each member is asked to come along, and gets your new pages only then"
         ]
-        if admins := old.admins.difference(readmitted):
+        if admins := old.admins.difference(readmitted_people):
             warnings.append(f"earlier admins are out until you add them: {view.join_names(admins)}")
         return with_warnings(
             await self.describe_latest(old), *warnings, *_exclusion_warnings(excluded, "add them")
         )
 
-    async def leave(self, ref: str, request: CircleRequest = _DEFAULT_REQUEST) -> Circle:
+    async def leave(self, ref: str, request: CircleRequest = _DEFAULT_CIRCLE_REQUEST) -> Circle:
         """Leave a circle, or decline a member's offer to become the circle's new admin."""
         store = self._env.store
         view = self._people.view
@@ -130,7 +130,7 @@ class ParticipationCommands(CircleCommands):
         )
         return with_warnings(await self.describe_latest(circle), *warnings)
 
-    async def join(self, ref: str, request: CircleRequest = _DEFAULT_REQUEST) -> Circle:
+    async def join(self, ref: str, request: CircleRequest = _DEFAULT_CIRCLE_REQUEST) -> Circle:
         """Join a circle, ask an admin to rejoin it, or accept another member's takeover of it."""
         store = self._env.store
         view = self._people.view
@@ -198,8 +198,8 @@ class ParticipationCommands(CircleCommands):
         warnings = [
             f"the admins of {variant.name} are now: {self._people.view.join_names(variant.admins) or 'none'}"
         ]
-        if (previous := view.circles.get(variant.id)) is not None:
-            warnings.append(f"to go back, join {full_circle_name(view, previous)}")
+        if (previous_variant := view.circles.get(variant.id)) is not None:
+            warnings.append(f"to go back, join {full_circle_name(view, previous_variant)}")
         return with_warnings(await self.describe_latest(variant), *warnings)
 
     async def _prepare_to_leave(self, circle: AnyCircle, *, yes: bool) -> None:
@@ -209,23 +209,23 @@ class ParticipationCommands(CircleCommands):
         other members to copy those items.
         """
         store = self._env.store
-        reached = await self._sync_members(circle.id)
+        reached_members = await self._sync_members(circle.id)
         view = self._people.view
         circle = await store.read(lambda db: reload_circle(db, circle))
         check_leaving_team(view, circle)
-        await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))
+        await store.read(lambda db: membership(circle).check_leaving(db, view, reached_members, yes=yes))
 
-        def is_copied(db: sqlite3.Connection) -> bool:
+        def has_copies_of_own_work(db: sqlite3.Connection) -> bool:
             report = build_work_report(db, self._people.view, circle.id, now=self._env.now())
             return all(contribution.author != did_key(view.me) for contribution in report.single)
 
-        if view.me not in circle.admins or await store.read(is_copied):
+        if view.me not in circle.admins or await store.read(has_copies_of_own_work):
             return
         # A member does not announce its copy, so it is asked again each second.
         for _ in range(_HANDOVER_TIMEOUT_S):
             self._ask_for_copies()
             if await store.changes.wait_until(
-                lambda: store.read(is_copied), Topic.COMMITS, seconds=1, gather=0.1
+                lambda: store.read(has_copies_of_own_work), Topic.COMMITS, seconds=1, gather=0.1
             ):
                 return
         if not yes:
@@ -237,9 +237,9 @@ class ParticipationCommands(CircleCommands):
 
 def _circle_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
     """Find the circle named `ref`. Try circles offered to the user, then current ones, then former ones."""
-    for known in (view.joinable_circles, view.circles):
-        if match_circles(known, view, ref):
-            return find_circle(view, ref, known)
+    for candidate_circles in (view.joinable_circles, view.circles):
+        if match_circles(candidate_circles, view, ref):
+            return find_circle(view, ref, candidate_circles)
     return find_circle(
         view, ref, {circle.id: circle for circle in known_circles(db).values() if view.me in circle.former}
     )

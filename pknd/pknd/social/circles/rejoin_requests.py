@@ -24,7 +24,7 @@ def needs_admin_to_rejoin(circle: AnyCircle, person: AuthorId) -> bool:
 
 
 def save_rejoin_request(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> None:
-    RETURN_REQUEST.of(circle.id, person).put(db, _removal_marker(circle, person))
+    RETURN_REQUEST.of(circle.id, person).put(db, _identify_latest_removal(circle, person))
 
 
 def has_asked_to_rejoin(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> bool:
@@ -41,7 +41,7 @@ def people_asking_to_rejoin(db: sqlite3.Connection, view: PeopleView, circle: An
     return [
         person
         for person in sorted(person for person in circle.former - view.blocked if person.hex() in requests)
-        if requests[person.hex()] == _removal_marker(circle, person)
+        if requests[person.hex()] == _identify_latest_removal(circle, person)
     ]
 
 
@@ -58,7 +58,7 @@ def rejoin_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
     ]
 
 
-def _removal_marker(circle: AnyCircle, person: AuthorId) -> bytes:
+def _identify_latest_removal(circle: AnyCircle, person: AuthorId) -> bytes:
     """Return a value that identifies a person's latest removal from a circle.
 
     The value is saved with the person's request to rejoin. If an admin removes the person again, the value

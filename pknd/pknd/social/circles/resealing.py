@@ -31,7 +31,7 @@ def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> lis
     No other member has the discarded key. Return the re-encrypted records.
     """
     keys = env.keys
-    written = []
+    resealed_records = []
     if not needs_resealing(db, env, circle):
         return []
     key = TeamWriter(db, env, circle).ensure_key()
@@ -45,7 +45,7 @@ def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> lis
         for inner in [record for (block,) in rows if (record := decode_stored(block)).by == keys.device]:
             sealed = seal_record(inner, epoch=key, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
             if ingest(db, sealed, now=env.now(), inner=inner).status is IngestStatus.ADDED:
-                written.append(sealed)
+                resealed_records.append(sealed)
         # Peers get a content by the scope of the record inside.
         db.execute(
             "UPDATE record SET scope = ?1 WHERE NOT wire AND rowid IN"
@@ -53,4 +53,4 @@ def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> lis
             (key.tag, tag, keys.author),
         )
         db.execute("DELETE FROM circle_key WHERE tag = ?", (tag,))
-    return written
+    return resealed_records

@@ -59,8 +59,8 @@ class RoleCommands:
                     lambda db: _confirm_if_risky(db, view, circle, person, role, others_offline=False)
                 )
             return await self._circles.promote(ref, CircleRequest((request.person,), yes=True))
-        others = circle.people - {view.me, person}
-        others_offline = bool(others) and others.isdisjoint(self._people.online())
+        other_members = circle.people - {view.me, person}
+        others_offline = bool(other_members) and other_members.isdisjoint(self._people.online())
         section_records: dict[str, list[Record]] = {}
         warnings: list[str] = []
 
@@ -112,7 +112,7 @@ def _write_role(
 def _check_role_change(view: PeopleView, circle: AnyCircle, person: AuthorId, role: str) -> None:
     refuse_if_any(view, {person} - circle.people, f"not in {circle.name}", "add them first")
     if _role_in(circle, person) == role:
-        refuse_if_any(view, [person], f"already {_with_article(role)} of {circle.name}")
+        refuse_if_any(view, [person], f"already {_prefix_indefinite_article(role)} of {circle.name}")
 
 
 def _role_in(circle: AnyCircle, person: AuthorId) -> str:
@@ -121,7 +121,7 @@ def _role_in(circle: AnyCircle, person: AuthorId) -> str:
     )
 
 
-def _with_article(role: str) -> str:
+def _prefix_indefinite_article(role: str) -> str:
     return f"an {role}" if role == ADMIN else f"a {role}"
 
 
@@ -151,8 +151,8 @@ def _confirm_if_risky(
             f"this computer has no other member connected and may lack work of {name},"
             " which would be hidden until an admin accepts it"
         )
-    if role != READER and (withheld := withheld_work(db, circle.id, [person])):
-        risks.append(f"{count(len(withheld), 'withheld change')} by {name} will count, deletions too")
+    if role != READER and (withheld_records := withheld_work(db, circle.id, [person])):
+        risks.append(f"{count(len(withheld_records), 'withheld change')} by {name} will count, deletions too")
     if risks:
         raise confirmation_error("; ".join(risks), "nothing was changed")
 
@@ -167,8 +167,8 @@ def _describe_role_change(
     else:
         yield f"{name} is a reader, who reads, comments and suggests changes"
         yield "their work on this computer stays; what arrives later counts only if an admin accepts it"
-        if outdated := view.join_names(people_without_ability(db, circle.people, Ability.ROLES)):
-            yield f"the older pkn of {outdated} does not enforce that; ask them to update it"
+        if names_with_old_pkn := view.join_names(people_without_ability(db, circle.people, Ability.ROLES)):
+            yield f"the older pkn of {names_with_old_pkn} does not enforce that; ask them to update it"
     if person in circle.admins:
         yield f"erasures and changes of other people's notes by {name} count only if this computer has them"
     if person in circle.admins and membership(circle).invitations(db, view.me, now):
@@ -190,4 +190,4 @@ def _describe_section_roles(
         if section.id in changed_ids:
             yield f"{name} is now a {role} in the section {label} too"
         elif person in section.people and ROLES.index(section_role) < ROLES.index(role):
-            yield f"{name} is still {_with_article(section_role)} in the section {label}"
+            yield f"{name} is still {_prefix_indefinite_article(section_role)} in the section {label}"

@@ -77,16 +77,21 @@ class RosterMembership:
             return self.as_team(db, env).add(db, env, view, people, request)
         names = None if request.name is None else {people[0]: request.name}
         if names and not request.past and people[0] in circle.people:
-            return write_roster(db, env, self._checked_name(), members, new_key=False, names=names)
-        unchanged = [
+            return write_roster(db, env, self._name_unless_converted(), members, new_key=False, names=names)
+        existing_members = [
             person
             for person in people
             if person in circle.people and (circle.has_past(person) or not request.past)
         ]
-        refuse_if_any(view, unchanged[:1], f"already in {circle.name}")
+        refuse_if_any(view, existing_members[:1], f"already in {circle.name}")
         added = dict.fromkeys(people, circle.last.start if request.past else next_key_number(circle))
         return write_roster(
-            db, env, self._checked_name(), {**members, **added}, new_key=not request.past, names=names
+            db,
+            env,
+            self._name_unless_converted(),
+            {**members, **added},
+            new_key=not request.past,
+            names=names,
         )
 
     def remove(
@@ -103,12 +108,18 @@ class RosterMembership:
         )
         staying = members_without(self.circle, people)
         return write_roster(
-            db, env, self._checked_name(), staying, new_key=True, barred=people, strict=request.strict
+            db,
+            env,
+            self._name_unless_converted(),
+            staying,
+            new_key=True,
+            barred=people,
+            strict=request.strict,
         )
 
     def remove_all(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         set_circle_choice(db, self.circle.id, is_in=False)
-        return write_roster(db, env, self._checked_name(), {}, new_key=True)
+        return write_roster(db, env, self._name_unless_converted(), {}, new_key=True)
 
     def as_team(self, db: Connection, env: Environment) -> TeamMembership:
         """Convert the circle into a team, which can have several admins and more members."""
@@ -183,8 +194,8 @@ class RosterMembership:
         return self.as_team(db, env).admit(db, env, add)
 
     def remove_on_request(self, db: Connection, env: Environment, person: AuthorId) -> MembershipDecision:
-        staying = members_without(self.circle, [person])
-        return JoinState.ADMITTED, write_roster(db, env, self.circle.name, staying, new_key=True)
+        remaining_members = members_without(self.circle, [person])
+        return JoinState.ADMITTED, write_roster(db, env, self.circle.name, remaining_members, new_key=True)
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
         if self.circle.owner == view.me:
@@ -194,15 +205,15 @@ class RosterMembership:
 
     def record_leaving(self, db: Connection, me: AuthorId) -> None:
         set_circle_choice(db, self.circle.id, is_in=False)
-        LEFT_ROSTER_SEAT.of(self.circle.id).put(db, self._join_marker(me))
+        LEFT_ROSTER_SEAT.of(self.circle.id).put(db, self._encode_join_time(me))
 
     def is_leave_pending(self, db: Connection, me: AuthorId) -> bool:
         circle = self.circle
         if me not in circle.members:
             return False
         # A later place on the roster is an offer to come back.
-        if (left_marker := LEFT_ROSTER_SEAT.of(circle.id).get(db)) is not None:
-            return left_marker == self._join_marker(me)
+        if (join_time_when_leaving := LEFT_ROSTER_SEAT.of(circle.id).get(db)) is not None:
+            return join_time_when_leaving == self._encode_join_time(me)
         return not any(
             mark(me) in roster.membership.left for roster in rosters(db) if roster.circle == circle.id
         )
@@ -219,11 +230,11 @@ class RosterMembership:
     def version(self) -> object:
         return self.circle.last.id
 
-    def _join_marker(self, me: AuthorId) -> bytes:
+    def _encode_join_time(self, me: AuthorId) -> bytes:
         """Return the time when the user last joined the circle, to identify this period of membership."""
         return b"%d" % self.circle.last.membership.joined.get(me, 0)
 
-    def _checked_name(self) -> str:
+    def _name_unless_converted(self) -> str:
         """Return the circle's name. Raise DomainError if the circle has just become a team."""
         if self.circle.has_changes:  # It has just switched to several admins.
             raise conflict_error(f"{self.circle.name} has just changed", "try again")

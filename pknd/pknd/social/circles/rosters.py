@@ -212,11 +212,11 @@ def circles_needing_repair(db: sqlite3.Connection, me: AuthorId) -> dict[str, di
 
     Map each circle's name to its corrected member list, which leaves out blocked people.
     """
-    blocked = {author for author, opinion in opinions(db).items() if opinion.trust == BLOCKED}
+    blocked_people = {author for author, opinion in opinions(db).items() if opinion.trust == BLOCKED}
     return {
-        circle.name: members_without(circle, blocked)
+        circle.name: members_without(circle, blocked_people)
         for circle in owned_roster_circles(db, me).values()
-        if circle.is_forked or circle.members & blocked  # Forked: it has conflicting member lists.
+        if circle.is_forked or circle.members & blocked_people  # Forked: it has conflicting member lists.
     }
 
 
@@ -286,9 +286,9 @@ def ingest_rosters(
             continue
         if ingest(db, record, now=now).status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
             continue
-        is_last = roster.tag == circle.last.tag
+        is_latest_roster = roster.tag == circle.last.tag
         key = keys[roster.tag]
-        changed |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_last)
+        changed |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_latest_roster)
         changed |= circle.id not in known_circles or known_circles[circle.id].last != circle.last
     return changed
 

@@ -136,12 +136,12 @@ def describe_other_memberships(
     left_sections = [
         section for section in old_view.sections_of(circle.id) if not section.people.isdisjoint(people)
     ]
-    if removed_from := [
+    if left_section_labels := [
         circle_label(view, section) for section in left_sections if section.id not in view.stale_members
     ]:
         yield (
-            f"they are also out of its {'sections' if removed_from[1:] else 'section'} "
-            f"{', '.join(sorted(removed_from))}"
+            f"they are also out of its {'sections' if left_section_labels[1:] else 'section'} "
+            f"{', '.join(sorted(left_section_labels))}"
         )
     for section in left_sections:
         if section.id in view.stale_members:

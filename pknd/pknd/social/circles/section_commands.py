@@ -29,12 +29,12 @@ class SectionCommands(CircleCommands):
         await self._sync_members(team.id)
 
         def create(db: sqlite3.Connection) -> list[Record]:
-            current = reload_circle(db, team)
-            membership(current).check_admin(view)
-            check_new_section(db, env, view, name, current, people)
+            reloaded_team = reload_circle(db, team)
+            membership(reloaded_team).check_admin(view)
+            check_new_section(db, env, view, name, reloaded_team, people)
             if holder_of_petname(db, name) is not None:
                 raise conflict_error(f"you call a person {name!r}", "choose another name")
-            return write_section(db, env, name, current, people)
+            return write_section(db, env, name, reloaded_team, people)
 
         await self.announce_change(named_circle(view.me, name), await env.store.write(create))
         warnings = [f"only these people read it; a removal from {team.name} also takes a person out of it"]
@@ -43,11 +43,11 @@ class SectionCommands(CircleCommands):
                 "name a second admin for it: when one of its people leaves the team,"
                 " nobody can write in it until an admin of it is online"
             )
-        if outdated := await env.store.read(
+        if people_with_old_pkn := await env.store.read(
             lambda db: people_without_ability(db, frozenset(people), Ability.SECTIONS)
         ):
             warnings.append(
-                f"the older pkn of {view.join_names(outdated)} may have to join it,"
+                f"the older pkn of {view.join_names(people_with_old_pkn)} may have to join it,"
                 " and writes for a removed person until an admin of the section repeats the removal"
             )
         return with_warnings(await self.circle(f"me/{name}"), *warnings)

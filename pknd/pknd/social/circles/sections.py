@@ -92,8 +92,8 @@ def remove_from_sections(
     return [
         record
         for section in managed_sections(db, env.keys.author, team)
-        if (to_remove := sorted(section.people.intersection(people)))
-        for record in TeamWriter(db, env, section.id).finish(*map(Remove, to_remove), strict=strict)
+        if (members_to_remove := sorted(section.people.intersection(people)))
+        for record in TeamWriter(db, env, section.id).finish(*map(Remove, members_to_remove), strict=strict)
     ]
 
 

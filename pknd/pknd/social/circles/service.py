@@ -72,8 +72,8 @@ class CircleService(SectionCommands, ParticipationCommands):
         def write_first_roster(db: sqlite3.Connection) -> list[Record]:
             if holder_of_petname(db, name) is not None:
                 raise conflict_error(f"you call a person {name!r}", "choose another name")
-            earlier = known_circle(db, audience)
-            if earlier is not None and earlier.has_changes:
+            earlier_circle = known_circle(db, audience)
+            if earlier_circle is not None and earlier_circle.has_changes:
                 raise conflict_error(
                     f"{name!r} is the name of a team that you founded", "choose another name"
                 )
@@ -117,9 +117,9 @@ class CircleService(SectionCommands, ParticipationCommands):
         circle = find_managed_circle(view, ref)
 
         def revoke(db: sqlite3.Connection, members: Membership) -> list[Record] | None:
-            for saved in saved_invitations(db, own=True):
-                if saved.circle == circle.id:
-                    remove_invitation(db, saved.number)
+            for saved_invitation in saved_invitations(db, own=True):
+                if saved_invitation.circle == circle.id:
+                    remove_invitation(db, saved_invitation.number)
             return members.revoke_invitations(db, self._env, view)
 
         reached_members = await self.change_members(circle, revoke)
@@ -194,7 +194,7 @@ class CircleService(SectionCommands, ParticipationCommands):
             " they get nothing new, and keep what they have",
             *_describe_remaining_work(view, circle, people, request),
         ]
-        others = circle.people.difference(people, [view.me])
+        other_members = circle.people.difference(people, [view.me])
         warnings += (
             f"you still trust {name}, who goes on reading what you publish to trusted people"
             for name in sorted(view.name(person)[0] for person in view.trusted.intersection(people))
@@ -203,8 +203,8 @@ class CircleService(SectionCommands, ParticipationCommands):
             warnings.append(
                 "the team's links no longer work, since they may have one; make a new link for newcomers"
             )
-        others_offline = bool(others) and others.isdisjoint(self._people.online())
-        if others_offline and request.strict and not request.yes and circle.people.issuperset(people):
+        are_all_others_offline = bool(other_members) and other_members.isdisjoint(self._people.online())
+        if are_all_others_offline and request.strict and not request.yes and circle.people.issuperset(people):
             # For an admin, the same question has a further reason.
             guest_warning = (
                 "; people whom they added lately may be out too" if circle.admins & set(people) else ""
@@ -228,27 +228,27 @@ class CircleService(SectionCommands, ParticipationCommands):
             warnings.append(
                 "work of theirs that no member has read from the mailbox yet waits for an admin's yes"
             )
-        if others_offline and not circle.people.isdisjoint(people):
-            with_mailbox = {
+        if are_all_others_offline and not circle.people.isdisjoint(people):
+            circles_with_mailbox = {
                 mailbox.circle
                 for mailbox in await env.store.read(saved_mailboxes)
                 if not (mailbox.problem or mailbox.left_at)
             }
             delivery_hint = (
                 " through the mailbox"
-                if (followed_team(circle) or circle.id) in with_mailbox
+                if (followed_team(circle) or circle.id) in circles_with_mailbox
                 else ": keep this computer running"
             )
             warnings.append(
                 f"no member is connected, so the removal still has to travel{delivery_hint};"
                 f" members write for {view.join_names(people)} until they hear of it"
             )
-        outdated = await env.store.read(
+        people_with_old_pkn = await env.store.read(
             lambda db: people_without_ability(db, circle.people.difference(people), Ability.TEAM_LOG)
         )
-        if outdated and not (view.me == circle.owner and needs_legacy_rosters(circle)):
+        if people_with_old_pkn and not (view.me == circle.owner and needs_legacy_rosters(circle)):
             warnings.append(
-                f"the older pkn of {self._people.view.join_names(outdated)} learns of removals "
+                f"the older pkn of {self._people.view.join_names(people_with_old_pkn)} learns of removals "
                 "from the founder alone,"
                 " and writes for them until then"
             )
@@ -312,9 +312,9 @@ def _describe_remaining_work(
         )
         if any(readers & (section.people - readers_of(section)) for section in view.sections_of(circle.id)):
             yield f"in the sections, {removal_rule_text(request.strict)}"
-    if request.strict and (already_left := view.join_names(set(people) - circle.people)):
+    if request.strict and (former_member_names := view.join_names(set(people) - circle.people)):
         yield (
-            f"it is too late for a strict removal of {already_left}, who left before; their "
+            f"it is too late for a strict removal of {former_member_names}, who left before; their "
             "earlier work stays"
         )
     if not request.strict and (admins := view.join_names(circle.admins.intersection(people))):

@@ -30,7 +30,7 @@ from pknd.storage.store.settings import LEFT_TEAM_SEATS
 from pknd.storage.store.social.circles import circle_choices, set_circle_choice
 from pknd.storage.store.social.invitations import SavedInvitation
 
-_RECENT_SYNC_MS = 10 * 60_000
+_MAX_RECENT_SYNC_AGE_MS = 10 * 60_000
 
 MembershipDecision = tuple[JoinState, list[Record] | None]
 """The answer to a request to join or leave, and the records to send (None if nothing changed)."""
@@ -91,12 +91,12 @@ class TeamMembership:
             if person in readers_of(parent_team) or team.last_role(person) == READER
         } - team.people
         if request.name is None:
-            unchanged = [
+            existing_members = [
                 person
                 for person in team.people.intersection(people)
                 if team.has_past(person) or not request.past
             ]
-            refuse_if_any(view, unchanged, f"already in {team.name}")
+            refuse_if_any(view, existing_members, f"already in {team.name}")
         if not team.people.issuperset(people):
             check_team_size(len(team.people.union(people)))
         # `request.past` lets them read earlier items.
@@ -123,9 +123,9 @@ class TeamMembership:
         team = self.team
         refuse_if_any(view, set(people).difference(team.people, team.former), f"not in {team.name}")
         admins = team.admins.intersection(people)
-        others = team.people.difference(people, [view.me])
-        is_recently_synced = is_recent(db, last_sync_time(db, team.id), env.now(), _RECENT_SYNC_MS)
-        if admins and others and not (request.yes or is_recently_synced):
+        other_members = team.people.difference(people, [view.me])
+        is_recently_synced = is_recent(db, last_sync_time(db, team.id), env.now(), _MAX_RECENT_SYNC_AGE_MS)
+        if admins and other_members and not (request.yes or is_recently_synced):
             raise confirmation_error(
                 f"no member of {team.name} is connected,"
                 f" so people whom {view.join_names(admins)} added lately would be out too;"
@@ -204,10 +204,10 @@ class TeamMembership:
     def admit(self, db: Connection, env: Environment, add: Add) -> MembershipDecision:
         """Add an invited guest, unless the circle is full."""
         people = self.team.people | {add.person}
-        ends_rosters = needs_legacy_rosters(self.team) and len(people) - 1 > MAX_MEMBERS
+        outgrows_legacy_rosters = needs_legacy_rosters(self.team) and len(people) - 1 > MAX_MEMBERS
         # Only the user may decide to cut off members who run an older release.
         if len(people) > MAX_PEOPLE or (
-            ends_rosters and people_without_ability(db, people, Ability.TEAM_LOG)
+            outgrows_legacy_rosters and people_without_ability(db, people, Ability.TEAM_LOG)
         ):
             return JoinState.FULL, None
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)

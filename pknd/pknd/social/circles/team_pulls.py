@@ -88,14 +88,14 @@ def answer_pull(
     Strangers get nothing.
     """
     team = team_of(db, pull.circle)
-    is_own = peer.author == env.keys.author
+    is_own_device = peer.author == env.keys.author
     if team is None or _is_removed_device(db, team.log, peer):
         return m.Changes()
-    if not is_own and read_stale_members(db, team) & {peer.author, env.keys.author}:
+    if not is_own_device and read_stale_members(db, team) & {peer.author, env.keys.author}:
         return m.Changes()
-    changes = team.log.between(pull.ids, team.log.heads if is_own else team.log.heads_for(peer.author))
+    changes = team.log.between(pull.ids, team.log.heads if is_own_device else team.log.heads_for(peer.author))
     may_give_keys = with_keys and env.keys.author in team.people
-    tags = set(team.epochs if is_own else team.readable_by(peer.author) if may_give_keys else ())
+    tags = set(team.epochs if is_own_device else team.readable_by(peer.author) if may_give_keys else ())
     return m.Changes(
         (*device_blocks(db, changes), *(change.block for change in changes)),
         tuple(
@@ -166,12 +166,12 @@ def ingest_pull_reply(
     is_up_to_date = team is not None and is_complete and is_informed_peer(db, env, team, peer.author)
     if is_up_to_date:
         save_sync_time(db, reply.circle, now)
-    refused = judgement.refused if root == followed_root else ()
+    refused_changes = judgement.refused if root == followed_root else ()
     # People whom this machine has never heard of could be invented in any number.
-    for remover in {change.author for change in refused if stored_log.all_seats(change.author)}:
+    for remover in {change.author for change in refused_changes if stored_log.all_seats(change.author)}:
         people = {
             change.act.person
-            for change in refused
+            for change in refused_changes
             if change.author == remover and isinstance(change.act, Remove)
         }
         save_removal_refusal(
@@ -180,7 +180,7 @@ def ingest_pull_reply(
     return PullResult(
         bool(new_changes) or (team and team.epochs) != (old_team and old_team.epochs),
         is_up_to_date,
-        bool(refused),
+        bool(refused_changes),
     )
 
 
@@ -216,8 +216,8 @@ def _judge_changes(
     """Decide which of a peer's changes extend `log`, and which are refused."""
     if peer.author == env.keys.author:
         # The other device may not have heard yet that the user forgot them.
-        forgotten = forgotten_changes(db)
-        return Judgement(log.extended(change for change in changes if change.id not in forgotten))
+        forgotten_change_ids = forgotten_changes(db)
+        return Judgement(log.extended(change for change in changes if change.id not in forgotten_change_ids))
     is_known = bool(log.seats(peer.author)) or is_witness(
         log, peer.author, change_arrival_times(db, log.circle), env.now()
     )

@@ -33,10 +33,12 @@ def save_sync_time(db: sqlite3.Connection, circle: str, now: int) -> None:
 def is_recent(db: sqlite3.Connection, time: int, now: int, within_ms: float = MAX_SYNC_AGE_MS) -> bool:
     """Tell whether `time` is at most `within_ms` from `now`, and not before the last restore of a backup."""
     rollback = last_rollback(db)
-    return abs(now - time) <= within_ms and (rollback is None or _is_after(time, rollback.time, now))
+    return abs(now - time) <= within_ms and (
+        rollback is None or _is_after_plausible_event(time, rollback.time, now)
+    )
 
 
-def _is_after(time: int, event_time: int, now: int) -> bool:
+def _is_after_plausible_event(time: int, event_time: int, now: int) -> bool:
     """Tell whether `time >= event_time`, or `event_time` is implausibly far in the future."""
     # An event far in the future is a clock error, and is ignored.
     return time >= event_time or event_time > now + MAX_SYNC_AGE_MS
@@ -81,16 +83,16 @@ def find_intruders(
     Normally only an arrival up to `now` makes a change suspect. A later arrival does too if `time` equals
     `received`, and this machine already had the team at that time.
     """
-    arrivals = change_arrival_times(db, team.id)
+    arrival_times = change_arrival_times(db, team.id)
     # A thief can backdate changes. A device that had the circle at the time of the loss goes by arrival
     # alone.
-    last_arrival = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
+    last_arrival = float("inf") if time == received and min(arrival_times.values()) <= (time or 0) else now
     # Only changes between the device's loss and its removal count.
     suspect_ids = [
         change.id
         for change in team.log.changes
         if change.by == device
-        and (change.time > (time or now) or (received or now) < arrivals[change.id] <= last_arrival)
+        and (change.time > (time or now) or (received or now) < arrival_times[change.id] <= last_arrival)
     ]
     return team.brought_in_by(suspect_ids)
 
@@ -137,7 +139,7 @@ def _pending_upkeep_acts(db: sqlite3.Connection, me: AuthorId, team: Team, now: 
         ):
             time, received, removal_time = saved_loss
             # A final loss voids all changes by that device that it does not know.
-            if _is_after(last_sync_time(db, team.id), removal_time, now):
+            if _is_after_plausible_event(last_sync_time(db, team.id), removal_time, now):
                 acts.append(Lost(loss.retraction, final=True))
                 acts += map(
                     Remove, sorted(find_intruders(db, team, device, time, received, removal_time) - {me})

@@ -54,7 +54,7 @@ class TeamWriter:
         self._db = db
         self._env = env
         self._circle = circle
-        self._seen_members: frozenset[AuthorId] = self.team.people
+        self._members_during_transaction: frozenset[AuthorId] = self.team.people
         """Everyone who was a member at some point in this transaction."""
         self._old_admins: frozenset[AuthorId] = self.team.admins
         """The admins before this transaction."""
@@ -76,7 +76,7 @@ class TeamWriter:
             raise DomainError(
                 ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
             )
-        self._seen_members |= team.people
+        self._members_during_transaction |= team.people
         try:
             # Members' newly removed devices go into the log first.
             for act in (*_unlogged_losses(db, team), *acts):
@@ -96,13 +96,13 @@ class TeamWriter:
     def convert_roster(self, circle: NamedCircle, invitations: Iterable[Link]) -> None:
         """Start the team's log by copying the members, keys and invitations of a circle with one owner."""
         names = {**claimed_names(self._db), **circle.names}
-        start = circle.last.start
+        start_key_number = circle.last.start
         self.write(Add(circle.owner, names.get(circle.owner, ""), admin=True))
         self.write(
             *epochs_missing_from_log(self._db, self.team),
             *(Former(person, names.get(person, "")) for person in sorted(circle.former)),
             *(
-                Add(person, names.get(person, ""), past=first_key <= start, first=first_key)
+                Add(person, names.get(person, ""), past=first_key <= start_key_number, first=first_key)
                 for person, first_key in circle.last.members.items()
             ),
             *invitations,
@@ -132,7 +132,7 @@ class TeamWriter:
             if len(self.team.log.heads) > 1:
                 self.write(Merge())
             records += write_legacy_rosters(db, env, self.team)
-        for person in sorted(self._seen_members - self.team.people):
+        for person in sorted(self._members_during_transaction - self.team.people):
             is_admin = person in self._old_admins
             is_reader = person in self._old_readers
             records += write_departure(
@@ -163,9 +163,9 @@ def device_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
 def _unlogged_losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
     """List the members' removed devices that are not in the team's log yet."""
     loss_counts = Counter(person for person, _ in team.log.lost)
-    unlogged = []
+    losses_missing_from_log = []
     for loss in device_losses(db, team):
         if loss.device not in team.log.lost and loss_counts[loss.retraction.author] < MAX_LOST_DEVICES:
             loss_counts[loss.retraction.author] += 1
-            unlogged.append(loss)
-    return unlogged
+            losses_missing_from_log.append(loss)
+    return losses_missing_from_log

@@ -37,7 +37,7 @@ from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.settings import UNREAD_WORK
 
 MAX_LISTED_ENTRIES = 20
-_WORK_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
+_CONTRIBUTION_RECORD_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
 
 
 def build_work_report(
@@ -55,18 +55,18 @@ def build_work_report(
         copy_count = len(file.copies) + len(implied_holders.difference(member for member, _ in file.copies))
         if content.is_head and copy_count < 2:
             (single_copy_rows if copy_count else lost_rows).append(content.row)
-    undelivered = pending_deliveries(db, [circle]) if count_copies else []
+    open_deliveries = pending_deliveries(db, [circle]) if count_copies else []
     local_rows = [
         delivery.row
-        for delivery in undelivered
+        for delivery in open_deliveries
         if delivery.is_content and delivery.stage == DeliveryStage.LOCAL
     ]
     single_copy_rows = list(dict.fromkeys([*single_copy_rows, *reversed(local_rows)]))
-    withheld = _all_withheld_work(db, view, circle)
-    unread = unread_mailbox_work(db, view, circle)
+    withheld_changes = _all_withheld_work(db, view, circle)
+    unread_contributions = unread_mailbox_work(db, view, circle)
     unaccepted = [
-        *(_describe_contribution(db, view, record) for record in withheld[:MAX_LISTED_ENTRIES]),
-        *unread,
+        *(_describe_contribution(db, view, record) for record in withheld_changes[:MAX_LISTED_ENTRIES]),
+        *unread_contributions,
     ]
 
     def describe_rows(rows: list[int]) -> tuple[Contribution, ...]:
@@ -85,9 +85,9 @@ def build_work_report(
                 :MAX_LISTED_ENTRIES
             ]
         ),
-        withheld_total=len(withheld) + len(unread),
+        withheld_total=len(withheld_changes) + len(unread_contributions),
         missing_texts=sum(content.is_head for content in missing_texts(db, [circle])) if count_copies else 0,
-        cut=bool(_truncated_authors(db, view, circle)),
+        cut=bool(_list_partly_kept_authors(db, view, circle)),
     )
 
 
@@ -100,7 +100,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
     alerts = refusal_alerts(db, view) + rejoin_alerts(db, view) + stale_member_alerts(view)
     for audience, circle in view.circles.items():
         name = circle_label(view, circle)
-        truncated = _truncated_authors(db, view, audience)
+        truncated = _list_partly_kept_authors(db, view, audience)
         late_work_hint = Notice("", NextStep(Step.LIST_LATE_WORK, {"circle": name}))
         # `full_circles` names the circles whose texts did not fit on disk.
         if truncated or audience in full_circles:
@@ -120,10 +120,10 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
             )
             text = f"{name} has {subject}, which count only if you accept them"
             alerts.append(Alert("circle-withheld", text, late_work_hint))
-        if view.me in readers_of(circle) and (own_withheld := withheld_work(db, audience, [view.me])):
+        if view.me in readers_of(circle) and (own_withheld_changes := withheld_work(db, audience, [view.me])):
             text = (
                 f"you are a reader in {name}, so an admin must accept "
-                f"{count(len(own_withheld), 'change')} of yours"
+                f"{count(len(own_withheld_changes), 'change')} of yours"
             )
             alerts.append(Alert("circle-withheld", text, late_work_hint))
         if view.me in circle.admins and not membership(circle).removes_blocked:
@@ -131,8 +131,8 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
     for offer in continuation_offers(db, view.me, view.blocked):
         # A stranger must not raise an alert by inventing a circle.
         if offer.id in view.circles or offer.owner in view.trusted:
-            name, is_claimed = view.name(offer.owner)
-            owner_label = f"“{name}” (as they call themselves)" if is_claimed else name
+            name, is_self_chosen_name = view.name(offer.owner)
+            owner_label = f"“{name}” (as they call themselves)" if is_self_chosen_name else name
             text = f"{owner_label} continues {offer.name} as its admin, and asks you to come along"
             alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
     return alerts
@@ -156,7 +156,7 @@ def _member_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[A
             yield Alert(code, f"{text}: {', '.join(names)}")
 
 
-def _truncated_authors(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
+def _list_partly_kept_authors(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
     """List a circle's present and former members whose older records this machine does not keep."""
     return sorted(
         all_floors(db).keys()
@@ -181,7 +181,12 @@ def unread_mailbox_work(
     people = view.former_members(circle) - view.blocked
     lists = [UNREAD_WORK.of(mailbox).get(db) or []] if mailbox else UNREAD_WORK.members(db).values()
     for audience, sealed_id, author, kind, item, title in chain(*lists):
-        if audience == circle and author in people and kind in _WORK_KINDS and not get_record(db, sealed_id):
+        if (
+            audience == circle
+            and author in people
+            and kind in _CONTRIBUTION_RECORD_KINDS
+            and not get_record(db, sealed_id)
+        ):
             stored_item = get_record(db, item)
             shown_title = _describe_contribution(db, view, stored_item.record).title if stored_item else title
             contributions[sealed_id] = Contribution(
@@ -204,14 +209,18 @@ def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[Author
         if author in people
         for stored in withheld_records(db, author)
     )
-    in_circle = (record for record in records if record.audience == circle and record.kind in _WORK_KINDS)
+    in_circle = (
+        record
+        for record in records
+        if record.audience == circle and record.kind in _CONTRIBUTION_RECORD_KINDS
+    )
     # Skip the records that no admin can accept.
-    acceptable = [
+    acceptable_records = [
         record
         for record in in_circle
         if not (lacks_admin_right(db, record) or _retracts_remark(db, circle, record))
     ]
-    return sorted(acceptable, key=lambda record: record.kind not in DELETING_KINDS)
+    return sorted(acceptable_records, key=lambda record: record.kind not in DELETING_KINDS)
 
 
 def _retracts_remark(db: sqlite3.Connection, circle: str, record: Record) -> bool:

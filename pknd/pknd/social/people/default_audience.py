@@ -15,7 +15,7 @@ from pknd.social.trust.audiences import AUDIENCES, audience_label, find_circle, 
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
-_SETTING_KEY = "default_audience"
+_AUDIENCE_SETTING_KEY = "default_audience"
 
 
 @value_class
@@ -33,7 +33,11 @@ class UserSettings:
 
     async def set(self, key: str, value: str) -> Setting:
         view = self.people.view
-        if key == _SETTING_KEY and value not in AUDIENCES and match_circles(view.circles, view, value):
+        if (
+            key == _AUDIENCE_SETTING_KEY
+            and value not in AUDIENCES
+            and match_circles(view.circles, view, value)
+        ):
             value = find_circle(view, value).id
         return self._with_audience_label(await self.file.set(key, value))
 
@@ -45,9 +49,9 @@ class UserSettings:
         if (name := name_in(audience)) is None or audience in self.people.view.circles:
             return []
         text = f"your default audience is the team {name}, and you are no longer in it"
-        return [Alert("default-audience", text, f"change the setting {_SETTING_KEY}")]
+        return [Alert("default-audience", text, f"change the setting {_AUDIENCE_SETTING_KEY}")]
 
     def _with_audience_label(self, setting: Setting) -> Setting:
-        if setting.key != _SETTING_KEY:
+        if setting.key != _AUDIENCE_SETTING_KEY:
             return setting
         return replace(setting, value=audience_label(self.people.view, setting.value))

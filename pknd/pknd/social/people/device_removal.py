@@ -82,43 +82,43 @@ class DeviceRemoval:
         """
         env = self._env
         own_devices = (await self._devices.devices()).devices
-        target = find_device(own_devices, ref)
-        this_device_added = next(device.added for device in own_devices if device.this)
-        self._check_request(target, request)
+        device_to_remove = find_device(own_devices, ref)
+        this_device_added_at = next(device.added for device in own_devices if device.this)
+        self._check_request(device_to_remove, request)
         # A later removal only adds to the list.
-        if target.removed is None and not request.force:
-            await self._check_caught_up(target)
+        if device_to_remove.removed is None and not request.force:
+            await self._check_caught_up(device_to_remove)
         device, cutoff, now = (
-            DeviceId(bytes.fromhex(target.id)),
-            choose_cutoff(request, this_device_added=this_device_added),
+            DeviceId(bytes.fromhex(device_to_remove.id)),
+            choose_cutoff(request, this_device_added=this_device_added_at),
             env.now(),
         )
-        trusted: list[str] = []
+        trusted_names: list[str] = []
         loss_warnings = await env.store.read(lambda db: list(self._loss_warnings(db, device, cutoff)))
         if request.dry_run:
             plan = await env.store.read(lambda db: plan_removal(db, env.keys, device, cutoff))
         else:
             key = await asyncio.to_thread(load_author_key, env.home / "keys", env.keys.author, request.words)
             plan, written = await env.store.write(lambda db: self._write_removal(db, key, device, cutoff))
-            log.event("people.device_removed", device=target.id[:16], kept=plan.kept.count)
+            log.event("people.device_removed", device=device_to_remove.id[:16], kept=plan.kept.count)
             await self._people.on_circles_changed(written)
             await asyncio.gather(*map(self._team_sync.compare, self._people.view.teams))
             await self._team_sync.write_due_changes()
-            if target.removed is not None and plan.valid_ids:
+            if device_to_remove.removed is not None and plan.valid_ids:
                 # Peers leave out what they have refused for as long as the connection lasts.
                 self._peer_sync.reconnect()
-            trusted = sorted(self._people.view.name(person)[0] for person in self._people.view.trusted)
+            trusted_names = sorted(self._people.view.name(person)[0] for person in self._people.view.trusted)
         is_recovered_identity = await env.store.read(recovery_progress) is not None
         return RemovedDevice(
-            id=target.id,
-            name=target.name,
+            id=device_to_remove.id,
+            name=device_to_remove.name,
             as_of=now,
             kept=plan.kept.count,
             deleted=plan.deleted.count,
             last_kept=tuple(plan.kept.last),
             last_deleted=tuple(plan.deleted.last),
             dry_run=request.dry_run,
-            trusted=tuple(trusted),
+            trusted=tuple(trusted_names),
             warnings=(*_plan_warnings(plan, recovered=is_recovered_identity), *loss_warnings)
             if request.dry_run
             else (),
@@ -158,8 +158,8 @@ class DeviceRemoval:
         record that this machine lacks would be lost.
         """
         view = self._people.view
-        if missing := await self._env.store.read(lambda db: unrecovered_circles(db, view.me)):
-            names = ", ".join(audience_label(view, circle) for circle in missing)
+        if missing_circles := await self._env.store.read(lambda db: unrecovered_circles(db, view.me)):
+            names = ", ".join(audience_label(view, circle) for circle in missing_circles)
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"what {target.name} wrote for {names} is not here yet, and would be lost",
@@ -214,13 +214,13 @@ def _find_roster_intruders(db: sqlite3.Connection, void_ids: Collection[Cid]) ->
     these people. Discarding those rosters is not enough, since later rosters may have copied their members.
     """
     members: dict[str, set[AuthorId]] = defaultdict(set)
-    added: dict[str, set[AuthorId]] = defaultdict(set)
+    added_people_by_circle: dict[str, set[AuthorId]] = defaultdict(set)
     for roster in rosters(db):
         if roster.id in void_ids:
-            added[roster.circle] |= roster.members.keys() - members[roster.circle]
+            added_people_by_circle[roster.circle] |= roster.members.keys() - members[roster.circle]
         else:
             members[roster.circle] = set(roster.members)
-    return added
+    return added_people_by_circle
 
 
 def _plan_warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:

@@ -23,7 +23,7 @@ MAX_NAME_CHARS = 64
 _MIN_ID_DIGITS = 4
 _THIS_DEVICE_REF = "this"
 
-_UNSEEN_ALERT_MS = 31 * 86_400_000
+_ALERT_AFTER_OFFLINE_MS = 31 * 86_400_000
 """Time without a connection after which a device raises an alert. It is longer than a holiday."""
 
 
@@ -46,7 +46,7 @@ class Devices:
             Alert("device-unseen", text.format(device.name), hint=step, since=device.last_seen)
             for device in (await self.devices()).devices
             if not (device.this or device.connected or device.removed)
-            and self._env.now() - (device.last_seen or device.added) > _UNSEEN_ALERT_MS
+            and self._env.now() - (device.last_seen or device.added) > _ALERT_AFTER_OFFLINE_MS
         ]
 
     async def save_default_name(self) -> None:
@@ -98,11 +98,11 @@ class Devices:
                 name=names.get(device, device.hex()[:8]),
                 this=device == keys.device,
                 connected=self._is_connected(device),
-                added=added,
+                added=added_at,
                 last_seen=None if (peer := get_peer(db, device)) is None else peer.last_seen,
                 removed=removed_at(db, keys.author, device),
             )
-            for device, added in rows
+            for device, added_at in rows
         )
 
 

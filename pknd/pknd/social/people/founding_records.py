@@ -32,7 +32,7 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
     Raises:
         DomainError: the `device` record must be signed, but the author's secret key is not on this machine.
     """
-    written: list[Record] = []
+    written_records: list[Record] = []
     keys = env.keys
     now = env.now()
     folder = env.home / "keys"
@@ -46,7 +46,7 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
             LEADS_BY_DEFAULT.put(db, b"")
         record = record or _sign_device_record(env, now)
         ingest(db, record, now=now)
-        written.append(record)
+        written_records.append(record)
     if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
         # The recovery records are older than this database, which was rebuilt from parts of another one.
         begin_recovery(db, now)
@@ -69,12 +69,12 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
             replaces=(profile.record.id,) if profile is not None else (),
         )
         ingest(db, record, now=now)
-        written.append(record)
+        written_records.append(record)
     # Write this file last. After a refused start it would look like the remains of a lost database.
     block = device_block(db, keys.device)
     if block is not None and folder.is_dir():
         save_device_record(folder, block)
-    return written
+    return written_records
 
 
 def _sign_device_record(env: Environment, now: int) -> Record:

@@ -117,9 +117,9 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
             if own_rosters
             else None
         )
-        if first_original and (still_listed := _failed_removals(db, circle, first_original.rowid)):
+        if first_original and (people_not_yet_removed := _failed_removals(db, circle, first_original.rowid)):
             writer.written += write_roster(
-                db, env, circle.name, members_without(circle, still_listed), new_key=True
+                db, env, circle.name, members_without(circle, people_not_yet_removed), new_key=True
             )
     return writer.written
 
@@ -132,7 +132,7 @@ class _TimeCorrector:
 
     def __init__(self, start: int, latest: int) -> None:
         self._start = start
-        self._latest = latest
+        self._latest_allowed_time = latest
         self._new_times: dict[int, int] = {}
         self._join_times: dict[tuple[AuthorId, int], int] = {}
         self._leave_times: dict[tuple[str, bytes], int] = {}
@@ -140,7 +140,7 @@ class _TimeCorrector:
     def correct_time(self, time: int) -> int:
         return (
             time
-            if time <= self._latest
+            if time <= self._latest_allowed_time
             else self._new_times.setdefault(time, self._start + len(self._new_times) + 1)
         )
 
@@ -152,12 +152,12 @@ class _TimeCorrector:
         """
         left = {person_mark: self.correct_time(time) for person_mark, time in roster.membership.left.items()}
         self._leave_times |= {(roster.circle, person_mark): time for person_mark, time in left.items()}
-        joined = dict(roster.membership.joined)
-        for person, time in joined.items():
-            if time > self._latest:
+        join_times = dict(roster.membership.joined)
+        for person, time in join_times.items():
+            if time > self._latest_allowed_time:
                 earliest = max(known_until, self._leave_times.get((roster.circle, mark(person)), 0)) + 1
-                joined[person] = self._join_times.setdefault((person, time), earliest)
-        return Membership(joined, left)
+                join_times[person] = self._join_times.setdefault((person, time), earliest)
+        return Membership(join_times, left)
 
 
 def _previous_roster_time(

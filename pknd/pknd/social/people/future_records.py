@@ -51,10 +51,10 @@ from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import undo_retraction
 from pknd.storage.store.social.circles import epoch_of
 
-_KINDS_SQL = ", ".join(
+_REDATABLE_KINDS_SQL = ", ".join(
     f"'{kind}'" for kind in sorted(ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE, HIDDEN]))
 )
-_OWN_RECORDS_SQL = f"author = :me AND +kind IN ({_KINDS_SQL}) AND understood AND signer = :device"
+_OWN_RECORDS_SQL = f"author = :me AND +kind IN ({_REDATABLE_KINDS_SQL}) AND understood AND signer = :device"
 
 
 class IneffectiveCopy(Exception):
@@ -113,7 +113,7 @@ def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> l
     originals: list[StoredRecord] = []
     for stored in map(stored_from_row, rows.fetchall()):
         old = stored.record
-        if old.by == env.keys.device and (old.time > latest or _depends_on_copied(old, copy_ids)):
+        if old.by == env.keys.device and (old.time > latest or _needs_redated_copy_too(old, copy_ids)):
             copy_ids[old.id] = writer.write(_build_copy(old, copy_ids), stored).id
             if old.time > latest:
                 originals.append(stored)
@@ -121,9 +121,9 @@ def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> l
         old = stored.record
         if old.is_item:
             # A drop also keeps the item's id valid, and reaches a peer whose clock was wrong too.
-            about: dict[str, Value] = {"about": CidLink(copy_ids[old.id])}
+            about_field: dict[str, Value] = {"about": CidLink(copy_ids[old.id])}
             drop = replace(old, kind=DROP, body=Unknown(), item=old.item_id, replaces=(old.id,), dated=None)
-            writer.write(replace(drop, extra=about), stored)
+            writer.write(replace(drop, extra=about_field), stored)
         elif old.kind in ABOUT_KINDS and not old.replaces:
             # Its edits and the copies on other machines go too, or the remark would stand twice.
             retraction = replace(old, kind="retraction", body=Retraction(), item=old.id, dated=None, extra={})
@@ -135,7 +135,7 @@ def redate_item(db: sqlite3.Connection, env: Environment, item: Cid | None) -> l
     return writer.written
 
 
-def _depends_on_copied(record: Record, copied_ids: Collection[Cid]) -> bool:
+def _needs_redated_copy_too(record: Record, copied_ids: Collection[Cid]) -> bool:
     """Tell whether a correctly dated record needs a redated copy too.
 
     That is so if the copies of the records in `copied_ids` would undo this record's effect.

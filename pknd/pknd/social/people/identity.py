@@ -78,8 +78,8 @@ class Identity:
         description = profile.description if isinstance(profile, Profile) else ""
         if isinstance(profile, Profile) and profile.name == name:
             return
-        replaces = () if stored_profile is None else (stored_profile.record.id,)
-        await self._publisher.write_public("profile", Profile(name, description), replaces=replaces)
+        replaced_ids = () if stored_profile is None else (stored_profile.record.id,)
+        await self._publisher.write_public("profile", Profile(name, description), replaces=replaced_ids)
 
     async def recovery_words(self) -> str:
         """Return the 24 recovery words, and record that the user has seen them."""

@@ -57,11 +57,11 @@ class Recovery:
             if unknown_record_time is not None:
                 await self._env.store.pause.on_unknown_own_record(unknown_record_time, now=self._env.now())
                 await self._env.store.write(lambda db: mark_rollback_detected(db, unknown_record_time))
-            changed = await self._restore_state()
-            if changed:
+            has_state_changed = await self._restore_state()
+            if has_state_changed:
                 await self._people.refresh()
                 await self._people.grant_current_key()
-        return changed
+        return has_state_changed
 
     async def delete_secret_if_due(self) -> None:
         """Delete the author's secret from the disk if the last state was restored a day ago or more."""
@@ -82,8 +82,8 @@ class Recovery:
             return None
         if not progress.applied_state_time:
             return Recovered() if now < progress.began + WAIT_FOR_FRIENDS_MS else None
-        until = progress.restored_at + NEWER_STATE_WAIT_MS
-        return Recovered(progress.applied_state_time, until) if now < until else None
+        secret_kept_until = progress.restored_at + NEWER_STATE_WAIT_MS
+        return Recovered(progress.applied_state_time, secret_kept_until) if now < secret_kept_until else None
 
     async def _restore_state(self) -> bool:
         env = self._env

@@ -35,7 +35,7 @@ from pknd.storage.store.social.recovery import (
 
 DEBOUNCE_S = 1.0
 """Time within which several changes are combined into one recovery record."""
-MAX_WAIT_S = 3600.0
+MAX_WRITE_BACKOFF_S = 3600.0
 BACKOFF_FACTOR = 1.3
 """Factor by which the delay before a recovery record grows, for each one written in the last day.
 
@@ -43,7 +43,7 @@ If the user trusts ten friends in a row, that is saved within minutes. A script 
 people causes only some fifty records a day.
 """
 _MAX_BACKOFF_EXPONENT = 64
-DECOY_PROBABILITY = 1 / 8
+DECOY_RECORD_PROBABILITY = 1 / 8
 """Probability that a publication triggers a recovery record although the state has not changed."""
 WAIT_FOR_FRIENDS_MS = 7 * 24 * 3_600_000
 """Time for which a home under recovery waits for friends to return the user's last state.
@@ -79,7 +79,7 @@ class RecoveryWriter:
             await self._wakeup.wait(debounce=DEBOUNCE_S)
             scopes = self._published_scopes
             self._published_scopes = set()
-            force = self._env.random() < DECOY_PROBABILITY and await self._has_shared_scope(scopes)
+            force = self._env.random() < DECOY_RECORD_PROBABILITY and await self._has_shared_scope(scopes)
             await self._write_if_due(force=force)
 
     async def _write_if_due(self, *, force: bool) -> None:
@@ -123,7 +123,7 @@ class RecoveryWriter:
             "SELECT count(*) FROM record WHERE kind = ? AND author = ? AND time > ?",
             (KIND, me, now - _DAY_MS),
         ).fetchone()[0]
-        return float(min(BACKOFF_FACTOR ** min(recent_records, _MAX_BACKOFF_EXPONENT), MAX_WAIT_S))
+        return float(min(BACKOFF_FACTOR ** min(recent_records, _MAX_BACKOFF_EXPONENT), MAX_WRITE_BACKOFF_S))
 
     def _write_state(self, db: sqlite3.Connection) -> list[Record]:
         """Write the user's state as recovery records, and return all records that were written.

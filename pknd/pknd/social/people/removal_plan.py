@@ -24,7 +24,7 @@ from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.records.removed_devices import ids_listed_as_valid
 from pknd.storage.store.social.own_settings import stored_settings
 
-_SHOWN_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS
+_TALLIED_RECORD_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS
 _MAX_SHOWN_RECORDS = 20
 _MAX_TITLE_CHARS = 200
 
@@ -49,14 +49,14 @@ class Cutoff:
 class RecordTally:
     """A count of records, with the last few that arrived, for showing to the user.
 
-    Only records of a kind in `_SHOWN_KINDS` are counted.
+    Only records of a kind in `_TALLIED_RECORD_KINDS` are counted.
     """
 
     count: int = 0
     last: deque[SignedRecord] = field(default_factory=lambda: deque(maxlen=_MAX_SHOWN_RECORDS))
 
     def add(self, record: Record, received: int) -> None:
-        if record.kind in _SHOWN_KINDS:
+        if record.kind in _TALLIED_RECORD_KINDS:
             self.count += 1
             title = _title(record)[:_MAX_TITLE_CHARS]
             self.last.appendleft(SignedRecord(cid_text(record.id), record.kind, title, record.time, received))
@@ -86,8 +86,8 @@ def choose_cutoff(request: RemoveDeviceRequest, *, this_device_added: int) -> Cu
     times are such evidence only if this device was added before the other device was lost.
     """
     since = request.since
-    by_arrival = since is not None and this_device_added < since and not request.by_date
-    return Cutoff(since, since if by_arrival else request.as_of)
+    uses_arrival_time = since is not None and this_device_added < since and not request.by_date
+    return Cutoff(since, since if uses_arrival_time else request.as_of)
 
 
 def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: Cutoff) -> RemovalPlan:
@@ -119,7 +119,9 @@ def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: C
             plan.void_ids.add(record.id)
             plan.deleted.add(record, received)
             plan.late_arrivals += (
-                record.kind in _SHOWN_KINDS and cutoff.time is not None and record.time <= cutoff.time
+                record.kind in _TALLIED_RECORD_KINDS
+                and cutoff.time is not None
+                and record.time <= cutoff.time
             )
     for cid, retraction, time, received in db.execute(
         "SELECT id, retraction, time, received FROM erased_record"

@@ -80,7 +80,7 @@ class People:
         give_leads: Callable[[], bool | None] = lambda: None,
     ) -> None:
         self._env = env
-        self._give_leads = give_leads
+        self._get_give_leads_setting = give_leads
         self._max_disk = max_disk
         self._publisher: RecordWriter | None = None
         self.online: Callable[[], frozenset[AuthorId]] = frozenset
@@ -105,7 +105,7 @@ class People:
         The value is False while sharing is paused after a restore, because the restored list of those
         recipients (the partners) may be out of date.
         """
-        return False if self._env.store.pause.is_active else self._give_leads()
+        return False if self._env.store.pause.is_active else self._get_give_leads_setting()
 
     async def refresh(self) -> None:
         """Rebuild the view from the store.
@@ -155,17 +155,17 @@ class People:
         list. Return the view to use. If the disk is full, that view lacks the new leads.
         """
         store = self._env.store
-        known = view.known_people | view.blocked
-        if any(await store.read(lambda db: plan_lead_hiding(db, view.leads, known))):
+        known_or_blocked_people = view.known_people | view.blocked
+        if any(await store.read(lambda db: plan_lead_hiding(db, view.leads, known_or_blocked_people))):
             try:
-                await store.write(lambda db: update_hidden_leads(db, view.leads, known))
+                await store.write(lambda db: update_hidden_leads(db, view.leads, known_or_blocked_people))
             except DiskFull:
                 # New leads wait for a later refresh.
-                lists = {
+                leads_by_partner = {
                     partner: authors & self.view.partners.lead_lists.get(partner, frozenset())
                     for partner, authors in view.partners.lead_lists.items()
                 }
-                partners = replace(view.partners, lead_lists=lists)
+                partners = replace(view.partners, lead_lists=leads_by_partner)
                 return replace(view, partners=partners, leads=partners.leads(view.known_people))
         return view
 
@@ -189,13 +189,13 @@ class People:
             last_seen = last_heard_times(db)
             everybody = {*listed_authors(db), view.me}
             ranks = {**dict.fromkeys(view.circle_only_people, 1.5), **view.distances}
-            ordered = sorted(
+            sorted_authors = sorted(
                 everybody, key=lambda author: (ranks.get(author, 9), view.name(author)[0], author)
             )
             return PeopleShape(
                 tuple(
                     _describe_person(db, author, view, online, counts.get(author, 0), last_seen)
-                    for author in ordered
+                    for author in sorted_authors
                 )
             )
 
@@ -234,16 +234,16 @@ class People:
                     f"{typed_petname!r} is the beginning of somebody's key",
                     "choose another petname",
                 )
-            holder = None if new_petname is None else holder_of_petname(db, new_petname)
-            if holder is not None and holder != author:
-                if self.view.trust(holder) is not Trust.NONE:
+            petname_holder = None if new_petname is None else holder_of_petname(db, new_petname)
+            if petname_holder is not None and petname_holder != author:
+                if self.view.trust(petname_holder) is not Trust.NONE:
                     raise DomainError(
                         ErrorCode.CONFLICT,
                         f"the petname {new_petname!r} already belongs to somebody else",
                         "choose another petname",
                     )
                 # Only the petname is left of that person. Perhaps the wrong key was trusted first.
-                forget_opinion(db, holder)
+                forget_opinion(db, petname_holder)
             trust_ended_at = trust_end_time(db, author)
             set_opinion(db, author, Trust.TRUSTED, new_petname, self._env.now())
             if typed_petname is not None:
@@ -269,11 +269,11 @@ class People:
         author = await self._resolve_person(ref)
         self._check_not_self(author, "untrust")
         if (trust := self.view.trust(author)) is not Trust.TRUSTED:
-            blocked = trust is Trust.BLOCKED
+            is_blocked = trust is Trust.BLOCKED
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"{self.view.name(author)[0]} is not trusted" + (" but blocked" if blocked else ""),
-                NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}) if blocked else "",
+                f"{self.view.name(author)[0]} is not trusted" + (" but blocked" if is_blocked else ""),
+                NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}) if is_blocked else "",
             )
 
         def withdraw_trust(db: sqlite3.Connection) -> None:
@@ -281,10 +281,10 @@ class People:
             withdraw_opinion(db, author, self._env.now())
             retire_trusted_key(db, self._env)
 
-        withdrawn = await self._write_withdrawing_vouch(author, withdraw_trust)
+        was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, withdraw_trust)
         await self.refresh()
         await self.changed.notify()
-        return replace(await self._describe(author), vouch_withdrawn=withdrawn)
+        return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
 
     async def block(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
@@ -301,9 +301,9 @@ class People:
             grants[:] = remove_from_circles(db, self._env, author)
             forget_blocked(db, author)
 
-        withdrawn = await self._write_withdrawing_vouch(author, store_block)
+        was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, store_block)
         await self.on_circles_changed(grants)
-        return replace(await self._describe(author), vouch_withdrawn=withdrawn)
+        return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
 
     async def unblock(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
@@ -332,7 +332,7 @@ class People:
         await self.refresh()
         return await self._describe(author)
 
-    async def _write_withdrawing_vouch(
+    async def _write_and_withdraw_vouch(
         self, author: AuthorId, write_change: Callable[[sqlite3.Connection], None]
     ) -> bool:
         """Run `write_change`, and withdraw the user's vouch for `author` in the same transaction.

@@ -16,10 +16,10 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 
 AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
-_WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
+_BREADTH_RANK_BY_AUDIENCE = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
 _MIN_KEY_CHARS = 8
 _OWNER_KEY_CHARS = 14
-_OTHER_OWNER = "(other)"
+_OWNER_LABEL_PLACEHOLDER = "(other)"
 """Placeholder for `OWNER` in the label `OWNER/NAME` of a team that the user is not in.
 
 It is used when the bare name could be mistaken for one of the user's own teams, or for a reserved word.
@@ -27,9 +27,9 @@ It is used when the bare name could be mistaken for one of the user's own teams,
 _AUDIENCE_HINT = "use trusted, public, private, a team or a person"
 
 
-def _width(audience: str) -> int:
+def _rank_audience_breadth(audience: str) -> int:
     """Rank an audience from narrow to wide: private, a circle or a person, trusted, public."""
-    return _WIDTHS.get(audience, 1)
+    return _BREADTH_RANK_BY_AUDIENCE.get(audience, 1)
 
 
 def widens_audience(old: str, new: str, people: PeopleView | None = None) -> bool:
@@ -56,7 +56,7 @@ def clamp_audience(audience: str, allowed: Collection[str]) -> str:
     return the widest allowed audience.
     """
     if all(widens_audience(limit, audience) for limit in allowed):
-        return max(sorted(allowed), key=_width, default=PRIVATE)
+        return max(sorted(allowed), key=_rank_audience_breadth, default=PRIVATE)
     return audience
 
 
@@ -93,9 +93,13 @@ def choose_audience(requested: str | None, in_text: str | None, default: str) ->
         if name is not None and not _is_audience(name):
             raise DomainError(code, f"there is no audience {name!r}", _AUDIENCE_HINT)
     preferred = requested or in_text or default
-    if in_text is None or in_text == preferred or _width(in_text) > _width(preferred):
+    if (
+        in_text is None
+        or in_text == preferred
+        or _rank_audience_breadth(in_text) > _rank_audience_breadth(preferred)
+    ):
         return preferred
-    return in_text if _width(in_text) < _width(preferred) else PRIVATE
+    return in_text if _rank_audience_breadth(in_text) < _rank_audience_breadth(preferred) else PRIVATE
 
 
 def _is_audience(name: str) -> bool:
@@ -172,8 +176,8 @@ def match_circles(
             and _match_person(view, owner) is None
             and list(view.member_names.find_people(owner)) == [circle.owner]
         ]
-    own = [circle for circle in matches if circle.owner == view.me]
-    return own or matches
+    own_circles = [circle for circle in matches if circle.owner == view.me]
+    return own_circles or matches
 
 
 def find_circle(view: PeopleView, typed: str, circles: Mapping[str, AnyCircle] | None = None) -> AnyCircle:
@@ -219,7 +223,7 @@ def audience_label(view: PeopleView, audience: str) -> str:
         full_name = full_circle_name(view, left_circle)
         if not match_circles(view.circles, view, full_name):
             return full_name
-    return f"{_OTHER_OWNER}/{name}"
+    return f"{_OWNER_LABEL_PLACEHOLDER}/{name}"
 
 
 def person_label(view: PeopleView, person: AuthorId) -> str:

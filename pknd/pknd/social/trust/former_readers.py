@@ -46,9 +46,9 @@ def key_holders(db: sqlite3.Connection, only_person: AuthorId | None = None) -> 
         for person, first in {**roster.members, roster.owner: 0}.items():
             people_by_epoch_range[roster.circle, max(first, roster.start), roster.number].add(person)
     holders: dict[bytes, set[AuthorId]] = defaultdict(set)
-    for (circle, first, last), people in people_by_epoch_range.items():
+    for (circle, first, last_key_number), people in people_by_epoch_range.items():
         for tag, number in circles[circle].epochs.items():
-            if first <= number <= last:
+            if first <= number <= last_key_number:
                 holders[tag] |= people
     for team in teams(db).values():
         for person in team.people | team.former if only_person is None else [only_person]:
@@ -70,20 +70,20 @@ def former_readers(
             for tag, time in _key_first_uses(db, item, audience).items():
                 tags_by_audience[audience][tag] = min(time, tags_by_audience[audience].get(tag, time))
     readers: set[AuthorId] = set()
-    unreachable = set(view.blocked)
+    unreachable_people = set(view.blocked)
     for audience, first_uses in tags_by_audience.items():
         if audience == TRUSTED:
             past_readers = _ever_trusted_people(db, view.me, first_uses, since=min(first_uses.values()))
         elif (member := only_member(audience)) is not None:
             past_readers = {member}
         else:
-            holders = key_holders(db)
-            past_readers = {person for tag in first_uses for person in holders[tag]}
+            holders_by_tag = key_holders(db)
+            past_readers = {person for tag in first_uses for person in holders_by_tag[tag]}
             if audience not in view.circles and (circle := known_circle(db, audience)):
                 # Members accept no records for the circle from a person who is no longer in it.
-                unreachable |= circle.people
+                unreachable_people |= circle.people
         readers |= past_readers - (view.readers(audience) - view.blocked)
-    return {person: person not in unreachable for person in readers - {view.me}}
+    return {person: person not in unreachable_people for person in readers - {view.me}}
 
 
 def _ever_trusted_people(

@@ -27,8 +27,8 @@ def partners_of(view: PeopleView) -> frozenset[AuthorId]:
     for team in view.circles.values():
         members = view.members(team.id)
         readers = readers_of(team)
-        gets_queries = view.queried_teams.get(team.id) and not followed_team(team)
-        if gets_queries and len(members) <= MAX_PARTNER_TEAM_SIZE and view.me not in readers:
+        team_receives_queries = view.queried_teams.get(team.id) and not followed_team(team)
+        if team_receives_queries and len(members) <= MAX_PARTNER_TEAM_SIZE and view.me not in readers:
             people |= members - readers
     return frozenset(people - view.blocked - {view.me})
 
@@ -65,12 +65,12 @@ def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
         for lead_list in lead_lists(db)
         if (lead_list.partner, lead_list.device) not in view.removed_devices
     )
-    excluded = (leads_left_out_by_quota(db) - view.known_people) | view.blocked
-    lists = {
-        partner: authors - excluded
+    excluded_authors = (leads_left_out_by_quota(db) - view.known_people) | view.blocked
+    leads_by_partner = {
+        partner: authors - excluded_authors
         for partner, authors in current_lead_lists(valid_lists, partner_ids, now).items()
     }
-    partners = Partners(partner_ids, friends_given_as_leads(db, view, give_leads), lists)
+    partners = Partners(partner_ids, friends_given_as_leads(db, view, give_leads), leads_by_partner)
     return replace(view, partners=partners, leads=partners.leads(view.known_people))
 
 

@@ -79,12 +79,12 @@ def name_with_key(name: str, person: AuthorId) -> str:
 def unused_name(circle: AnyCircle, requested_name: str) -> str:
     """Return a new member's name, with a number appended if a present or former member has that name."""
     name = member_name(requested_name)
-    used = {*map(normalise_name, circle.names.values())}
-    if normalise_name(name) not in used:
+    used_names = {*map(normalise_name, circle.names.values())}
+    if normalise_name(name) not in used_names:
         return name
     stem = name.encode()[: MEMBER_NAME_BYTES - _NUMBER_SUFFIX_BYTES].decode(errors="ignore").rstrip()
     return next(
-        candidate for number in count(2) if normalise_name(candidate := f"{stem} {number}") not in used
+        candidate for number in count(2) if normalise_name(candidate := f"{stem} {number}") not in used_names
     )
 
 

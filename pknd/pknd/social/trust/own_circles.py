@@ -75,9 +75,9 @@ def write_grants(
         members = set(members) & {
             author for author, opinion in opinions(db).items() if opinion.trust == TRUSTED
         }
-    earlier = [epoch.key for epoch in epochs[1:]]
-    extra: dict[str, Value] = {} if circle == TRUSTED else {CIRCLE_FIELD: circle}
-    return sign_grants(db, env, epochs[0].key, members, earlier=earlier, extra=extra)
+    earlier_keys = [epoch.key for epoch in epochs[1:]]
+    extra_fields: dict[str, Value] = {} if circle == TRUSTED else {CIRCLE_FIELD: circle}
+    return sign_grants(db, env, epochs[0].key, members, earlier=earlier_keys, extra=extra_fields)
 
 
 def sign_grants(

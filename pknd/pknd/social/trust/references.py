@@ -26,7 +26,7 @@ _KEY_PREFIX = "z6Mk"
 _MIN_KEY_CHARS = 8
 _SELF_NAMES = ("me", "self")
 # A typed key has 8 characters or more. A person's name with a number at its end is no key.
-_BASE58 = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
+_BASE58_PATTERN = re.compile(r"[1-9A-HJ-NP-Za-km-z]{8,}")
 _DEVICE_KEY_PATTERN = re.compile(r"[0-9a-f]{12,64}")
 """Pattern for a device's key, or for a prefix at least as long as the one that `pkn peers` shows.
 
@@ -46,8 +46,8 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
         DomainError: the text is unknown, ambiguous, too short for a key, or only a claimed name.
     """
     text = typed.strip()
-    if (holder := holder_of_petname(db, text)) is not None:
-        return holder
+    if (petname_holder := holder_of_petname(db, text)) is not None:
+        return petname_holder
     if text.lower() in _SELF_NAMES:
         return view.me
     people_by_key = {did_key(author): author for author in {*known_authors(db), view.me}}
@@ -69,7 +69,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
                 ErrorCode.AMBIGUOUS,
                 f"{typed!r} matches {len(matching_keys)} people",
                 "type more of it",
-                tuple(_candidate(view, people_by_key[key]) for key in matching_keys[:10]),
+                tuple(_build_person_candidate(view, people_by_key[key]) for key in matching_keys[:10]),
             )
     if (member := find_member(view, text)) is not None:
         return member
@@ -81,7 +81,7 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
             ErrorCode.NO_SUCH_PERSON,
             f"{typed!r} is only a name that somebody claims",
             Notice("use their key", NextStep(Step.NAME_PERSON, {"person": key})),
-            tuple(_candidate(view, author) for author in claimants[:10]),
+            tuple(_build_person_candidate(view, author) for author in claimants[:10]),
         )
     if len(prefix) < _MIN_KEY_CHARS and (
         prefix != text or any(_key_starts_with(key, prefix) for key in people_by_key)
@@ -149,7 +149,7 @@ def _key_starts_with(key: str, prefix: str) -> bool:
 def looks_like_a_key(name: str) -> bool:
     """Tell whether a name resembles part of a key: base58 with mixed case and a digit before a letter."""
     return (
-        _BASE58.fullmatch(name) is not None
+        _BASE58_PATTERN.fullmatch(name) is not None
         and re.search(r"[a-z]", name) is not None
         and re.search(r".[A-Z]", name) is not None
         and re.search(r"\d.*[A-Za-z]", name) is not None
@@ -161,5 +161,5 @@ def short_key(author: AuthorId) -> str:
     return did_key(author).removeprefix("did:key:")[: len(_KEY_PREFIX) + _MIN_KEY_CHARS]
 
 
-def _candidate(view: PeopleView, author: AuthorId) -> Candidate:
+def _build_person_candidate(view: PeopleView, author: AuthorId) -> Candidate:
     return Candidate(short_key(author), view.names.get(author, ""))

@@ -34,7 +34,7 @@ from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
-_NEW_MEMBER_SEEK_MS = 30 * 24 * 3_600_000
+_TRY_REACHING_NEW_MEMBER_MS = 30 * 24 * 3_600_000
 """Time for which an admin's device tries to reach a person whom the admin added to a section.
 
 The time is long enough to outlast that person's holiday.
@@ -133,15 +133,15 @@ class PeopleView:
             return petname, False
         if author != self.me and author in self.member_names.display_names:
             return self.member_names.display_names[author], False
-        claimed = self.names.get(author)
-        if claimed is None:
+        claimed_name = self.names.get(author)
+        if claimed_name is None:
             return did_key(author)[8:20], False
-        return claimed, author != self.me
+        return claimed_name, author != self.me
 
     def peer_label(self, peer: AuthorId) -> str:
         """Return a connected peer's name for use in a sentence. A name that is only claimed is quoted."""
-        name, is_claimed = self.name(peer)
-        return "your other computer" if peer == self.me else f"“{name}”" if is_claimed else name
+        name, is_self_chosen_name = self.name(peer)
+        return "your other computer" if peer == self.me else f"“{name}”" if is_self_chosen_name else name
 
     def join_names(self, people: Iterable[AuthorId], separator: str = ", ") -> str:
         """Join the names of people in alphabetical order, for a message."""
@@ -232,8 +232,8 @@ class PeopleView:
 
     @cached_property
     def colleagues(self) -> Colleagues:
-        excluded = self.blocked | {self.me}
-        return {audience: self.members(audience) - excluded for audience in self.circles}
+        blocked_and_me = self.blocked | {self.me}
+        return {audience: self.members(audience) - blocked_and_me for audience in self.circles}
 
     def circles_with(self, author: AuthorId | None) -> tuple[str, ...]:
         """List the names of the circles that the user shares with another person."""
@@ -257,8 +257,8 @@ class PeopleView:
         pairs = {}
         for team in self.introduction_teams & self.circles.keys():
             others = self.circles[team].people - {self.me}
-            is_offer = not others and not self.circles[team].former
-            if (is_offer or len(others) == 1) and not self.sections_of(team):
+            awaits_second_member = not others and not self.circles[team].former
+            if (awaits_second_member or len(others) == 1) and not self.sections_of(team):
                 pairs[team] = next(iter(others), None)
         return pairs
 
@@ -376,7 +376,10 @@ def read_view(
         introduction_teams=frozenset(TEAM_OF_TWO.members(db)),
         past_shared_circles=_past_shared_circles(db, me, left_circles.values()),
         new_section_members=frozenset[AuthorId]().union(
-            *(people_added_since(circle, me, now - _NEW_MEMBER_SEEK_MS) for circle in own_circles.values())
+            *(
+                people_added_since(circle, me, now - _TRY_REACHING_NEW_MEMBER_MS)
+                for circle in own_circles.values()
+            )
         ),
         removed_devices=removed_devices(db),
         joined_circle_ids=frozenset(circle for circle, is_in in circle_choices(db).items() if is_in),
@@ -445,12 +448,12 @@ def _own_and_joinable_circles(
 ) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
     """Split circles into those that the user is in, and those that the user could join."""
     own_circles: dict[str, AnyCircle] = {}
-    joinable: dict[str, AnyCircle] = {}
-    choices = circle_choices(db)
+    joinable_circles: dict[str, AnyCircle] = {}
+    join_choices = circle_choices(db)
     for circle_id, circle in all_circles.items():
         if me in circle.people:
-            (own_circles if is_participant(db, me, circle) else joinable)[circle_id] = circle
-        elif choices.get(circle_id) is False:
+            (own_circles if is_participant(db, me, circle) else joinable_circles)[circle_id] = circle
+        elif join_choices.get(circle_id) is False:
             # The user has left. An admin may add them again.
-            joinable[circle_id] = circle
-    return own_circles, joinable
+            joinable_circles[circle_id] = circle
+    return own_circles, joinable_circles

@@ -54,14 +54,14 @@ def main() -> int:
         elif arguments.act == "add":
             # The daemon runs this while the user may be working.
             system.lower_priority(10)
-            added = add_backup(
+            added_backup_report = add_backup(
                 Home(folder),
                 Path(arguments.file),
                 now=machine.now(),
                 random_bytes=machine.random_bytes,
                 progress=_ProgressPrinter(),
             )
-            _print_event("result", asdict(added))
+            _print_event("result", asdict(added_backup_report))
         elif arguments.act == "make":
             report = make_backup(
                 Home(folder),
@@ -71,10 +71,11 @@ def main() -> int:
                 random_bytes=machine.random_bytes,
                 progress=_ProgressPrinter(),
             )
-            _print_event("result", asdict(report) | _words_unseen_field(Home(folder)))
+            _print_event("result", asdict(report) | _recovery_words_unseen_field(Home(folder)))
         else:
             _print_event(
-                "result", {"passphrase": _set_passphrase(Home(folder))} | _words_unseen_field(Home(folder))
+                "result",
+                {"passphrase": _set_passphrase(Home(folder))} | _recovery_words_unseen_field(Home(folder)),
             )
     except (DomainError, OSError, sqlite3.Error) as error:
         _print_event("error", _error_fields(error))
@@ -82,7 +83,7 @@ def main() -> int:
     return 0
 
 
-def _words_unseen_field(home: Home) -> dict[str, bool]:
+def _recovery_words_unseen_field(home: Home) -> dict[str, bool]:
     """Return the field `words_unseen` for the printed result.
 
     The field is true if the backups have no passphrase and the user has never seen the recovery words.

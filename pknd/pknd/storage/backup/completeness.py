@@ -15,7 +15,7 @@ from pknd.storage.backup.envelope import BackupDamaged, read_header
 from pknd.storage.store.pause import Rollback
 
 INCOMPLETE_SUFFIX = ".incomplete"
-_MISSING_LIST_FILE = "backup-lacks.json"
+_MISSING_CONTENTS_FILE_NAME = "backup-lacks.json"
 """Name of the file that lists what the last backup lacks.
 
 The list is not in the database, because backups run in another process and only the daemon writes to the
@@ -47,7 +47,7 @@ def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback
 
 def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[str]) -> None:
     """Save the names of the items whose content the last backup lacks, so that the status can show them."""
-    list_file = home / _MISSING_LIST_FILE
+    list_file = home / _MISSING_CONTENTS_FILE_NAME
     if not missing_names:
         list_file.unlink(missing_ok=True)
         return
@@ -58,14 +58,14 @@ def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[st
 def incomplete_backup_alerts(home: Path) -> list[Alert]:
     """Return an alert if the last backup lacks the content of some items. This does blocking file I/O."""
     try:
-        summary = json.loads((home / _MISSING_LIST_FILE).read_bytes())
+        summary = json.loads((home / _MISSING_CONTENTS_FILE_NAME).read_bytes())
     except FileNotFoundError:
         return []
     except (OSError, ValueError):
         text = "the last backup lacks some files"
     else:
-        more = summary["count"] - len(summary["names"])
-        names = ", ".join(summary["names"]) + (f" and {more} more" if more else "")
+        unlisted_count = summary["count"] - len(summary["names"])
+        names = ", ".join(summary["names"]) + (f" and {unlisted_count} more" if unlisted_count else "")
         text = f"the last backup, {summary['file']}, lacks {names}"
     advice = "connect the drive, import changed files again, or delete them in pkn; then make a new backup"
     return [Alert("backup", text, advice)]

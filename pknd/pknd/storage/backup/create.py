@@ -46,9 +46,9 @@ from pknd.storage.store.social.people import device_block
 
 Progress = Callable[[int, int, str], None]
 """Callback that gets the bytes done, the total bytes (0 if unknown), and the name of the current step."""
-_PLACE_IN_ROW = 0
+_BLOCK_IN_DATABASE_ROW = 0
 """Value of the column `block.place` for a block that is stored inside the database."""
-_PLACE_OWN_FILE = 2
+_BLOCK_IN_USERS_FILE = 2
 """Value of the column `block.place` for a block that is read from the user's original file."""
 
 
@@ -95,9 +95,9 @@ def make_backup(
         )
     _check_target(target)
     # It is encrypted, so its folder's rights will do.
-    with FileReplacement(target, private=system.private_files_are_portable) as replacement:
-        file = replacement.file
-        with _snapshot_database(home, progress) as (db, copy):
+    with FileReplacement(target, private=system.private_files_are_portable) as file_replacement:
+        file = file_replacement.file
+        with _snapshot_database(home, progress) as (db, snapshot_file):
             device_record = device_block(db, DeviceId(device_key.public))
             if device_record is None:
                 raise DomainError(
@@ -115,7 +115,7 @@ def make_backup(
                 random_bytes=random_bytes,
             )
             lost_rows = _write_archive(
-                writer, home, db, copy, author, with_files=with_files, progress=progress
+                writer, home, db, snapshot_file, author, with_files=with_files, progress=progress
             )
             writer.finish()
             size = file.tell()
@@ -135,8 +135,8 @@ def make_backup(
             target = incomplete_backup_path(target)
         if may_hold_unique_data(target, author, rollback, now=now):
             earlier_backup = set_aside(target)
-        replacement.path = target
-        replacement.commit()
+        file_replacement.path = target
+        file_replacement.commit()
     if with_files:
         record_missing_contents(home.folder, target, missing_names)
     return BackupReport(
@@ -193,8 +193,8 @@ def _write_archive(
     """
     blocks = _own_blocks(db, author, with_files=with_files)
     database_size = os.fstat(copy.fileno()).st_size
-    total = database_size + sum(size for _, size in blocks)
-    done = database_size
+    total_bytes = database_size + sum(size for _, size in blocks)
+    written_bytes = database_size
     lost_rows = set[int]()
     files = BlockFiles(home.blocks)
     # Streaming keeps memory constant, however large the backup is.
@@ -205,7 +205,7 @@ def _write_archive(
         tar_info = tarfile.TarInfo(DATABASE_NAME)
         tar_info.size = database_size
         tar_info.mode = 0o600
-        archive.addfile(tar_info, _ProgressReader(copy, lambda read: progress(read, total, "saving")))
+        archive.addfile(tar_info, _ProgressReader(copy, lambda read: progress(read, total_bytes, "saving")))
         for cid, size in blocks:
             try:
                 block = get_block(db, files, cid)
@@ -217,8 +217,8 @@ def _write_archive(
                 )
             else:
                 _add_to_archive(archive, files.path(cid).relative_to(home.folder).as_posix(), block)
-            done += size
-            progress(done, total, "saving")
+            written_bytes += size
+            progress(written_bytes, total_bytes, "saving")
     return lost_rows
 
 
@@ -238,8 +238,8 @@ def _name_missing_items(db: sqlite3.Connection, author: AuthorId, lost_rows: set
         "SELECT count(*) FROM record WHERE kind = 'device' AND author = ?", (author,)
     ).fetchone()
     names = []
-    for row, block, complete, path in rows:
-        if row in lost_rows or (not complete and (path is not None or device_count == 1)):
+    for row, block, is_payload_complete, path in rows:
+        if row in lost_rows or (not is_payload_complete and (path is not None or device_count == 1)):
             if path is not None:
                 names.append(path.decode("utf-8", "replace"))
             elif isinstance(item := decode_stored(block).body, Item):
@@ -275,7 +275,7 @@ def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -
         "SELECT cid, size FROM block WHERE cid IN"  # noqa: S608
         " (SELECT cid FROM record JOIN block_use ON block_use.record = record.rowid WHERE author = ?"
         f" {kept_blocks_sql}) AND place <> ? AND (? OR place <> ?)",
-        (author, _PLACE_IN_ROW, with_files, _PLACE_OWN_FILE),
+        (author, _BLOCK_IN_DATABASE_ROW, with_files, _BLOCK_IN_USERS_FILE),
     )
     return [(Cid(cid), size) for cid, size in rows]
 

@@ -32,12 +32,12 @@ FRAME_BYTES = 256 * 1024
 """Plaintext bytes in each encrypted frame. Only the last frame may be shorter."""
 SALT_BYTES = nacl.pwhash.argon2id.SALTBYTES
 _SIGNATURE_DOMAIN = b"pkn backup v1\n"
-_LENGTH_BYTES = 4
+_HEADER_LENGTH_FIELD_BYTES = 4
 _MAX_HEADER_BYTES = 2 * RECORD_BYTES
-_MAX_READERS = 2
-_STREAM_STATE = nacl.bindings.crypto_secretstream_xchacha20poly1305_state
-_TAG_MESSAGE = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_MESSAGE
-_TAG_FINAL = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_FINAL
+_MAX_KEY_BOXES = 2
+_SECRETSTREAM_STATE_CLASS = nacl.bindings.crypto_secretstream_xchacha20poly1305_state
+_ORDINARY_FRAME_TAG = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_MESSAGE
+_FINAL_FRAME_TAG = nacl.bindings.crypto_secretstream_xchacha20poly1305_TAG_FINAL
 _FRAME_OVERHEAD_BYTES = nacl.bindings.crypto_secretstream_xchacha20poly1305_ABYTES
 _STREAM_HEADER_BYTES = nacl.bindings.crypto_secretstream_xchacha20poly1305_HEADERBYTES
 
@@ -108,9 +108,11 @@ class EncryptingWriter(io.RawIOBase):
         fields["sig"] = device_key.sign(_message_to_sign(encode(fields), self.key))
         header = encode(fields)
         self._header_digest = _digest(header)
-        self._state = _STREAM_STATE()
+        self._state = _SECRETSTREAM_STATE_CLASS()
         stream_header = nacl.bindings.crypto_secretstream_xchacha20poly1305_init_push(self._state, self.key)
-        file.write(MAGIC + len(header).to_bytes(_LENGTH_BYTES, "big") + header + bytes(stream_header))
+        file.write(
+            MAGIC + len(header).to_bytes(_HEADER_LENGTH_FIELD_BYTES, "big") + header + bytes(stream_header)
+        )
         self._buffer = bytearray()
 
     def writable(self) -> bool:
@@ -120,13 +122,13 @@ class EncryptingWriter(io.RawIOBase):
         count = memoryview(data).nbytes
         self._buffer += data
         while len(self._buffer) > FRAME_BYTES:
-            self._write_frame(bytes(self._buffer[:FRAME_BYTES]), _TAG_MESSAGE)
+            self._write_frame(bytes(self._buffer[:FRAME_BYTES]), _ORDINARY_FRAME_TAG)
             del self._buffer[:FRAME_BYTES]
         return count
 
     def finish(self) -> None:
         """Write the stream's final frame. A backup without that frame is refused as cut short."""
-        self._write_frame(bytes(self._buffer), _TAG_FINAL)
+        self._write_frame(bytes(self._buffer), _FINAL_FRAME_TAG)
         self._buffer.clear()
 
     def _write_frame(self, frame: bytes, tag: int) -> None:
@@ -143,7 +145,7 @@ class DecryptingReader(io.RawIOBase):
     def __init__(self, file: IO[bytes], header: Header, key: bytes) -> None:
         self._file = file
         self._header_digest = _digest(header.encoded)
-        self._state = _STREAM_STATE()
+        self._state = _SECRETSTREAM_STATE_CLASS()
         stream_header = file.read(_STREAM_HEADER_BYTES)
         if len(stream_header) != _STREAM_HEADER_BYTES:
             raise BackupDamaged("it is cut short")
@@ -180,7 +182,7 @@ class DecryptingReader(io.RawIOBase):
             )
         except (nacl.exceptions.CryptoError, ValueError, RuntimeError):
             raise BackupDamaged("it is cut short, or bytes of it were changed") from None
-        self._ended = tag == _TAG_FINAL
+        self._ended = tag == _FINAL_FRAME_TAG
         if self._ended and self._file.read(1):
             raise BackupDamaged("something follows its end")
         self._unread = memoryview(frame)
@@ -194,7 +196,7 @@ def read_header(file: IO[bytes]) -> Header:
     """
     if file.read(len(MAGIC)) != MAGIC:
         raise BackupDamaged("it is not a backup of pkn, or a newer version made it")
-    length = int.from_bytes(file.read(_LENGTH_BYTES), "big")
+    length = int.from_bytes(file.read(_HEADER_LENGTH_FIELD_BYTES), "big")
     if length > _MAX_HEADER_BYTES:
         raise BackupDamaged("its header was changed")
     encoded = file.read(length)
@@ -202,7 +204,7 @@ def read_header(file: IO[bytes]) -> Header:
         fields = Fields(decode(encoded, most_bytes=_MAX_HEADER_BYTES))
         author = AuthorId(fields.bytes("author", KEY_BYTES))
         time = fields.integer("time", 0, TIME_MOST)
-        boxes = fields.bytes("keys", BOX_BYTES, _MAX_READERS * BOX_BYTES)
+        boxes = fields.bytes("keys", BOX_BYTES, _MAX_KEY_BOXES * BOX_BYTES)
         salt = fields.optional_bytes("salt", SALT_BYTES, SALT_BYTES)
     except (BadEncoding, RecordError):
         raise BackupDamaged("its header was changed, or is cut short") from None

@@ -14,7 +14,7 @@ from tomlkit.exceptions import ParseError
 
 from pknd.storage.home import Home
 
-_SEPARATOR = os.fsencode(os.sep)
+_NATIVE_PATH_SEPARATOR = os.fsencode(os.sep)
 _PATH_COLUMNS = (
     ("source", "path", "1"),
     ("own_file", "path", "1"),
@@ -43,8 +43,8 @@ def convert_foreign_paths(home: Home) -> tuple[str, ...]:
         tables = {name for (name,) in db.execute("SELECT name FROM sqlite_master")}
         if "import_run" in tables:
             _convert_import_paths(db)
-        dropped = _drop_followed_folders(db) if "followed_folder" in tables else []
-    return (*dropped, *_drop_backup_folder(home.config))
+        dropped_folders = _drop_followed_folders(db) if "followed_folder" in tables else []
+    return (*dropped_folders, *_drop_backup_folder(home.config))
 
 
 def _convert_import_paths(db: sqlite3.Connection) -> None:
@@ -63,7 +63,7 @@ def _drop_followed_folders(db: sqlite3.Connection) -> list[str]:
 
 def _to_native_path(path: bytes) -> bytes:
     r"""Turn `C:\notes` into `/C:/notes` and `/notes` into `\notes`, or back. A native path stays."""
-    if not isinstance(path, bytes) or path.startswith(b"/") == (_SEPARATOR == b"/"):
+    if not isinstance(path, bytes) or path.startswith(b"/") == (_NATIVE_PATH_SEPARATOR == b"/"):
         return path
     if not path.startswith(b"/"):
         return (b"" if path.startswith(b"\\") else b"/") + path.replace(b"\\", b"/")

@@ -35,7 +35,7 @@ class NightlyBackups:
     def __init__(self, env: Environment, config: ConfigFile) -> None:
         self._env = env
         self._config = config
-        self._problem: DomainError | None = None
+        self._last_backup_error: DomainError | None = None
 
     async def state(self) -> NightlyBackup | None:
         """Return the time of the last backup, and any problem that prevents the next backup.
@@ -45,9 +45,11 @@ class NightlyBackups:
         folder = self._config.config.backup_folder
         if folder is None:
             return None
-        last = await self._env.store.read(_read_last_backup)
-        last_backup_time = last["made"] if last.get("folder") == folder else None
-        return NightlyBackup(folder, last_backup_time, self._problem.line() if self._problem else None)
+        last_backup = await self._env.store.read(_read_last_backup)
+        last_backup_time = last_backup["made"] if last_backup.get("folder") == folder else None
+        return NightlyBackup(
+            folder, last_backup_time, self._last_backup_error.line() if self._last_backup_error else None
+        )
 
     async def alerts(self) -> list[Alert]:
         """Return the alerts about backups.
@@ -57,7 +59,7 @@ class NightlyBackups:
         seen those words.
         """
         alerts = await asyncio.to_thread(incomplete_backup_alerts, self._env.home)
-        if (error := self._problem) is not None:
+        if (error := self._last_backup_error) is not None:
             alerts.append(Alert("backup", f"the nightly backup failed: {error}", error.hint or "see the log"))
         return [*alerts, *await self._config.backup_alerts()]
 
@@ -65,8 +67,8 @@ class NightlyBackups:
         """Make the backups that are due, as long as the daemon runs."""
         changed = self._env.store.changes.wakeup(Topic.SETTINGS)
         while True:
-            self._problem = await self._back_up_if_due()
-            await changed.wait(CHECK_INTERVAL_SECONDS if self._problem is None else RETRY_SECONDS)
+            self._last_backup_error = await self._back_up_if_due()
+            await changed.wait(CHECK_INTERVAL_SECONDS if self._last_backup_error is None else RETRY_SECONDS)
 
     async def _back_up_if_due(self) -> DomainError | None:
         """Make a backup if one is due. Return the error if the backup failed, and None in all other cases."""

@@ -18,7 +18,7 @@ UNPACKING_FOLDER = "restoring"
 """The folder that a backup is unpacked into. Its contents may be incomplete."""
 SCRATCH_PREFIX = "restoring-"
 """Prefix of the folders in which a running daemon prepares a restore. They may hold keys."""
-_STAGED_PREFIX = "restored-"
+_STAGED_HOME_FOLDER_PREFIX = "restored-"
 """Prefix of the folder of a staged home, which is completely unpacked and waits to be installed.
 
 A timestamp follows the prefix. The folder that receives the old home gets the same timestamp.
@@ -58,13 +58,13 @@ def stage_restored_home(home: Path, restored_home: Path, *, now: int) -> Path:
     while (home / f"{_OLD_HOME_PREFIX}{timestamp}").exists():
         timestamp += "+"
     system.sync_path(restored_home)
-    system.rename(restored_home, home / f"{_STAGED_PREFIX}{timestamp}")
+    system.rename(restored_home, home / f"{_STAGED_HOME_FOLDER_PREFIX}{timestamp}")
     system.sync_path(home)
     return home / f"{_OLD_HOME_PREFIX}{timestamp}"
 
 
 def has_staged_home(home: Path) -> bool:
-    return any(home.glob(f"{_STAGED_PREFIX}*"))
+    return any(home.glob(f"{_STAGED_HOME_FOLDER_PREFIX}*"))
 
 
 def finish_restore(home: Path) -> None:
@@ -74,27 +74,29 @@ def finish_restore(home: Path) -> None:
     """
     if (home / UNPACKING_FOLDER).exists():
         shutil.rmtree(home / UNPACKING_FOLDER)
-    for scratch in home.glob(f"{SCRATCH_PREFIX}*"):
+    for scratch_folder in home.glob(f"{SCRATCH_PREFIX}*"):
         # A file that another program holds open must not prevent the start. The next one tries again.
-        shutil.rmtree(scratch, ignore_errors=True)
-    installing = home / _INSTALLING_FOLDER
-    for staged in home.glob(f"{_STAGED_PREFIX}*"):
-        _move_old_home_aside(home, home / f"{_OLD_HOME_PREFIX}{staged.name.removeprefix(_STAGED_PREFIX)}")
-        system.rename(staged, installing)
+        shutil.rmtree(scratch_folder, ignore_errors=True)
+    installing_folder = home / _INSTALLING_FOLDER
+    for staged in home.glob(f"{_STAGED_HOME_FOLDER_PREFIX}*"):
+        _move_old_home_aside(
+            home, home / f"{_OLD_HOME_PREFIX}{staged.name.removeprefix(_STAGED_HOME_FOLDER_PREFIX)}"
+        )
+        system.rename(staged, installing_folder)
         system.sync_path(home)
-    if installing.exists():
-        for entry in sorted(installing.iterdir()):
+    if installing_folder.exists():
+        for entry in sorted(installing_folder.iterdir()):
             # An opened store leaves working files, of which the home has its own.
             if entry.name in _HOME_ENTRY_NAMES:
                 system.rename(entry, home / entry.name)
         system.sync_path(home)
-        shutil.rmtree(installing)
+        shutil.rmtree(installing_folder)
 
 
 def _move_old_home_aside(home: Path, old_home: Path) -> None:
-    existing = [path for name in _HOME_ENTRY_NAMES if os.path.lexists(path := home / name)]
-    if existing:
+    existing_paths = [path for name in _HOME_ENTRY_NAMES if os.path.lexists(path := home / name)]
+    if existing_paths:
         old_home.mkdir(mode=0o700, exist_ok=True)
-        for path in existing:
+        for path in existing_paths:
             system.rename(path, old_home / path.name)
         system.sync_path(old_home)

@@ -43,7 +43,7 @@ from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.kept_back import copy_kept_back
 from pknd.storage.store.sources.source_files import copy_retraction_marks
 
-_PLACE_IN_FILE = 1
+_BLOCK_IN_SEPARATE_FILE = 1
 """Value of the column `block.place` for a block that is stored as a file of its own."""
 _MAX_PASSPHRASE_WORDS = RECOVERY_WORD_COUNT // 2
 """Most words that a typed secret may have to be taken for a passphrase straight away.
@@ -123,7 +123,7 @@ def unpack_backup(
     with open_regular(source) as file:
         size = os.fstat(file.fileno()).st_size
         header = read_header(file)
-        start = file.tell()
+        stream_start_offset = file.tell()
         key = _unlock_stream_key(home, header, secret)
         check_origin(header, key)
         DecryptingReader(file, header, key).verify_to_end(lambda done: progress(done, size, "checking"))
@@ -135,22 +135,22 @@ def unpack_backup(
             )
         unpacked.mkdir(mode=0o700)
         try:
-            file.seek(start)
+            file.seek(stream_start_offset)
             _unpack(
                 DecryptingReader(file, header, key),
                 unpacked,
                 lambda: progress(file.tell(), size, "restoring"),
             )
             _check_schema_version(unpacked)
-            dropped = convert_foreign_paths(Home(unpacked))
-            items = _adopt_changed_originals(unpacked, header)
-            trusted = _pause_sharing(unpacked, header, now)
+            dropped_folders = convert_foreign_paths(Home(unpacked))
+            items = _use_blocks_for_changed_files(unpacked, header)
+            trusted_names = _pause_sharing(unpacked, header, now)
             _carry_over_retractions(home, unpacked, header)
-            _sync_all(unpacked)
+            _flush_folder_to_disk(unpacked)
         except BaseException:
             shutil.rmtree(unpacked, ignore_errors=True)
             raise
-    return RestoreReport(header.time, items, None, trusted, None, dropped)
+    return RestoreReport(header.time, items, None, trusted_names, None, dropped_folders)
 
 
 def _unlock_stream_key(home: Home, header: Header, secret: str) -> bytes:
@@ -223,7 +223,7 @@ def _check_schema_version(folder: Path) -> None:
             raise DomainError("store-too-new", problem, "update pkn, or choose an earlier backup")
 
 
-def _adopt_changed_originals(folder: Path, header: Header) -> int:
+def _use_blocks_for_changed_files(folder: Path, header: Header) -> int:
     """Use the backup's blocks in place of the user's original files that have changed or disappeared.
 
     The unpacked blocks of unchanged files are deleted, since pkn reads those files directly. Return the
@@ -244,7 +244,7 @@ def _adopt_changed_originals(folder: Path, header: Header) -> int:
                 elif block.exists() and matches(cid, block.read_bytes()):
                     db.execute(
                         "UPDATE block SET place = ?, own_file = NULL, position = NULL WHERE cid = ?",
-                        (_PLACE_IN_FILE, cid),
+                        (_BLOCK_IN_SEPARATE_FILE, cid),
                     )
         db.execute(
             "DELETE FROM own_file"
@@ -299,7 +299,7 @@ def _is_unchanged(path: Path, size: int, mtime_ns: int) -> bool:
     return stat.S_ISREG(file_stat.st_mode) and (file_stat.st_size, file_stat.st_mtime_ns) == (size, mtime_ns)
 
 
-def _sync_all(folder: Path) -> None:
+def _flush_folder_to_disk(folder: Path) -> None:
     for path in folder.rglob("*"):
         system.sync_path(path)
     system.sync_path(folder)

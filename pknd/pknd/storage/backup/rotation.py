@@ -39,8 +39,8 @@ def add_backup(
         )
     # Homes can share a folder. Each deletes its own backups alone.
     prefix = f"pkn-{'' if device_key is None else device_key.public.hex()[:8]}-"
-    for unfinished in folder.glob(f".{prefix}*.new"):
-        unfinished.unlink(missing_ok=True)
+    for unfinished_file in folder.glob(f".{prefix}*.new"):
+        unfinished_file.unlink(missing_ok=True)
     name = f"{prefix}{datetime.fromtimestamp(now / 1000, UTC):%Y%m%dT%H%M%SZ}.backup"
     try:
         report = make_backup(
@@ -66,7 +66,7 @@ def add_backup(
     ]
     # Backups dated by a clock that was ahead would otherwise displace all later ones.
     backups.sort(key=lambda backup: backup.name <= Path(report.file).name)
-    for old in backups[:-KEPT_NIGHTLY_BACKUPS]:
-        if old not in (Path(report.file), *unique_backups[-1:], *complete_unique_backups[-1:]):
-            old.unlink()
+    for old_backup in backups[:-KEPT_NIGHTLY_BACKUPS]:
+        if old_backup not in (Path(report.file), *unique_backups[-1:], *complete_unique_backups[-1:]):
+            old_backup.unlink()
     return report

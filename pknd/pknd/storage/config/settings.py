@@ -39,13 +39,13 @@ ANY_PORT = "any"
 _MAX_HOST_CHARS = 253
 _GIB = 2**30
 # Without `max_disk`, the limit is a tenth of the volume, within these bounds.
-_AUTO_DISK_DIVISOR = 10
+_DISK_SIZE_TO_AUTO_LIMIT_RATIO = 10
 _MIN_AUTO_DISK_BYTES = 2 * _GIB
 _MAX_AUTO_DISK_BYTES = 20 * _GIB
 # Below this not even the summaries of a team fit.
 _MIN_DISK_BYTES = 16 * 2**20
 # Below this a block takes longer than its receiver waits.
-_MIN_RELAY_RATE = 32 * 2**10
+_MIN_RELAY_BYTES_PER_SECOND = 32 * 2**10
 _MAX_DISK_BYTES = 2**60
 AUDIENCES = ("trusted", "public", "private")
 
@@ -156,7 +156,7 @@ class Config:
         if self.max_disk is not None:
             return self.max_disk
         return min(
-            max(shutil.disk_usage(home).total // _AUTO_DISK_DIVISOR, _MIN_AUTO_DISK_BYTES),
+            max(shutil.disk_usage(home).total // _DISK_SIZE_TO_AUTO_LIMIT_RATIO, _MIN_AUTO_DISK_BYTES),
             _MAX_AUTO_DISK_BYTES,
         )
 
@@ -226,7 +226,7 @@ def _parse_folder(text: str) -> str:
     return str(path)
 
 
-def _model_parser(*model_names: str) -> Callable[[str], str]:
+def _model_name_or_folder_parser(*model_names: str) -> Callable[[str], str]:
     return lambda text: text.lower() if text.lower() in model_names else _parse_folder(text)
 
 
@@ -365,7 +365,7 @@ SETTINGS: dict[str, SettingRule] = {
         "the time when they are offline.",
     ),
     "relay_per_second": SettingRule(
-        _size_parser(_MIN_RELAY_RATE),
+        _size_parser(_MIN_RELAY_BYTES_PER_SECOND),
         "1 MiB, on a helper 8 MiB",
         "a size of at least 32 KiB",
         'relay_per_second = "4 MiB"',
@@ -471,7 +471,7 @@ SETTINGS: dict[str, SettingRule] = {
         "rated, edited or commented on it.",
     ),
     "meaning": SettingRule(
-        _model_parser(OFF, *MODEL_BYTES),
+        _model_name_or_folder_parser(OFF, *MODEL_BYTES),
         OFF,
         "off, english, multilingual, or the full path of a folder with a model",
         'meaning = "english"',
@@ -495,7 +495,7 @@ SETTINGS: dict[str, SettingRule] = {
         has_computed_default=True,
     ),
     "speech_model": SettingRule(
-        _model_parser(*recognition.MODEL_BYTES),
+        _model_name_or_folder_parser(*recognition.MODEL_BYTES),
         "base",
         "tiny, base, small, or the full path of a folder with a Whisper model",
         'speech_model = "small"',

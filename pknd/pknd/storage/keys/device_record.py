@@ -27,5 +27,5 @@ def read_device_record(folder: Path, author: AuthorId, device: DeviceId) -> Reco
         verify_record(record)
     except (OSError, RecordError, BadEncoding):
         return None
-    is_ours = isinstance(record.body, Device) and record.body.device == device
-    return record if is_ours and record.author == author else None
+    is_for_this_device = isinstance(record.body, Device) and record.body.device == device
+    return record if is_for_this_device and record.author == author else None

@@ -125,11 +125,11 @@ def recover_keys(
     Raises:
         KeysUnusable: the home is in use, or belongs to another person. Nothing was changed.
     """
-    public = Ed25519Key.from_seed(seed).public
+    public_key = Ed25519Key.from_seed(seed).public
     home_author = read_author_id(folder)
     if home_author is None and in_use:
         home_author = None if owner is None else AuthorId(owner)
-    if home_author not in (None, public):
+    if home_author not in (None, public_key):
         raise KeysUnusable(
             f"these words belong to another person than the home {folder.parent}",
             "name another home with --home",
@@ -145,7 +145,7 @@ def recover_keys(
         )
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     # Write the secret last. A home without it reports what is missing, and the words can be given again.
-    _write_key(folder / _AUTHOR_PUBLIC_FILE, public)
+    _write_key(folder / _AUTHOR_PUBLIC_FILE, public_key)
     (folder / _RECOVERY_MARKER_FILE).touch(mode=0o600)
     if new_key or not (folder / _DEVICE_SECRET_FILE).exists():
         _write_key(folder / _DEVICE_SECRET_FILE, random_bytes(SEED_BYTES))
@@ -236,8 +236,8 @@ def has_backup_passphrase(folder: Path) -> bool:
 def read_backup_passphrase(folder: Path) -> tuple[bytes, bytes] | None:
     """Read the salt and public key of the backup passphrase, if any. The passphrase is never stored."""
     try:
-        salt, public = (folder / _PASSPHRASE_FILE).read_text("ascii").split()
-        return bytes.fromhex(salt), bytes.fromhex(public)
+        salt, public_key_hex = (folder / _PASSPHRASE_FILE).read_text("ascii").split()
+        return bytes.fromhex(salt), bytes.fromhex(public_key_hex)
     except FileNotFoundError:
         return None
     except ValueError:

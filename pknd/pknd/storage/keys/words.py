@@ -30,7 +30,7 @@ _BITS_PER_WORD = 11
 _UNIQUE_PREFIX_CHARS = 4
 _MAX_REPORTED_WORDS = 3
 _MAX_QUOTED_CHARS = 20
-_PERSONALISATION = b"pkn fingerprint1"
+_FINGERPRINT_HASH_DOMAIN = b"pkn fingerprint1"
 
 
 class WrongWords(DomainError):
@@ -41,13 +41,13 @@ class WrongWords(DomainError):
 
 
 @cache
-def _mnemonic() -> Mnemonic:
+def _english_mnemonic_codec() -> Mnemonic:
     return Mnemonic("english")
 
 
 def recovery_words(seed: bytes) -> str:
     """Encode a 32-byte seed as 24 words (BIP 39 with its checksum; the entropy is the seed itself)."""
-    return str(_mnemonic().to_mnemonic(seed))
+    return str(_english_mnemonic_codec().to_mnemonic(seed))
 
 
 def seed_from_words(words: str) -> bytes:
@@ -72,7 +72,7 @@ def seed_from_words(words: str) -> bytes:
             "compare them with your paper",
         )
     try:
-        return bytes(_mnemonic().to_entropy(typed_words))
+        return bytes(_english_mnemonic_codec().to_entropy(typed_words))
     except ValueError:
         raise WrongWords(
             "each word is in the list, but the 24 do not fit together",
@@ -85,22 +85,22 @@ def _describe_unknown_word(numbered_word: tuple[int, str]) -> str:
     # No two words of the list begin with the same four letters.
     suggestions = [
         candidate
-        for candidate in _mnemonic().wordlist
+        for candidate in _english_mnemonic_codec().wordlist
         if len(word) >= _UNIQUE_PREFIX_CHARS and candidate.startswith(word[:_UNIQUE_PREFIX_CHARS])
     ]
-    suggestions = suggestions or get_close_matches(word, _mnemonic().wordlist, n=3, cutoff=0.6)
+    suggestions = suggestions or get_close_matches(word, _english_mnemonic_codec().wordlist, n=3, cutoff=0.6)
     hint = f" (did you mean {' or '.join(suggestions)}?)" if suggestions else ""
     return f'word {position}, "{word[:_MAX_QUOTED_CHARS]}", is not a recovery word{hint}'
 
 
 @cache
 def _valid_words() -> frozenset[str]:
-    return frozenset(_mnemonic().wordlist)
+    return frozenset(_english_mnemonic_codec().wordlist)
 
 
 @cache
 def _word_at(index: int) -> str:
-    return str(_mnemonic().wordlist[index])
+    return str(_english_mnemonic_codec().wordlist[index])
 
 
 def fingerprint(author: AuthorId) -> str:
@@ -109,7 +109,7 @@ def fingerprint(author: AuthorId) -> str:
     The key is hashed by BLAKE2b-256 with the personalisation `pkn fingerprint1`. The first 66 bits of the
     hash give the words, 11 bits for each word, most significant first.
     """
-    digest = blake2b(author, digest_size=32, person=_PERSONALISATION).digest()
+    digest = blake2b(author, digest_size=32, person=_FINGERPRINT_HASH_DOMAIN).digest()
     number = int.from_bytes(digest, "big") >> (256 - FINGERPRINT_WORD_COUNT * _BITS_PER_WORD)
     indexes = [
         (number >> (_BITS_PER_WORD * position)) & (2**_BITS_PER_WORD - 1)

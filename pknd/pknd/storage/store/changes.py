@@ -93,7 +93,7 @@ class Topic(IntEnum):
     """Synchronisation with peers has made progress, and may now be complete."""
 
 
-_RECORD_EFFECT_EVENTS = ("INSERT ON record", "UPDATE OF understood ON record")
+_RECORD_TAKES_EFFECT_TRIGGERS = ("INSERT ON record", "UPDATE OF understood ON record")
 """The SQL trigger events at which a record takes effect.
 
 Most records take effect when they are inserted. A withheld record, which waits for an admin to accept it,
@@ -101,15 +101,17 @@ takes effect by a later update.
 """
 _IS_ITEM_SQL = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
 _IS_NEAR_AUTHOR_SQL = "new.author IN (SELECT author FROM near)"
-_TRIGGERS: dict[Topic, tuple[str, ...]] = {
-    Topic.ITEMS: tuple(f"{event} WHEN {_IS_ITEM_SQL}" for event in _RECORD_EFFECT_EVENTS),
+_TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
+    Topic.ITEMS: tuple(f"{event} WHEN {_IS_ITEM_SQL}" for event in _RECORD_TAKES_EFFECT_TRIGGERS),
     Topic.OWN_ITEMS: tuple(
-        f"{event} WHEN {_IS_ITEM_SQL} AND new.author = {OWNER_SQL}" for event in _RECORD_EFFECT_EVENTS
+        f"{event} WHEN {_IS_ITEM_SQL} AND new.author = {OWNER_SQL}" for event in _RECORD_TAKES_EFFECT_TRIGGERS
     ),
     Topic.REMARKS: tuple(
-        f"{event} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM_SQL})" for event in _RECORD_EFFECT_EVENTS
+        f"{event} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM_SQL})" for event in _RECORD_TAKES_EFFECT_TRIGGERS
     ),
-    Topic.CIRCLE_RECORDS: tuple(f"{event} WHEN instr(new.audience, '/')" for event in _RECORD_EFFECT_EVENTS),
+    Topic.CIRCLE_RECORDS: tuple(
+        f"{event} WHEN instr(new.audience, '/')" for event in _RECORD_TAKES_EFFECT_TRIGGERS
+    ),
     Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state", "INSERT ON retracted", "INSERT ON moved"),
     Topic.REMOVALS: ("DELETE ON record",),
     Topic.ERASURES: ("DELETE ON record WHEN old.item NOT NULL", "INSERT ON erasure WHEN new.cid = x''"),
@@ -186,7 +188,10 @@ _IN_CONVERSATION_SQL = (
     " AND ({0}.is_derived OR ({0}.audience GLOB 'did:*' AND NOT instr({0}.audience, '/')))))"
 )
 _CONVERSATION_EVENTS = {
-    **{f"{event} WHEN {_IN_CONVERSATION_SQL.format('new')}": "new.item" for event in _RECORD_EFFECT_EVENTS},
+    **{
+        f"{event} WHEN {_IN_CONVERSATION_SQL.format('new')}": "new.item"
+        for event in _RECORD_TAKES_EFFECT_TRIGGERS
+    },
     f"DELETE ON record WHEN {_IN_CONVERSATION_SQL.format('old')}": "old.item",
     "INSERT ON moved": "new.old",
 }
@@ -214,8 +219,8 @@ class ChangeNotifier:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self._unannounced: deque[Topic] = deque()
-        self._counts: Counter[Topic] = Counter()
+        self._unannounced_topics: deque[Topic] = deque()
+        self._change_counts_by_topic: Counter[Topic] = Counter()
         self._wakeups: dict[Topic, WeakSet[Wakeup]] = {topic: WeakSet() for topic in Topic}
         self._cache_clear_timer: asyncio.TimerHandle | None = None
         self.missing_content_rows: deque[int] = deque()
@@ -241,7 +246,7 @@ class ChangeNotifier:
                 f" BEGIN INSERT INTO touched VALUES ({item}); END"
             )
         connection.execute("CREATE TEMP TABLE topic (number INTEGER PRIMARY KEY, is_changed)")
-        for topic, events in _TRIGGERS.items():
+        for topic, events in _TRIGGER_EVENTS_BY_TOPIC.items():
             connection.execute("INSERT INTO topic VALUES (?, 0)", (topic,))
             for number, event in enumerate(events):
                 connection.execute(
@@ -261,7 +266,7 @@ class ChangeNotifier:
 
     def count(self, *topics: Topic) -> int:
         """Count the changes of these topics since the store was opened."""
-        return sum(self._counts[topic] for topic in topics)
+        return sum(self._change_counts_by_topic[topic] for topic in topics)
 
     def notify(self, topic: Topic) -> None:
         """Wake the subscribers of a topic. For `Topic.ERASURES`, first empty all caches of users' texts."""
@@ -271,7 +276,7 @@ class ChangeNotifier:
             self._cache_clear_timer = asyncio.get_running_loop().call_later(
                 RECLEAR_CACHES_SECONDS, clear_text_caches
             )
-        self._counts[topic] += 1
+        self._change_counts_by_topic[topic] += 1
         for wakeup in self._wakeups[topic]:
             wakeup.set()
 
@@ -308,14 +313,14 @@ class ChangeNotifier:
         rows = self._connection.execute("UPDATE topic SET is_changed = 0 WHERE is_changed RETURNING number")
         topics = [Topic(number) for (number,) in rows]
         if Topic.CONVERSATIONS in topics:
-            touched = self._connection.execute("DELETE FROM touched RETURNING item")
-            self.conversation_items.extend({item for (item,) in touched})
-        self._unannounced.extend(topics + [Topic.COMMITS] * is_commit)
+            touched_item_rows = self._connection.execute("DELETE FROM touched RETURNING item")
+            self.conversation_items.extend({item for (item,) in touched_item_rows})
+        self._unannounced_topics.extend(topics + [Topic.COMMITS] * is_commit)
 
     def announce(self) -> None:
         """Notify the subscribers of the changes that `collect` has found.
 
         This runs before the writes that made the changes return to their callers.
         """
-        while self._unannounced:
-            self.notify(self._unannounced.popleft())
+        while self._unannounced_topics:
+            self.notify(self._unannounced_topics.popleft())

@@ -13,10 +13,10 @@ from pknd.base.errors import DomainError
 _DISK_FULL_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 # Writes cut short by the volume, a quota or a limit on the size of files.
 _DISK_FULL_CODES = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
-_DAMAGE_CODES = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
+_SQLITE_CORRUPTION_CODES = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 # Unreadable sectors. The rest of the file may still be writable.
 _BAD_SECTOR_CODES = frozenset({sqlite3.SQLITE_IOERR_READ, sqlite3.SQLITE_IOERR_CORRUPTFS})
-_UNREADABLE_CODES = frozenset(
+_SQLITE_ACCESS_ERROR_CODES = frozenset(
     {sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY, sqlite3.SQLITE_PERM, sqlite3.SQLITE_IOERR}
 )
 
@@ -159,8 +159,8 @@ def translate_error(error: BaseException, path: Path) -> BaseException:
     primary_code = code & 0xFF
     if code in _DISK_FULL_CODES or primary_code == sqlite3.SQLITE_FULL:
         return DiskFull(path)
-    if primary_code in _DAMAGE_CODES or (code in _BAD_SECTOR_CODES and path.is_file()):
+    if primary_code in _SQLITE_CORRUPTION_CODES or (code in _BAD_SECTOR_CODES and path.is_file()):
         return StoreDamaged(path, str(error))
-    if primary_code in _UNREADABLE_CODES:
+    if primary_code in _SQLITE_ACCESS_ERROR_CODES:
         return StoreUnreadable(path, str(error))
     return error

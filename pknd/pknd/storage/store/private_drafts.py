@@ -147,15 +147,15 @@ def _select_drafts(db: sqlite3.Connection, condition: str, value: object) -> lis
         PrivateDraft(
             draft_id,
             base and decode_base(base),
-            _parse_content(json.loads(present)),
+            _parse_content(json.loads(content_json)),
             time,
             DraftCause(cause),
-            tuple(map(parse_cid, late.split())),
+            tuple(map(parse_cid, late_version_ids.split())),
             place,
             json.loads(fields),
             stamp,
         )
-        for draft_id, base, present, time, cause, late, place, fields, stamp in rows
+        for draft_id, base, content_json, time, cause, late_version_ids, place, fields, stamp in rows
     ]
 
 

@@ -12,7 +12,7 @@ from itertools import chain
 from typing import Any, TypeVar
 
 T = TypeVar("T")
-MAX_VARIABLES = 8_000
+MAX_SQL_VARIABLES = 8_000
 """Variables per statement. SQLite allows 32,766, and compiles this many in a millisecond."""
 _BATCH_SIZES = (256, 32, 4, 1)
 """The numbers of rows that one statement may have.
@@ -61,7 +61,7 @@ def select_in(
     db: sqlite3.Connection, statement: str, values: Sequence[object]
 ) -> Iterator[tuple[object, ...]]:
     """Append the list of `values` to a statement that ends in `IN`, run it in batches, and yield its rows."""
-    for batch in slice_into_batches(values, MAX_VARIABLES):
+    for batch in slice_into_batches(values, MAX_SQL_VARIABLES):
         yield from db.execute(f"{statement} ({','.join('?' * len(batch))})", batch)
 
 

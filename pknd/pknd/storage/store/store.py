@@ -49,15 +49,15 @@ T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
 
 BLOCKS_NAME = "blocks"
-TIDY_PAUSE_SECONDS = 0.02
+INDEX_TIDY_PAUSE_SECONDS = 0.02
 """Pause between steps of tidying the index while the writer is idle."""
 MAX_AWAITED_ERASURE_BYTES = 64 * 1024 * 1024
 """Largest database size at which a retracting command waits until the data is erased from disk."""
-_SAVE_WORDS_WAIT_SECONDS = 3.0
+_OWN_TEXT_RESCUE_WAIT_SECONDS = 3.0
 """Longest wait, before an erasure, for the user's own words to be saved from the erased items."""
 ERASURE_TIMEOUT_SECONDS = 20.0
 """Longest wait for erasure."""
-_CHANGES_BEFORE_RELEASE = 4_000
+_CHANGES_PER_MEMORY_RELEASE = 4_000
 """Number of changed rows after which the idle store releases memory.
 
 The last batch of a long sync changes this many rows. Saving a note with hundreds of links changes fewer.
@@ -99,11 +99,11 @@ class Store:
         self.changes = ChangeNotifier(connection)
         self.pause = SharingPause(self.write)
         self._automatic_backup: Future[Path] | None = None
-        self._max_checked_bytes = max_checked_bytes
+        self._max_bytes_checked_on_open = max_checked_bytes
         self._initial_check: Future[None] | None = None
         self._closed = False
         self._last_sweep_ms = -BACKUP_INTERVAL_MS
-        self._release_at_changes = _CHANGES_BEFORE_RELEASE
+        self._change_count_to_free_memory = _CHANGES_PER_MEMORY_RELEASE
         self._writer = GroupWriter(
             connection,
             self._corruption,
@@ -167,7 +167,7 @@ class Store:
 
     def start_damage_check(self) -> None:
         """Start a background check for damage if the database was too large to check on opening."""
-        if self._page_file.size > self._max_checked_bytes:
+        if self._page_file.size > self._max_bytes_checked_on_open:
             self._initial_check = self._maintenance.start_damage_check()
 
     async def wait_for_initial_check(self) -> None:
@@ -201,7 +201,9 @@ class Store:
         """
         # The library needs a moment to pick the user's own words from an erased item.
         await self.changes.wait_until(
-            lambda: self.read(lambda db: not saved_items(db)), Topic.COMMITS, seconds=_SAVE_WORDS_WAIT_SECONDS
+            lambda: self.read(lambda db: not saved_items(db)),
+            Topic.COMMITS,
+            seconds=_OWN_TEXT_RESCUE_WAIT_SECONDS,
         )
         loop = asyncio.get_running_loop()
         deadline = loop.time() + ERASURE_TIMEOUT_SECONDS
@@ -276,25 +278,25 @@ class Store:
         """
         try:
             if self._eraser.is_due:
-                return self._eraser.step() or TIDY_PAUSE_SECONDS
+                return self._eraser.step() or INDEX_TIDY_PAUSE_SECONDS
             if not index.is_tidy(self._connection):
                 with self._connection:
                     self._connection.execute("BEGIN IMMEDIATE")
                     index.tidy_one_step(self._connection)
-                return TIDY_PAUSE_SECONDS
+                return INDEX_TIDY_PAUSE_SECONDS
             self._back_up_if_due()
             self._release_memory()
             return self._eraser.seconds_until_due
         except (sqlite3.Error, OSError) as error:
             # The postings stay searchable, and the next write triggers a retry.
-            typed_error = self._corruption.translate_error(error)
-            log.event("store.tidying_failed", LogLevel.WARNING, error=str(typed_error))
+            translated_error = self._corruption.translate_error(error)
+            log.event("store.tidying_failed", LogLevel.WARNING, error=str(translated_error))
         return None
 
     def _release_memory(self) -> None:
         """Give back the memory that an import or a long sync has taken."""
-        if self._connection.total_changes >= self._release_at_changes:
-            self._release_at_changes = self._connection.total_changes + _CHANGES_BEFORE_RELEASE
+        if self._connection.total_changes >= self._change_count_to_free_memory:
+            self._change_count_to_free_memory = self._connection.total_changes + _CHANGES_PER_MEMORY_RELEASE
             empty_caches(self._connection)
             self._readers.release_memory()
             release_free_memory()

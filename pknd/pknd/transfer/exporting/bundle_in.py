@@ -26,8 +26,8 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
 _BATCH_BYTES = 8 * 1024 * 1024
-_BATCH_SECTIONS = 1000
-_HEAD_BYTES = 64
+_MAX_SECTIONS_PER_BATCH = 1000
+_FORMAT_DETECTION_BYTES = 64
 _INVALID_REASON = "no valid record"
 _BAD_DIGEST_REASON = "a block with another digest than its name says"
 _UNKNOWN_DEVICE_REASON = "signed by a device that is not known"
@@ -64,8 +64,8 @@ class BundleImport:
     ) -> None:
         self._env = env
         self._people = people
-        self._ingest = ingest
-        self._has_room = has_room
+        self._ingest_records = ingest
+        self._has_disk_room = has_room
 
     async def run(self, path: Path) -> AsyncGenerator[Progress | ImportedBundle, None]:
         """Store a bundle's records and contents. Yield progress, and then the summary.
@@ -73,11 +73,11 @@ class BundleImport:
         If the file is damaged, everything before the damage is stored.
         """
         contents = AwaitedContents(self._env)
-        refused: Counter[str] = Counter()
-        packer = self._env.keys.author
+        refused_count_by_reason: Counter[str] = Counter()
+        bundle_creator = self._env.keys.author
         new_count = 0
         known_count = 0
-        complete_count = 0
+        completed_content_count = 0
         left_out_count = 0
         file = await asyncio.to_thread(path.open, "rb")
         try:
@@ -90,32 +90,32 @@ class BundleImport:
                 batch = await asyncio.to_thread(_read_batch, sections)
                 damage = batch.damage
                 is_last = batch.is_last
-                refused[_BAD_DIGEST_REASON] += batch.bad_digests
+                refused_count_by_reason[_BAD_DIGEST_REASON] += batch.bad_digests
                 if is_first:
-                    packer = _find_packer(batch.records, reader.roots) or packer
+                    bundle_creator = _find_bundle_creator(batch.records, reader.roots) or bundle_creator
                     is_first = False
                 if batch.records:
-                    for result, record_count in await self._ingest_with_retry(batch.records, packer):
+                    for result, record_count in await self._ingest_with_retry(batch.records, bundle_creator):
                         new_count += len(result.added)
                         known_count += len(result.known)
-                        _count_refused(refused, result, record_count)
+                        _count_refused(refused_count_by_reason, result, record_count)
                         await contents.expect([*(record.id for record in result.added), *result.known])
                 if batch.contents:
-                    rows, without_room = await contents.store_blocks(
-                        batch.contents, has_room=await self._has_room()
+                    rows, no_room_count = await contents.store_blocks(
+                        batch.contents, has_room=await self._has_disk_room()
                     )
-                    complete_count += len(rows)
-                    left_out_count += without_room
+                    completed_content_count += len(rows)
+                    left_out_count += no_room_count
                 yield Progress(reader.offset, size, path.name)
         finally:
             await asyncio.to_thread(file.close)
         yield ImportedBundle(
             str(path),
-            self._people.view.name(packer)[0],
+            self._people.view.name(bundle_creator)[0],
             new_count,
             known_count,
-            complete_count,
-            {reason: count for reason, count in refused.items() if count},
+            completed_content_count,
+            {reason: count for reason, count in refused_count_by_reason.items() if count},
             damage,
             left_out_count,
         )
@@ -128,21 +128,21 @@ class BundleImport:
         Return one pair for each attempt: its result, and the number of records whose outcome that attempt
         decided.
         """
-        result = await self._ingest(records, packer)
+        result = await self._ingest_records(records, packer)
         if not (result.people_changed and result.refused):
             return [(result, len(records))]
         refused_ids = {*result.refused.pop(NOT_WANTED, ()), *result.refused.pop(SEALED_FOR_OTHERS, ())}
         retry_blocks = [block for block in records if dag_cbor_cid(block) in refused_ids]
         return [
             (result, len(records) - len(retry_blocks)),
-            (await self._ingest(retry_blocks, packer), len(retry_blocks)),
+            (await self._ingest_records(retry_blocks, packer), len(retry_blocks)),
         ]
 
 
 def is_bundle(path: Path) -> bool:
     """Tell whether a file begins like a bundle. Blocking. Raise OSError if the file is unreadable."""
     with open_regular(path) as file:
-        return is_archive(file.read(_HEAD_BYTES))
+        return is_archive(file.read(_FORMAT_DETECTION_BYTES))
 
 
 def _open_archive(read: Callable[[int], bytes]) -> tuple[ArchiveReader | None, str | None]:
@@ -158,7 +158,7 @@ def _read_batch(sections: Iterator[Section]) -> _Batch:
     batch = _Batch()
     size = 0
     try:
-        for _ in range(_BATCH_SECTIONS):
+        for _ in range(_MAX_SECTIONS_PER_BATCH):
             section = next(sections, None)
             if section is None:
                 batch.is_last = True
@@ -178,7 +178,7 @@ def _read_batch(sections: Iterator[Section]) -> _Batch:
     return batch
 
 
-def _find_packer(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
+def _find_bundle_creator(records: Sequence[bytes], roots: Sequence[Cid]) -> AuthorId | None:
     """Find the person who claims to have made a bundle.
 
     The first of the `roots` in the bundle's header is the id of that person's `device` record.

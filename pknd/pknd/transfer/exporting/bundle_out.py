@@ -50,7 +50,7 @@ from pknd.transfer.exporting.last_copies import is_last_copy_bundle
 from pknd.transfer.exporting.layout import ExportedItem, describe_item, select_versions
 
 BATCH_SIZE = 100
-_HEAD_BYTES = 64
+_FORMAT_DETECTION_BYTES = 64
 
 
 class BundleExport:
@@ -74,9 +74,9 @@ class BundleExport:
         temp_path = path.with_name(f".{path.name[:50]}.{self._env.random_bytes(4).hex()}.part")
         fetcher = ContentFetcher(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
         try:
-            with await asyncio.to_thread(FileReplacement, path, part=temp_path) as replacement:
+            with await asyncio.to_thread(FileReplacement, path, part=temp_path) as file_replacement:
                 bundle = _BundleWriter(
-                    self._env, replacement.file, scopes, request.since or 0, fetcher.missing
+                    self._env, file_replacement.file, scopes, request.since or 0, fetcher.missing
                 )
                 await asyncio.to_thread(bundle.write_header)
                 for start in range(0, len(rows), BATCH_SIZE):
@@ -93,10 +93,10 @@ class BundleExport:
                 backup_path = None
                 if await self._env.store.read(partial(is_last_copy_bundle, path=path, now=self._env.now())):
                     backup_path = format_path(await asyncio.to_thread(set_aside, path))
-                size = replacement.file.tell()
-                await asyncio.to_thread(replacement.commit)
+                size = file_replacement.file.tell()
+                await asyncio.to_thread(file_replacement.commit)
         except OSError as error:
-            raise _write_error(path, error) from error
+            raise _cannot_write_error(path, error) from error
         yield BundleWritten(
             request.path, len(rows), bundle.record_count, size, tuple(fetcher.missing.values()), backup_path
         )
@@ -146,8 +146,8 @@ class _BundleWriter:
         self._env = env
         self._file = file
         self._scopes = scopes
-        self._since = since
-        self._missing = missing
+        self._earliest_version_time = since
+        self._missing_content_notes = missing
         self._authors: set[AuthorId] = set()
         self.record_count = 0
 
@@ -184,7 +184,7 @@ class _BundleWriter:
         """Write the records about the items in `rows`, then the contents of the `content_rows`."""
         self._env.store.read_blocking(partial(self._add_records, rows=rows))
         for row in content_rows:
-            if row not in self._missing:
+            if row not in self._missing_content_notes:
                 self._env.store.read_blocking(partial(self._add_content, row=row))
 
     def _write_author_records(self, db: sqlite3.Connection, author: AuthorId) -> None:
@@ -203,7 +203,7 @@ class _BundleWriter:
             if version is None:
                 continue
             for record in outgoing_records_of(
-                db, version.record.item_id, scopes=self._scopes, since=self._since
+                db, version.record.item_id, scopes=self._scopes, since=self._earliest_version_time
             ):
                 self._write_author_records(db, record.author)
                 self._write_record(record.id, record.block)
@@ -216,22 +216,22 @@ class _BundleWriter:
         version = get_by_rowid(db, row)
         if version is None or not isinstance(item := version.record.body, Item) or item.payload is None:
             return
-        if version.record.time < self._since:
+        if version.record.time < self._earliest_version_time:
             return
         try:
             for cid, block in self._read_blocks(db, item.payload):
                 self._file.write(section_bytes(cid, block))
         except (LookupError, BadManifest, OriginalChanged) as error:
-            self._missing[row] = FileNote(item.title, str(error))
+            self._missing_content_notes[row] = FileNote(item.title, str(error))
 
     def _read_blocks(self, db: sqlite3.Connection, payload: Payload) -> Iterator[tuple[Cid, bytes]]:
         """Yield the blocks of a content as they are stored. Sealed blocks stay sealed."""
-        walk = PayloadWalk(payload)
-        while (next_block := walk.wanted) is not None:
+        payload_walk = PayloadWalk(payload)
+        while (next_block := payload_walk.wanted) is not None:
             block = get_block(db, self._env.store.files, next_block.cid)
             if block is None:
                 raise LookupError("a part of its content is missing")
-            walk.receive(block)
+            payload_walk.receive(block)
             yield next_block.cid, block
 
 
@@ -243,11 +243,11 @@ def _check_replaceable(path: Path) -> None:
     """
     try:
         with open_regular(path) as file:
-            head = file.read(_HEAD_BYTES)
+            head = file.read(_FORMAT_DETECTION_BYTES)
     except FileNotFoundError:
         return
     except OSError as error:
-        raise _write_error(path, error) from error
+        raise _cannot_write_error(path, error) from error
     if head and not is_archive(head):
         raise DomainError(
             ErrorCode.CONFLICT, f"{path.name} is another file, and no bundle", "choose another name"
@@ -264,16 +264,16 @@ def _find_needed_versions(
     states = [
         state_of(db, version.record.item_id) for row in rows if (version := get_by_rowid(db, row)) is not None
     ]
-    needed = dict.fromkeys(
+    needed_ids = dict.fromkeys(
         cid for state in states for cid in (*state.heads, *versions_in_plan(state.text_merge.plan))
     )
-    packed = (
-        version for version in load_versions(db, needed) if not version.scope or version.scope in scopes
+    versions_in_scope = (
+        version for version in load_versions(db, needed_ids) if not version.scope or version.scope in scopes
     )
-    return [replace(describe_item(db, version), is_single_version=True) for version in packed]
+    return [replace(describe_item(db, version), is_single_version=True) for version in versions_in_scope]
 
 
-def _write_error(path: Path, error: OSError) -> DomainError:
+def _cannot_write_error(path: Path, error: OSError) -> DomainError:
     return DomainError(
         ErrorCode.CONFLICT, f"{format_path(path)} cannot be written: {error.strerror}", "choose another place"
     )

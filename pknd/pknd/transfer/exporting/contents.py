@@ -66,14 +66,14 @@ class ContentFetcher:
             store, self._contents, item.item, self._timeout_s * (item.row not in self.missing)
         )
         state = await store.read(lambda db: state_of(db, item.item))
-        is_awaited = not set(state.heads) <= set(state.readable_versions)
+        has_unreadable_head = not set(state.heads) <= set(state.readable_versions)
         self.version_warnings[item.row] = incomplete_text_warning(
-            len(state.text_merge.unmerged), is_awaited=is_awaited
+            len(state.text_merge.unmerged), is_awaited=has_unreadable_head
         )
         notes = [incomplete_text_warning(len(state.text_merge.unmerged), is_awaited=False)]
         if text is not None:
             self.merged_texts[item.row] = text
-            if is_awaited:
+            if has_unreadable_head:
                 self.missing.pop(item.row, None)
                 self.outdated_rows.add(item.row)
                 item.time = text.versions[0].record.time

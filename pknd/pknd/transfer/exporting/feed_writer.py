@@ -82,7 +82,7 @@ class FeedWriter:
         self._env = env
         self._people = people
         self.items = items
-        self._queries = queries
+        self._query_service = queries
 
     async def select_items(self, choice: FeedChoice) -> FeedItems:
         """Find the items of a feed.
@@ -90,17 +90,17 @@ class FeedWriter:
         Raises:
             DomainError: a filter names something that does not exist.
         """
-        found = await (
+        found_items = await (
             self._list_items(choice) if choice.query is None else self._query_items(choice, choice.query)
         )
         choice = self.normalise_audience(choice)
-        usable = [
+        allowed_items = [
             item
-            for item in found
+            for item in found_items
             if is_allowed_in_feed(choice, item.audience) and _suits_feed_type(choice, item)
         ]
-        usable.sort(key=lambda item: (item.time, item.id), reverse=True)
-        items = tuple(usable[: choice.limit])
+        allowed_items.sort(key=lambda item: (item.time, item.id), reverse=True)
+        items = tuple(allowed_items[: choice.limit])
         states = await self._env.store.read(lambda db: [state_of(db, parse_cid(item.item)) for item in items])
         return FeedItems(choice, items, tuple(cid for state in states for cid in state.readable_versions))
 
@@ -154,7 +154,7 @@ class FeedWriter:
     async def _list_items(self, choice: FeedChoice) -> list[ItemSummary]:
         # One list for each audience: a thousand private notes must not hide the public ones.
         audiences = [None] if choice.audience == PRIVATE else sorted({PUBLIC, choice.audience})
-        found: list[ItemSummary] = []
+        found_items: list[ItemSummary] = []
         for audience in audiences:
             list_filter = ListFilter(
                 choice.tags,
@@ -166,21 +166,21 @@ class FeedWriter:
                 limit=MAX_ITEMS if choice.podcast else choice.limit,
             )
             # Newer pictures and documents must not hide a podcast's episodes.
-            target_count = len(found) + choice.limit
-            while len(found) < target_count:
+            target_count = len(found_items) + choice.limit
+            while len(found_items) < target_count:
                 batch = await self.items.list_items(list_filter)
-                found += [item for item in batch.items if _suits_feed_type(choice, item)]
+                found_items += [item for item in batch.items if _suits_feed_type(choice, item)]
                 if batch.cursor is None:
                     break
                 list_filter = replace(list_filter, cursor=batch.cursor)
-        return found
+        return found_items
 
     async def _query_items(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
         """Find a feed's items by a local search.
 
         If `query` names a watch (a saved search), use the watch's query and apply the watch's filters too.
         """
-        includes_others = choice.everybody or choice.author is not None
+        includes_other_authors = choice.everybody or choice.author is not None
         watch = await self._env.store.read(lambda db: find_watch(db, query))
         if watch is not None:
             choice = replace(
@@ -206,12 +206,12 @@ class FeedWriter:
             circle = watch.audience and audience_label(self._people.view, watch.audience)
             request = replace(request, circle=circle, sections=watch.sections, folder=watch.folder)
             request = replace(request, dated_from=watch.dated_from, dated_until=watch.dated_until)
-        hits = (await final_result(self._queries.query(request))).hits
+        hits = (await final_result(self._query_service.query(request))).hits
         found = [hit for hit in hits if hit.kind in TEXT_KINDS or not (watch and watch.only_texts)]
         return [
             hit
             for hit in found
-            if includes_others or (hit.begun_by.own if hit.begun_by else hit.trust is Trust.SELF)
+            if includes_other_authors or (hit.begun_by.own if hit.begun_by else hit.trust is Trust.SELF)
         ]
 
     async def _build_entry(

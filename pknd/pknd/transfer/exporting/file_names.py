@@ -9,11 +9,11 @@ from pathlib import PurePosixPath
 
 MAX_NAME_BYTES = 255
 """The longest file name on most disks (NAME_MAX)."""
-_NUMBER_RESERVE_BYTES = 10
+_BYTES_RESERVED_FOR_NUMBER = 10
 _MAX_SUFFIX_BYTES = 32
 _FORBIDDEN_CHARS = re.compile(r'[/\\:*?"<>|]+')
 """Characters that are not allowed on Windows or on the disks of most cameras and phones."""
-_RESERVED_NAME = re.compile(r"(?:con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³])(?:\.|$)", re.IGNORECASE)
+_WINDOWS_RESERVED_NAME = re.compile(r"(?:con|prn|aux|nul|com[0-9¹²³]|lpt[0-9¹²³])(?:\.|$)", re.IGNORECASE)
 _INVISIBLE_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"})
 _ZERO_WIDTH_JOINERS = "\u200c\u200d"
 """Invisible characters that occur within words of Persian and of Indian languages, and within emoji."""
@@ -39,10 +39,11 @@ def portable_name(name: str, extension: str = "") -> str:
         if len(suffix.encode()) <= _MAX_SUFFIX_BYTES:
             cleaned = cleaned.removesuffix(suffix)
             extension = suffix
-    if _RESERVED_NAME.match(cleaned + extension):
+    if _WINDOWS_RESERVED_NAME.match(cleaned + extension):
         cleaned = f"_{cleaned}"
     return (
-        _truncate_stem(cleaned, MAX_NAME_BYTES - _NUMBER_RESERVE_BYTES - len(extension.encode())) + extension
+        _truncate_stem(cleaned, MAX_NAME_BYTES - _BYTES_RESERVED_FOR_NUMBER - len(extension.encode()))
+        + extension
     )
 
 
@@ -59,7 +60,7 @@ class PathAllocator:
     """Allocator of unique paths in an export. It ignores letter case and Unicode normalisation."""
 
     def __init__(self) -> None:
-        self._files: set[str] = set()
+        self._taken_file_paths: set[str] = set()
         self._folders: dict[str, str] = {}
         self._next_numbers: dict[str, int] = {}
 
@@ -69,17 +70,19 @@ class PathAllocator:
         if slash:
             path = f"{self._resolve_folder(folder)}/{name}"
         stem, extension = _split_suffix(path)
-        key = _fold_path(path)
+        key = _casefold_path(path)
         number = self._next_numbers.get(key, 2)
         while not self.is_free(path):
             path = f"{stem} ({number}){extension}"
             number += 1
         self._next_numbers[key] = number
-        self._files.add(_fold_path(path))
+        self._taken_file_paths.add(_casefold_path(path))
         return path
 
     def is_free(self, path: str) -> bool:
-        return _fold_path(path) not in self._files and _fold_path(path) not in self._folders
+        return (
+            _casefold_path(path) not in self._taken_file_paths and _casefold_path(path) not in self._folders
+        )
 
     def _resolve_folder(self, path: str) -> str:
         """Return a folder's path in the spelling in which the path was first allocated.
@@ -89,9 +92,9 @@ class PathAllocator:
         resolved = ""
         for part in path.split("/"):
             resolved = f"{resolved}/{part}" if resolved else part
-            while _fold_path(resolved) in self._files:
+            while _casefold_path(resolved) in self._taken_file_paths:
                 resolved += "_"
-            resolved = self._folders.setdefault(_fold_path(resolved), resolved)
+            resolved = self._folders.setdefault(_casefold_path(resolved), resolved)
         return resolved
 
 
@@ -106,5 +109,5 @@ def _split_suffix(path: str) -> tuple[str, str]:
     return path.removesuffix(extension), extension
 
 
-def _fold_path(path: str) -> str:
+def _casefold_path(path: str) -> str:
     return unicodedata.normalize("NFC", unicodedata.normalize("NFC", path).casefold())

@@ -149,14 +149,14 @@ class ExportFolder:
         """
         with self._write_lock, suppress(OSError):
             self._is_aborted = True
-            existing = {
+            previous_files_on_disk = {
                 path: manifest_entry
                 for path, manifest_entry in self._previous_files.items()
                 if (self.root / path).exists()
             }
             self._current_files = {
                 path: manifest_entry
-                for path, manifest_entry in existing.items()
+                for path, manifest_entry in previous_files_on_disk.items()
                 if not self._crosses_symlink(path)
             } | self._current_files
             self._write_manifests()
@@ -194,7 +194,7 @@ class ExportFolder:
                 manifest_entry = self._last_copy_checker.adopt_if_imported(target, manifest_entry)
             if disk_digest == manifest_entry.digest:
                 self.unchanged += 1
-            elif disk_digest is None or self._is_ours(path, disk_digest):
+            elif disk_digest is None or self._matches_manifest_digest(path, disk_digest):
                 if isinstance(content, bytes):
                     temp_path.write_bytes(content)
                 os.utime(temp_path, ns=(time * 1_000_000,) * 2)
@@ -286,7 +286,7 @@ class ExportFolder:
             # The store may read a content from there.
             self.keep_previous(path)
             return
-        if not self._is_ours(path, disk_digest):
+        if not self._matches_manifest_digest(path, disk_digest):
             self.untouched_files.append(FileNote(path, _CHANGED_ORPHAN_MESSAGE))
             return
         if self._is_last_copy(path):
@@ -320,7 +320,7 @@ class ExportFolder:
                 with suppress(OSError):
                     (self.root / ancestor).rmdir()
 
-    def _is_ours(self, path: str, digest: str) -> bool:
+    def _matches_manifest_digest(self, path: str, digest: str) -> bool:
         manifest_entry = self._current_files.get(path) or self._previous_files.get(path)
         return manifest_entry is not None and manifest_entry.digest == digest
 

@@ -12,7 +12,7 @@ import yaml
 from pknd.formats.capture.fields.front_matter import ID_FIELD, ID_SCHEME, LINKS_FIELD
 from pknd.formats.capture.notes.export_manifest import ExportedFields
 
-_PLAIN_SCALAR = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
+_UNQUOTED_YAML_PATTERN = re.compile(r"[^\W\d_](?:[\w ./()'-]*[\w)])?")
 """Strings that need no quotes in YAML."""
 _YAML_KEYWORDS = frozenset("y n yes no on off true false null".split())  # noqa: SIM905
 _DAY_MS = 86_400_000
@@ -66,7 +66,7 @@ def _yaml_list(texts: Sequence[str]) -> str:
 
 
 def _yaml_string(text: str) -> str:
-    if _PLAIN_SCALAR.fullmatch(text) and text.lower() not in _YAML_KEYWORDS:
+    if _UNQUOTED_YAML_PATTERN.fullmatch(text) and text.lower() not in _YAML_KEYWORDS:
         return text
     if text.isprintable():
         return json.dumps(text, ensure_ascii=False)

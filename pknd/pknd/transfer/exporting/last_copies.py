@@ -31,7 +31,7 @@ from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.sources.source_files import source_at
 from pknd.storage.store.sources.web_pages import web_page_text
 
-_ENTRY_ID = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[^>]*>(?:pkn:)?([^<]*)</")
+_FEED_ENTRY_ID_PATTERN = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[^>]*>(?:pkn:)?([^<]*)</")
 _PKN_FEED_MARKER = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
 """Text that identifies an Atom feed or a podcast as written by pkn."""
 _HEAD_BYTES = 4096
@@ -44,7 +44,7 @@ class LastCopyChecker:
     """
 
     def __init__(self, env: Environment, view: PeopleView, *, public: bool = False) -> None:
-        self._is_site = public
+        self._is_site_export = public
         self._env = env
         self._view = view
 
@@ -56,10 +56,10 @@ class LastCopyChecker:
         """
 
         def add_origin(db: sqlite3.Connection) -> ManifestEntry:
-            if (current := current_version(db, parse_cid(manifest_entry.item))) is None:
+            if (stored_version := current_version(db, parse_cid(manifest_entry.item))) is None:
                 return manifest_entry
-            record = current.record
-            private = not self._is_site and _has_private_part(db, record)
+            record = stored_version.record
+            private = not self._is_site_export and _has_private_part(db, record)
             version = cid_text(record.id)
             author = did_key(record.author)
             return replace(
@@ -75,7 +75,7 @@ class LastCopyChecker:
         names the item that the import has made.
         """
         source = self._env.store.read_blocking(lambda db: source_at(db, path))
-        if source is None or self._is_site or not path.exists():
+        if source is None or self._is_site_export or not path.exists():
             return manifest_entry
         if self.is_last_copy(path, manifest_entry, rewritten=True):
             manifest_entry = ManifestEntry(
@@ -103,7 +103,7 @@ class LastCopyChecker:
         if current is None:
             return not self._is_gone_on_purpose(db, item, manifest_entry)
         if manifest_entry.version is not None:
-            if not _is_known(db, parse_cid(manifest_entry.version)):
+            if not _is_stored_or_retracted(db, parse_cid(manifest_entry.version)):
                 return True
             exported = get_record(db, parse_cid(manifest_entry.version)) if manifest_entry.private else None
             if exported is not None and last_rollback(db) and not _has_private_part(db, exported.record):
@@ -149,15 +149,15 @@ def is_last_copy_bundle(db: sqlite3.Connection, path: Path, *, now: int) -> bool
 def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now: int) -> bool:
     if not is_record_cid(cid):
         return bool(cids_of_lost_originals(db, [cid]))
-    if _is_known(db, cid):
+    if _is_stored_or_retracted(db, cid):
         # A sealed record has its content with the record inside.
-        incomplete = db.execute(
+        incomplete_payload_rows = db.execute(
             "SELECT 1 FROM record JOIN payload ON payload.record = coalesce(record.inner, record.rowid)"
             " JOIN record AS opened ON opened.rowid = payload.record"
             " WHERE record.id = ? AND opened.head AND NOT payload.complete",
             (cid,),
         )
-        return incomplete.fetchone() is not None and _is_from_lost_period(db, path)
+        return incomplete_payload_rows.fetchone() is not None and _was_written_in_rollback_gap(db, path)
     try:
         record = decode_record(block)
     except RecordError:
@@ -170,7 +170,7 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
             record = open_sealed(record, epoch.key)
         except (CannotOpen, RecordError):
             return True
-    return record.is_item and not _is_known(db, record.id) and (record.expires or now + 1) > now
+    return record.is_item and not _is_stored_or_retracted(db, record.id) and (record.expires or now + 1) > now
 
 
 def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
@@ -184,22 +184,22 @@ def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
         head = file.read(_HEAD_BYTES)
         if not _PKN_FEED_MARKER.search(head):
             return bool(head)
-        entry_ids = _ENTRY_ID.findall(head + file.read())
+        entry_ids = _FEED_ENTRY_ID_PATTERN.findall(head + file.read())
     try:
         items = [parse_cid(entry_id.decode("ascii", "replace")) for entry_id in entry_ids]
     except BadId:
         return True
     # A feed does not name the versions of its entries.
-    return _is_from_lost_period(db, path) or not all(
-        _is_known(db, item) or current_version(db, item) is not None for item in items
+    return _was_written_in_rollback_gap(db, path) or not all(
+        _is_stored_or_retracted(db, item) or current_version(db, item) is not None for item in items
     )
 
 
-def _is_from_lost_period(db: sqlite3.Connection, path: Path) -> bool:
+def _was_written_in_rollback_gap(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether a file was written in the period whose data the last restore or repair has lost."""
     rollback = last_rollback(db)
     return rollback is not None and rollback.as_of < path.lstat().st_mtime * 1000 < rollback.time
 
 
-def _is_known(db: sqlite3.Connection, record: Cid) -> bool:
+def _is_stored_or_retracted(db: sqlite3.Connection, record: Cid) -> bool:
     return time_of(db, record) is not None or retraction_of(db, record) is not None

@@ -97,9 +97,9 @@ def select_versions(
     item_filter = ItemFilter(
         clean_tags(request.tags), None, request.kind, request.since, audience, now, in_transit=True
     )
-    seen = set[Cid]()
+    seen_items = set[Cid]()
     for version in _iter_matching(db, replace(item_filter, owner=person, one_per_item=True)):
-        seen.add(version.record.item_id)
+        seen_items.add(version.record.item_id)
         yield version
     # Any current version may have the tag or the author.
     for version in (
@@ -107,13 +107,13 @@ def select_versions(
         if person is not None or item_filter.tags
         else ()
     ):
-        if (item := version.record.item_id) not in seen and (
-            current := current_version(db, item)
+        if (item := version.record.item_id) not in seen_items and (
+            latest_version := current_version(db, item)
         ) is not None:
-            seen.add(item)
+            seen_items.add(item)
             state = state_of(db, item)
-            if request.author is not None or person in (None, state.creator) or accepts(current):
-                yield current
+            if request.author is not None or person in (None, state.creator) or accepts(latest_version):
+                yield latest_version
 
 
 def _iter_matching(db: sqlite3.Connection, item_filter: ItemFilter) -> Iterator[StoredRecord]:
@@ -168,8 +168,8 @@ class ExportLayout:
         These are the exported items among `links`, and `exported` itself. A text may link to itself, although
         `links` never names the text's own item.
         """
-        linked = dict.fromkeys((*links, exported.item))
-        return [_build_target(exported, self.items[cid]) for cid in linked if cid in self.items]
+        linked_ids = dict.fromkeys((*links, exported.item))
+        return [_build_link_target(exported, self.items[cid]) for cid in linked_ids if cid in self.items]
 
 
 def build_layout(
@@ -195,16 +195,18 @@ def build_layout(
     allocator = PathAllocator()
     exported_items = []
     preferred_paths = {}
-    in_tree: set[Cid] = set()
+    items_in_folder_tree: set[Cid] = set()
     for version in items:
         exported_items.append(exported := describe_item(db, version, sources.get(version.record.item_id)))
         preferred_paths[exported.item] = _preferred_path(
             exported, place := place_of(db, exported.item), roots, view
         )
         if place is not None and place.path is not None:
-            in_tree.add(exported.item)
+            items_in_folder_tree.add(exported.item)
     retained_paths = [
-        path for cid, path in previous_paths.items() if cid not in preferred_paths and _has_head(db, cid)
+        path
+        for cid, path in previous_paths.items()
+        if cid not in preferred_paths and _has_current_version(db, cid)
     ]
     for path in sorted(
         {*retained_paths, *(last_copies - {previous_paths.get(cid) for cid in preferred_paths})}
@@ -212,10 +214,10 @@ def build_layout(
         allocator.allocate(path)
     # Oldest first, so that the newer of two items with one name gets the number.
     exported_items.sort(key=lambda exported: (exported.time, exported.item))
-    moved = []
+    items_needing_new_path = []
     for exported in exported_items:
         previous_path = previous_paths.get(exported.item)
-        source = None if exported.item in in_tree else exported.source
+        source = None if exported.item in items_in_folder_tree else exported.source
         if (
             previous_path is not None
             and allocator.is_free(previous_path)
@@ -223,8 +225,8 @@ def build_layout(
         ):
             exported.path = allocator.allocate(previous_path)
         else:
-            moved.append(exported)
-    for exported in moved:
+            items_needing_new_path.append(exported)
+    for exported in items_needing_new_path:
         exported.path = allocator.allocate(preferred_paths[exported.item])
     layout = ExportLayout(retained_paths)
     for exported in exported_items:
@@ -232,7 +234,7 @@ def build_layout(
     return layout
 
 
-def _has_head(db: sqlite3.Connection, item: Cid) -> bool:
+def _has_current_version(db: sqlite3.Connection, item: Cid) -> bool:
     return any(version.head for version in stored_versions(db, item))
 
 
@@ -247,20 +249,20 @@ def describe_item(
     state = state_of(db, record.item_id)
     wording = state.text_merge if state.is_current(record.id) else wording_of(record)
     owner = state.creator or record.author
-    exported = ExportedItem(
+    exported_item = ExportedItem(
         version.rowid, record.item_id, record.author, owner, record.time, wording.title, item.name
     )
-    exported.tags, exported.is_single_version = wording.tags, state.text_merge == wording_of(record)
-    exported.rank = state.position.rank
+    exported_item.tags, exported_item.is_single_version = wording.tags, state.text_merge == wording_of(record)
+    exported_item.rank = state.position.rank
     if item.payload is not None:
-        exported.media_type = item.payload.type
-        exported.size = item.payload.size
+        exported_item.media_type = item.payload.type
+        exported_item.size = item.payload.size
     if source is None:
-        return exported
+        return exported_item
     aliases = tuple(
-        name for name in source.file.names if name != exported.title and not name.startswith("id:")
+        name for name in source.file.names if name != exported_item.title and not name.startswith("id:")
     )
-    return replace(exported, source=source.path, aliases=aliases)
+    return replace(exported_item, source=source.path, aliases=aliases)
 
 
 def _preferred_path(
@@ -301,7 +303,7 @@ def _can_keep_path(path: str, preferred_path: str, source: Path | None) -> bool:
     return parts == tuple(portable_name(_decode_name(part)) for part in source.parts)[-len(parts) :]
 
 
-def _build_target(exported: ExportedItem, other: ExportedItem) -> LinkTarget:
+def _build_link_target(exported: ExportedItem, other: ExportedItem) -> LinkTarget:
     is_same_relative_path = (
         exported.source is not None
         and other.source is not None

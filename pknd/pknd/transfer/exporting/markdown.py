@@ -96,10 +96,10 @@ class MarkdownExport:
         )
         items = list(layout.items.values())
         fetcher = ContentFetcher(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
-        write = partial(self._write_item, layout, folder, view, fetcher)
+        write_item = partial(self._write_item, layout, folder, view, fetcher)
         async with (
             finish_or_abort(folder),
-            aclosing(write_items(store, items, folder, fetcher, write)) as steps,
+            aclosing(write_items(store, items, folder, fetcher, write_item)) as steps,
         ):
             async for progress in steps:
                 yield progress
@@ -115,12 +115,12 @@ class MarkdownExport:
         db: sqlite3.Connection,
     ) -> ExportLayout:
         # Thousands of passing entries would bury the user's notes, and an import would keep them for good.
-        selected = (
+        selected_versions = (
             version
             for version in select_versions(db, request, view, now=self._env.now(), accepts=co_written.accepts)
             if version.record.expires is None or not is_feed_entry(db, version)
         )
-        layout = build_layout(db, selected, view, folder.previous_paths, last_copies)
+        layout = build_layout(db, selected_versions, view, folder.previous_paths, last_copies)
         for path in layout.retained_paths:
             folder.keep_previous(path)
         return layout
@@ -149,9 +149,9 @@ class MarkdownExport:
                 )
             )
             folder.write(exported.path, exported.item, data, time=exported.time)
-        elif merged := store.read_blocking(lambda db: merged_text(db, store.files, version)):
+        elif merged_item_text := store.read_blocking(lambda db: merged_text(db, store.files, version)):
             data = store.read_blocking(
-                lambda db: merged.with_hidden_comments(db, store.files, view.me)
+                lambda db: merged_item_text.with_hidden_comments(db, store.files, view.me)
             ).encode()
             folder.write(
                 exported.path,
@@ -195,16 +195,16 @@ class MarkdownExport:
         """Render an item's file: its front matter, its text, and the remarks on it."""
         item = body_of(version.record)
         files = self._env.store.files
-        shared, merged, item_by_link, linked = read_shared_text(db, files, version)
+        shared_text, merged_item_text, item_by_link, linked_item_ids = read_shared_text(db, files, version)
         targets = [
             target
-            for target in layout.link_targets(exported, linked)
-            if _can_link_by_path(db, version, shared, target.item)
+            for target in layout.link_targets(exported, linked_item_ids)
+            if _can_link_by_path(db, version, shared_text, target.item)
         ]
         text, extra_links = with_relative_links(
-            merged.with_hidden_comments(db, files, view.me)
-            if merged
-            else restore_own_comments(db, files, version, shared, view.me),
+            merged_item_text.with_hidden_comments(db, files, view.me)
+            if merged_item_text
+            else restore_own_comments(db, files, version, shared_text, view.me),
             exported.path,
             targets,
             item_by_link=item_by_link,
@@ -334,7 +334,7 @@ def _render_remarks(
     remarks = remarks_on(db, item, now=now)
     if not remarks.comments and not remarks.ratings:
         return ""
-    return REMARKS_SEPARATOR + "\n" + "\n\n".join(_remark_parts(db, files, item, view, now)) + "\n"
+    return REMARKS_SEPARATOR + "\n" + "\n\n".join(_render_remark_sections(db, files, item, view, now)) + "\n"
 
 
 def _web_page_section(page: SavedPage) -> str:
@@ -349,7 +349,7 @@ def _web_page_section(page: SavedPage) -> str:
     )
 
 
-def _remark_parts(
+def _render_remark_sections(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, now: int
 ) -> Iterator[str]:
     remarks = remarks_on(db, item, now=now)

@@ -46,7 +46,7 @@ from pknd.transfer.exporting.file_names import portable_name
 from pknd.transfer.exporting.last_copies import is_last_copy_feed
 
 _FETCH_TIMEOUT_S = 30.0
-_ID_CHARS = 10
+_FILE_NAME_ID_CHARS = 10
 _SECRET_BYTES = 24
 _CONTENT_TIMEOUT_S = 30.0
 
@@ -109,10 +109,10 @@ class FeedExport:
         try:
             content = await self._writer.items.payload(item.id, timeout_s=_FETCH_TIMEOUT_S, saves=True)
             async with aclosing(content.chunks) as chunks:
-                with FileReplacement(path) as replacement:
+                with FileReplacement(path) as file_replacement:
                     async for chunk in chunks:
-                        await asyncio.to_thread(replacement.file.write, chunk)
-                    replacement.commit(sync=False)
+                        await asyncio.to_thread(file_replacement.file.write, chunk)
+                    file_replacement.commit(sync=False)
         except DomainError:
             return False
         return True
@@ -121,7 +121,7 @@ class FeedExport:
 def _media_file_name(item: ItemDetail) -> str:
     """Make a media file's name from its id, so that the file keeps its URL when the feed is written again."""
     extension = PurePath(item.name or "").suffix or suffix_for(item.media_type or "")
-    return portable_name(item.id[-_ID_CHARS:], extension)
+    return portable_name(item.id[-_FILE_NAME_ID_CHARS:], extension)
 
 
 class OwnFeeds:
@@ -163,11 +163,11 @@ class OwnFeeds:
         Raises:
             DomainError: there is no such feed.
         """
-        found = next((feed for feed in (await self.list_served()).feeds if feed.number == number), None)
-        if found is None:
+        served_feed = next((feed for feed in (await self.list_served()).feeds if feed.number == number), None)
+        if served_feed is None:
             raise DomainError(ErrorCode.BAD_REFERENCE, f"no feed with the number {number} is served")
         await self._env.store.write(lambda db: stop_serving(db, number))
-        return found
+        return served_feed
 
     async def read(self, secret: str, known_etag: str | None) -> tuple[str, bytes | None, str]:
         """Return a served feed's ETag, XML and media type. The XML is None if `known_etag` is current.

@@ -59,8 +59,8 @@ def with_relative_links(
         if found is None:
             continue
         linked_items.add(found.item)
-        can_stay = found.is_same_relative_path or _resolves_as_path(link, path, found.path)
-        if not can_stay or resolve_link(link.target) != found.item:
+        can_keep_link = found.is_same_relative_path or _resolves_as_path(link, path, found.path)
+        if not can_keep_link or resolve_link(link.target) != found.item:
             begin, end, replacement = _rewrite_link(link, text, relative_url(found.path, path), found.title)
             parts += [text[position:begin], replacement]
             position = end
@@ -96,9 +96,9 @@ def _rewrite_link(link: FoundLink, text: str, address: str, title: str) -> tuple
     _, hash_mark, fragment = link.target.partition("#")
     if link.form is LinkForm.WIKI:
         # In a table the bar is escaped.
-        is_cell = "\\|" in link.target or text.startswith("|", text.rfind("\n", 0, begin) + 1)
+        is_in_table_cell = "\\|" in link.target or text.startswith("|", text.rfind("\n", 0, begin) + 1)
         name, _, label = text[begin:end].replace("\\|", "|").partition("|")
-        bar = "\\|" if is_cell else "|"
+        bar = "\\|" if is_in_table_cell else "|"
         _, hash_mark, fragment = name.partition("#")
         label = label.replace("|", bar)
         return (

@@ -130,11 +130,11 @@ class TeamExport:
         store = self._env.store
         file = self._team_layouts[exported.item].files[exported.item]
         payload = body_of(version.record).payload
-        write = partial(
+        write_file = partial(
             folder.write, exported.path, exported.item, time=exported.time, version=version.record.id
         )
         if has_front_matter(exported):
-            write(
+            write_file(
                 store.read_blocking(
                     partial(
                         self._render_markdown,
@@ -145,12 +145,12 @@ class TeamExport:
                     )
                 )
             )
-        elif merged := store.read_blocking(lambda db: merged_text(db, store.files, version)):
-            write(merged.text.encode(), fields=file.fields)
+        elif merged_item_text := store.read_blocking(lambda db: merged_text(db, store.files, version)):
+            write_file(merged_item_text.text.encode(), fields=file.fields)
         elif payload is not None and not folder.keep_if_unchanged(
             exported.path, exported.item, size=payload.size, time=exported.time
         ):
-            write(read_chunks(store, payload), fields=file.fields)
+            write_file(read_chunks(store, payload), fields=file.fields)
 
     def _render_markdown(
         self,
@@ -160,18 +160,18 @@ class TeamExport:
         version_warning: str,
         db: sqlite3.Connection,
     ) -> bytes:
-        shared = read_shared_text(db, self._env.store.files, version)
+        shared_text = read_shared_text(db, self._env.store.files, version)
         # A path would tell the team the title of a section's page.
-        readable_prefixes = ("", self._team_layouts[exported.item].prefix)
+        linkable_folder_prefixes = ("", self._team_layouts[exported.item].prefix)
         text, extra_links = with_relative_links(
-            without_comments(shared.text),
+            without_comments(shared_text.text),
             exported.path,
             [
                 target
-                for target in self._layout.link_targets(exported, shared.linked_items)
-                if self._team_layouts[target.item].prefix in readable_prefixes
+                for target in self._layout.link_targets(exported, shared_text.linked_items)
+                if self._team_layouts[target.item].prefix in linkable_folder_prefixes
             ],
-            item_by_link=shared.item_by_link,
+            item_by_link=shared_text.item_by_link,
             resolve_link=partial(self._layout.resolve_link, path=exported.path),
         )
         fields = render_front_matter(

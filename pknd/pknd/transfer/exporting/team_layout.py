@@ -97,13 +97,13 @@ class TeamLayout:
         body = body_of(version.record)
         place = place_of(self._db, exported.item)
         name = file_name(exported)
-        is_attached = place is not None and place.is_attached
-        if is_attached and name == _TOC_FILE_NAME:
+        is_attachment = place is not None and place.is_attached
+        if is_attachment and name == _TOC_FILE_NAME:
             return  # The tree has replaced it since its import.
-        if is_attached and self._is_unused_attachment(exported.item):
+        if is_attachment and self._is_unused_attachment(exported.item):
             return
-        folder = None if place is None else place.path or (None if is_attached else TOP)
-        folder_names = names_in(folder) if folder else [_ATTACHMENTS_FOLDER] * is_attached
+        folder = None if place is None else place.path or (None if is_attachment else TOP)
+        folder_names = names_in(folder) if folder else [_ATTACHMENTS_FOLDER] * is_attachment
         if exported.rank == FRONT_PAGE_RANK and folder_names[-1:] == [PurePosixPath(name).stem]:
             folder_names.pop()
         exported.path = allocator.allocate(self.prefix + portable_path([*folder_names, name]))
@@ -122,7 +122,7 @@ class TeamLayout:
             ),
             folder,
             exported.rank,
-            attached=is_attached,
+            attached=is_attachment,
             pinned=bool(folder_setting_of(self._db, self._team.id, f"{PINS_FOLDER}/{item}").title),
             template=bool(folder_setting_of(self._db, self._team.id, f"{TEMPLATES_FOLDER}/{item}").title),
             comments=tuple(self._collect_comments(exported.item)),
@@ -141,22 +141,22 @@ class TeamLayout:
             return
         records = {cid_text(first_version_id(comment.record)): comment.record for comment in team_comments}
         ids = {version.record.id for version in stored_versions(self._db, item)}
-        for displayed in describe_comments(
+        for displayed_comment in describe_comments(
             self._db, team_comments, self._view, versions=ids, files=self._blocks
         ):
             # The displayed text includes the user's hidden comments. The record's text does not.
-            record = records[displayed.id]
+            record = records[displayed_comment.id]
             if isinstance(body := record.body, Comment) and body.text != THREAD_MARK_TEXTS.get(
                 body.mark or ""
             ):
                 yield TeamComment(
-                    displayed.id,
+                    displayed_comment.id,
                     shareable_name(self._view, record.author),
-                    format_date(displayed.time)[:10],
+                    format_date(displayed_comment.time)[:10],
                     without_comments(text_without_quote(body)),
-                    displayed.reply_to,
-                    displayed.quote,
-                    displayed.resolved,
+                    displayed_comment.reply_to,
+                    displayed_comment.quote,
+                    displayed_comment.resolved,
                 )
 
     def _build_outline(self, folder: str, indent: str) -> Iterator[str]:
@@ -168,10 +168,10 @@ class TeamLayout:
         for child in self._tree.children(folder):
             if isinstance(child, Folder):
                 setting = folder_setting_of(self._db, self._team.id, child.path)
-                front = self._tree.front_page(child.path)
+                front_page = self._tree.front_page(child.path)
                 self._folders[child.path] = TeamFolder(setting.title, setting.rank)
                 yield self._format_outline_line(
-                    indent, child.title or child.name, front.item if front else None
+                    indent, child.title or child.name, front_page.item if front_page else None
                 )
                 yield from self._build_outline(child.path, f"{indent}  ")
             elif child.item in self.items:

@@ -53,7 +53,7 @@ _MAX_TRIES = 4
 """The most attempts at one download. A failed attempt is repeated only if it made progress."""
 _PROGRESS_INTERVAL_S = 0.25
 _MAX_SUFFIX_CHARS = 6
-_PLAYABLE_TYPE = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
+_AUDIO_VIDEO_TYPE_PATTERN = re.compile(r"(?:audio|video)/[a-z0-9.+-]{1,40}")
 
 
 @value_class
@@ -139,7 +139,7 @@ class EnclosureDownloader:
         )
         try:
             try:
-                media_type = await self._receive(enclosure.url, plan, file)
+                media_type = await self._download_with_resume(enclosure.url, plan, file)
             finally:
                 await asyncio.to_thread(file.close)
             parsed = (
@@ -148,7 +148,9 @@ class EnclosureDownloader:
                 else None
             )
             if parsed and parsed.media_type == OCTET_STREAM:
-                declared_types = filter(_PLAYABLE_TYPE.fullmatch, (media_type, enclosure.media_type))
+                declared_types = filter(
+                    _AUDIO_VIDEO_TYPE_PATTERN.fullmatch, (media_type, enclosure.media_type)
+                )
                 parsed = replace(parsed, media_type=next(declared_types, OCTET_STREAM))
             if parsed is None or _is_wrong_type(parsed.media_type, enclosure):
                 problem = f"{url.host} did not send the recording"
@@ -159,11 +161,11 @@ class EnclosureDownloader:
             if file.version is None or not 0 < file.received < file.version.size:
                 await asyncio.to_thread(file.discard)
 
-    async def _receive(self, url: str, plan: _DownloadPlan, file: PartialFile) -> str:
+    async def _download_with_resume(self, url: str, plan: _DownloadPlan, file: PartialFile) -> str:
         """Download into `file`, resuming after failures. Return the media type that the server states."""
         tries = 0
         while True:
-            received_before = file.received
+            bytes_before_try = file.received
             tries = tries + 1
             try:
                 response = await self._client.fetch(
@@ -173,9 +175,9 @@ class EnclosureDownloader:
             except FetchError as error:
                 if file.version is None or not file.received or error.code == ErrorCode.TOO_LARGE:
                     raise
-                if file.received <= received_before or tries == _MAX_TRIES:
-                    kept_text = f"{rounded_size(file.received)} of {rounded_size(file.version.size)}"
-                    hint = f"download it again to go on; {kept_text} are kept"
+                if file.received <= bytes_before_try or tries == _MAX_TRIES:
+                    progress_text = f"{rounded_size(file.received)} of {rounded_size(file.version.size)}"
+                    hint = f"download it again to go on; {progress_text} are kept"
                     raise DomainError(error.code, error.message, hint) from error
 
     async def _fetch_transcript(self, plan: _DownloadPlan) -> Record:
@@ -211,7 +213,7 @@ class EnclosureDownloader:
 def _is_wrong_type(media_type: str, enclosure: StoredEnclosure) -> bool:
     """Tell whether something else was received instead of a recording, such as an error in JSON."""
     is_not_media = media_type.startswith("text/") or media_type.endswith(("json", "xml", OCTET_STREAM))
-    return is_not_media and _PLAYABLE_TYPE.fullmatch(enclosure.media_type) is not None
+    return is_not_media and _AUDIO_VIDEO_TYPE_PATTERN.fullmatch(enclosure.media_type) is not None
 
 
 def _file_name(enclosure: StoredEnclosure) -> str:

@@ -42,7 +42,7 @@ from pknd.transfer.feeds.identity import assign_keys, find_orphaned_item, is_unc
 
 _MIN_VERSION_INTERVAL_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
-_RENEWAL_DIVISOR = 8
+_RENEWAL_WINDOW_DIVISOR = 8
 """Divisor of the retention time: with 8, an entry is renewed in the last eighth of its lifetime.
 
 Only entries that their feed still lists are renewed.
@@ -149,7 +149,7 @@ def plan_entries(
             draft = UnsignedVersion(listed_entry.parsed, PRIVATE, expires=stored.expires)
         elif (
             _needs_new_version(previous, digest, now=now, retention_ms=retention_ms)
-            and _is_untouched(db, previous)
+            and _is_untouched_by_user(db, previous)
             and (previous_version := get_record(db, previous.record))
         ):
             state = state_of(db, previous.item)
@@ -192,11 +192,11 @@ def prepare_entry_updates(
         put_entries(db, [*plan.duplicates, *_to_stored_entries(plan.to_write, signed_drafts)])
         update_listed_entries(db, feed, plan.listed_keys, now=now)
         put_transcript_addresses(db, feed, plan.transcripts)
-        written = (
-            (signed_draft.record.item_id, planned.enclosures)
-            for planned, signed_draft in zip(plan.to_write, signed_drafts, strict=True)
+        written_enclosures = (
+            (signed_draft.record.item_id, planned_entry.enclosures)
+            for planned_entry, signed_draft in zip(plan.to_write, signed_drafts, strict=True)
         )
-        for item, enclosures in (*plan.enclosures, *written):
+        for item, enclosures in (*plan.enclosures, *written_enclosures):
             put_enclosures(
                 db,
                 item,
@@ -230,13 +230,13 @@ def needs_renewal(db: sqlite3.Connection, feed: int, *, now: int, retention_ms: 
     """Tell whether an entry that a feed still lists is about to expire."""
     entries = entries_of(db, feed).values()
     return any(
-        entry.is_listed and _expires_soon(entry, now, retention_ms) and _is_untouched(db, entry)
+        entry.is_listed and _expires_soon(entry, now, retention_ms) and _is_untouched_by_user(db, entry)
         for entry in entries
     )
 
 
 def _expires_soon(entry: StoredEntry, now: int, retention_ms: int) -> bool:
-    return entry.expires is not None and entry.expires - now < retention_ms // _RENEWAL_DIVISOR
+    return entry.expires is not None and entry.expires - now < retention_ms // _RENEWAL_WINDOW_DIVISOR
 
 
 def _needs_new_version(previous: StoredEntry, digest: bytes, *, now: int, retention_ms: int) -> bool:
@@ -245,7 +245,7 @@ def _needs_new_version(previous: StoredEntry, digest: bytes, *, now: int, retent
     return previous.digest != digest and now - previous.written_at >= _MIN_VERSION_INTERVAL_MS
 
 
-def _is_untouched(db: sqlite3.Connection, previous: StoredEntry) -> bool:
+def _is_untouched_by_user(db: sqlite3.Connection, previous: StoredEntry) -> bool:
     """Tell whether an entry's item is still as the feed gave it: the user has not retracted or edited it."""
     heads = [version.record for version in stored_versions(db, previous.item) if version.head]
     return bool(heads) and all(head.id == previous.record or read_feed_entry(head) for head in heads)

@@ -23,7 +23,7 @@ from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.feeds import StoredEntry, digest_of
 
 _DAY_MS = 86_400_000
-_MAX_UNCUT_TITLE_CHARS = 60
+_MAX_UNTRUNCATED_TITLE_CHARS = 60
 """A record's title that is longer than this may have been truncated."""
 
 
@@ -47,10 +47,10 @@ def list_distinct_entries(
     facts: FeedFacts, parse_content: Callable[[FeedEntry], ParsedContent]
 ) -> list[ListedEntry]:
     """List a feed's entries with their digests, oldest first and without repetitions."""
-    distinct = {_duplicate_key(entry, facts.site): entry for entry in reversed(facts.entries)}
-    url_counts = Counter(entry.url for entry in distinct.values())
-    listed = []
-    for entry in distinct.values():
+    distinct_entries = {_duplicate_key(entry, facts.site): entry for entry in reversed(facts.entries)}
+    url_counts = Counter(entry.url for entry in distinct_entries.values())
+    listed_entries = []
+    for entry in distinct_entries.values():
         # Many podcasts give their home page as the address of each episode.
         has_unique_url = bool(entry.url) and url_counts[entry.url] == 1 and entry.url != facts.site
         recording = next((part.url for part in entry.enclosures), "")
@@ -62,8 +62,8 @@ def list_distinct_entries(
         fallback_key = digest_of(f"{name}\n{detail}")
         parsed = parse_content(entry)
         digest = digest_of(repr((replace(entry, id=""), parsed.tags)))
-        listed.append(ListedEntry(entry, parsed, guid, fallback_key, address, digest))
-    return listed
+        listed_entries.append(ListedEntry(entry, parsed, guid, fallback_key, address, digest))
+    return listed_entries
 
 
 def _duplicate_key(entry: FeedEntry, site: str) -> tuple[object, ...]:
@@ -97,7 +97,7 @@ def assign_keys(
         if stored_entry.is_listed or stored_entry.address in addresses
     ]
     # The surest signs come first, for all entries.
-    rules: tuple[Callable[[ListedEntry], Iterable[bytes]], ...] = (
+    key_matching_rules: tuple[Callable[[ListedEntry], Iterable[bytes]], ...] = (
         lambda listed: (key for key in (listed.fallback_key,) if key in unmatched),
         lambda listed: (key for key in (listed.guid,) if key in unmatched and matches(listed, key)),
         lambda listed: (key for key in recent_keys if key in unmatched and matches(listed, key)),
@@ -111,23 +111,23 @@ def assign_keys(
         ),
     )
     matched_keys: dict[int, bytes] = {}
-    for rule in rules:
+    for rule in key_matching_rules:
         for index, listed in enumerate(entries):
             if index not in matched_keys and (key := next(iter(rule(listed)), None)) is not None:
                 matched_keys[index] = key
                 del unmatched[key]
-    by_key = {}
+    listed_and_stored_by_key = {}
     for index, listed in enumerate(entries):
         key = matched_keys.get(index, b"")
-        previous = stored_entries.get(key)
+        previous_entry = stored_entries.get(key)
         if key not in (listed.guid, listed.fallback_key):
             key = (
                 listed.fallback_key
                 if listed.guid in stored_entries or guid_counts[listed.guid] > 1
                 else listed.guid
             )
-        by_key[key] = listed, previous
-    return by_key
+        listed_and_stored_by_key[key] = listed, previous_entry
+    return listed_and_stored_by_key
 
 
 def find_orphaned_item(db: sqlite3.Connection, listed: ListedEntry) -> Record | None:
@@ -205,5 +205,5 @@ def _is_revised_entry(
 def _has_title(item: Item, listed: ListedEntry) -> bool:
     title = listed.parsed.title
     return item.title == title or (
-        len(item.title) > _MAX_UNCUT_TITLE_CHARS and title.startswith(item.title[:-1])
+        len(item.title) > _MAX_UNTRUNCATED_TITLE_CHARS and title.startswith(item.title[:-1])
     )

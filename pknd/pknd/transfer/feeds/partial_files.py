@@ -16,7 +16,7 @@ from pknd.formats.http_client.ranges import BodyVersion
 
 _MAX_PARTIAL_FILES = 3
 """The most unfinished downloads to keep on disk. Each may take gigabytes."""
-_CHECKPOINT_BYTES = 8 * 1024 * 1024
+_BYTES_BETWEEN_CHECKPOINTS = 8 * 1024 * 1024
 """Bytes between two checkpoints. A crash loses at most this much of a download."""
 
 
@@ -31,7 +31,7 @@ class PartialFile:
         """Open `path`, and resume an earlier download into it if there is one. Blocking."""
         self.path = path
         self._checkpoint_path = path.with_name("version")
-        self._check_room = check_room
+        self._check_disk_room = check_room
         self.received = 0
         self.version: BodyVersion | None = None
         """The version of the remote file that the received bytes belong to, if it is known."""
@@ -66,10 +66,10 @@ class PartialFile:
     def _write(self, chunk: bytes) -> None:
         with self._write_lock:
             # The store will need as much again.
-            self._check_room(self.received + len(chunk))
+            self._check_disk_room(self.received + len(chunk))
             self._file.write(chunk)
             self.received += len(chunk)
-            if self.received - self._checkpointed_bytes >= _CHECKPOINT_BYTES:
+            if self.received - self._checkpointed_bytes >= _BYTES_BETWEEN_CHECKPOINTS:
                 self._save_checkpoint()
 
     def _save_checkpoint(self) -> None:

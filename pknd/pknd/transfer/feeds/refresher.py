@@ -49,7 +49,7 @@ FEED_LIMITS = FetchLimits(max_bytes=32 * 1024 * 1024, seconds=60)
 _MAX_PARALLEL_HOSTS = 4
 _DUE_CHECK_INTERVAL_S = 60.0
 _DEVICE_SYNC_TIMEOUT_S = 20.0
-_MOVE_RETRY_MS = 24 * HOUR_MS
+_ADDRESS_CHANGE_RETRY_MS = 24 * HOUR_MS
 """Time between attempts to switch a feed to the new address that it announces.
 
 A refused address is tried again, since it may gain the missing episodes while the old feed stays unchanged.
@@ -126,7 +126,7 @@ class FeedRefresher:
     ) -> list[RefreshResult]:
         """Refresh several feeds, and call `on_result` after each. Offline, only local feeds are refreshed."""
         is_online = await asyncio.to_thread(self._is_online)
-        reachable = [feed for feed in feeds if is_online or _is_local_url(feed.url)]
+        reachable_feeds = [feed for feed in feeds if is_online or _is_local_url(feed.url)]
         semaphore = asyncio.Semaphore(_MAX_PARALLEL_HOSTS)
         results: list[RefreshResult] = []
 
@@ -138,7 +138,7 @@ class FeedRefresher:
                 on_result(result)
 
         by_host: defaultdict[str, list[StoredFeed]] = defaultdict(list)
-        for feed in reachable:
+        for feed in reachable_feeds:
             by_host[_host(feed.url)].append(feed)
         async with asyncio.TaskGroup() as tasks:
             for host_feeds in by_host.values():
@@ -164,7 +164,9 @@ class FeedRefresher:
             )
         response, facts, notice = await self._follow_move(StoredFeed(0, url), response, facts)
         # The target of a temporary redirect may work only for minutes.
-        return _with_validators(StoredFeed(0, response.moved_to or url, problem=notice), response), facts
+        return _with_http_cache_validators(
+            StoredFeed(0, response.moved_to or url, problem=notice), response
+        ), facts
 
     async def _fetch_new_address(
         self, url: str, found_in: NetworkScope
@@ -197,12 +199,12 @@ class FeedRefresher:
     async def _refresh_feed(self, feed: StoredFeed) -> RefreshResult:
         async with self._host_locks[_host(feed.url)]:
             # The feed may have been refreshed or removed while it waited for the lock.
-            current = await self._env.store.read(lambda db: feed_by_number(db, feed.number))
-            if current is None or current.looked != feed.looked:
-                return RefreshResult(current or feed)
-            if current.not_before > self._env.now():
-                return RefreshResult(current, problem="its server asked for a pause")
-            result = await self._fetch_and_store(current)
+            current_feed = await self._env.store.read(lambda db: feed_by_number(db, feed.number))
+            if current_feed is None or current_feed.looked != feed.looked:
+                return RefreshResult(current_feed or feed)
+            if current_feed.not_before > self._env.now():
+                return RefreshResult(current_feed, problem="its server asked for a pause")
+            result = await self._fetch_and_store(current_feed)
             await self._env.store.write(lambda db: _store_result(db, result))
         return result
 
@@ -210,7 +212,9 @@ class FeedRefresher:
         now = self._env.now()
         retention_ms = self._retention_ms
         notice = None if feed.failures else feed.problem
-        is_move_due = notice and (feed.looked or 0) // _MOVE_RETRY_MS != now // _MOVE_RETRY_MS
+        is_move_due = (
+            notice and (feed.looked or 0) // _ADDRESS_CHANGE_RETRY_MS != now // _ADDRESS_CHANGE_RETRY_MS
+        )
         if is_move_due or await self._env.store.read(
             lambda db: needs_renewal(db, feed.number, now=now, retention_ms=retention_ms)
         ):
@@ -234,14 +238,14 @@ class FeedRefresher:
         updated = schedule_after_success(
             feed, now=self._env.now(), default_interval_ms=self.default_interval_ms, random=self._env.random()
         )
-        if (moved := response.moved_to) is not None and not await self._env.store.read(
-            lambda db: feed_by_url(db, moved)
+        if (redirected_url := response.moved_to) is not None and not await self._env.store.read(
+            lambda db: feed_by_url(db, redirected_url)
         ):
-            log.event("feeds.moved", feed=feed.number, host=_host(moved))
-            updated = replace(updated, url=moved)
+            log.event("feeds.moved", feed=feed.number, host=_host(redirected_url))
+            updated = replace(updated, url=redirected_url)
         if facts is not None:
             updated = replace(updated, title=updated.title or facts.title, site=facts.site or updated.site)
-            updated = _with_validators(updated, response)
+            updated = _with_http_cache_validators(updated, response)
         return RefreshResult(
             replace(updated, problem=notice), plan.new_count, len(plan.to_write) - plan.new_count
         )
@@ -257,7 +261,7 @@ class FeedRefresher:
         if feed.problem and not feed.failures:
             # The failure displaces the notice of a move, which only the whole feed brings back.
             feed = replace(feed, etag=None, modified=None)
-        updated = schedule_after_failure(
+        updated_feed = schedule_after_failure(
             feed,
             problem,
             now=self._env.now(),
@@ -268,7 +272,7 @@ class FeedRefresher:
         interval_ms = min(feed.every or self.default_interval_ms, self.default_interval_ms)
         backoff_ms = host_backoff_ms(interval_ms=interval_ms, status=status, retry_after=retry_after)
         return RefreshResult(
-            updated, problem=problem, paused_until=self._env.now() + backoff_ms if backoff_ms else 0
+            updated_feed, problem=problem, paused_until=self._env.now() + backoff_ms if backoff_ms else 0
         )
 
     async def _follow_move(
@@ -292,7 +296,7 @@ class FeedRefresher:
             advice = f"add {announced_url.with_user(None)} if the show goes on there"
             return response, facts, f"the feed names a new address that {reason}; {advice}"
 
-        if _loses_access(feed.url, url):
+        if _new_url_lacks_credentials(feed.url, url):
             return refuse_move(_MISSING_LOGIN_REASON)
         try:
             new_response, new_facts = await self._fetch_feed(StoredFeed(0, url), response.place)
@@ -304,9 +308,9 @@ class FeedRefresher:
             log.event("feeds.not_moved", feed=feed.number, error=error.message)
             return refuse_move("pkn could not read")
         # It may be abandoned, or be the public part of a paid show.
-        if new_facts is None or not new_facts.entries or _lacks_episodes(new_facts, facts):
+        if new_facts is None or not new_facts.entries or _new_feed_lacks_episodes(new_facts, facts):
             return refuse_move("lacks episodes")
-        if _loses_access(feed.url, new_response.moved_to or url):
+        if _new_url_lacks_credentials(feed.url, new_response.moved_to or url):
             return refuse_move(_MISSING_LOGIN_REASON)
         return replace(new_response, moved_to=new_response.moved_to or url), new_facts, None
 
@@ -345,7 +349,7 @@ def _pause_host(db: sqlite3.Connection, host: str, until: int) -> None:
             put_feed(db, replace(feed, not_before=until))
 
 
-def _with_validators(feed: StoredFeed, response: FetchResult) -> StoredFeed:
+def _with_http_cache_validators(feed: StoredFeed, response: FetchResult) -> StoredFeed:
     return replace(feed, etag=response.validators.etag, modified=response.validators.last_modified)
 
 
@@ -357,7 +361,7 @@ def _without_secrets(url: str) -> str:
     return str(parse_web_address(url).with_user(None).with_query(None))
 
 
-def _loses_access(old: str, new: str) -> bool:
+def _new_url_lacks_credentials(old: str, new: str) -> bool:
     """Tell whether a feed's new URL lacks the login or a query token of its old URL.
 
     Such a URL counts as a loss of access, even if the feed there lists all episodes.
@@ -370,7 +374,7 @@ def _loses_access(old: str, new: str) -> bool:
     return not set(filter(None, tokens)).issubset(new_parts)
 
 
-def _lacks_episodes(new: FeedFacts, old: FeedFacts) -> bool:
+def _new_feed_lacks_episodes(new: FeedFacts, old: FeedFacts) -> bool:
     ids = {entry.id for entry in new.entries} - {""}
     titles = {(entry.title, entry.time) for entry in new.entries}
     # A new host may list only the latest episodes.

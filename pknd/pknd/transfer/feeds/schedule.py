@@ -10,10 +10,10 @@ from pknd.storage.store.sources.feeds import StoredFeed
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 MIN_INTERVAL_MS = 5 * MINUTE_MS
-FAILURE_THRESHOLD = 5
+FAILURES_BEFORE_LONG_BACKOFF = 5
 """After this many failures in a row there is at most one request an hour, even on the user's command."""
 _MAX_WAIT_MS = 24 * HOUR_MS
-_JITTER = 0.1
+_INTERVAL_JITTER_FRACTION = 0.1
 """Random variation of the interval, so that feeds that were added together drift apart."""
 
 
@@ -21,7 +21,9 @@ def schedule_after_success(
     feed: StoredFeed, *, now: int, default_interval_ms: int, random: float
 ) -> StoredFeed:
     """Return the feed with its next refresh scheduled after a success. `random` is from 0 to 1."""
-    due = now + round((feed.every or default_interval_ms) * (1 + _JITTER * (2 * random - 1)))
+    due = now + round(
+        (feed.every or default_interval_ms) * (1 + _INTERVAL_JITTER_FRACTION * (2 * random - 1))
+    )
     return replace(feed, looked=now, due=due, not_before=0, failures=0, problem=None)
 
 
@@ -42,13 +44,13 @@ def schedule_after_failure(
         return replace(feed, looked=now, due=None, failures=feed.failures + 1, problem=problem)
     failures = feed.failures + 1
     interval_ms = feed.every or default_interval_ms
-    if failures < FAILURE_THRESHOLD:
+    if failures < FAILURES_BEFORE_LONG_BACKOFF:
         wait_ms = min(interval_ms, MIN_INTERVAL_MS * 2 ** (failures - 1))
         min_wait_ms = 0
     else:
         min_wait_ms = HOUR_MS
         wait_ms = min(
-            max(interval_ms, HOUR_MS) * 2 ** min(failures - FAILURE_THRESHOLD, 5),
+            max(interval_ms, HOUR_MS) * 2 ** min(failures - FAILURES_BEFORE_LONG_BACKOFF, 5),
             max(interval_ms, _MAX_WAIT_MS),
         )
     if status == HTTPStatus.TOO_MANY_REQUESTS:

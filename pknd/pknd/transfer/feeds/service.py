@@ -65,7 +65,7 @@ from pknd.transfer.feeds.refresher import FEED_LIMITS, FeedRefresher, RefreshRes
 from pknd.transfer.feeds.schedule import MIN_INTERVAL_MS, schedule_after_success
 
 MAX_FEEDS = 5_000
-_NUMBER_DIGITS_LIMIT = 10
+_FEED_NUMBER_DIGITS_LIMIT = 10
 
 
 class FeedService:
@@ -85,7 +85,7 @@ class FeedService:
         self._refresher = refresher
         self._reader = reader
         self._downloader = downloader
-        self._deleting = deleting
+        self._deletion_service = deleting
 
     async def add(self, request: AddFeedRequest) -> AddedFeeds:
         """Follow a feed, the feed of a web page, or all feeds of an OPML file.
@@ -102,12 +102,12 @@ class FeedService:
             return await self._add_from_opml(Path(request.path), tags, request.every)
         address = request.address or ""
         address = address.strip() if "://" in address else f"https://{address.strip()}"
-        known = await self._env.store.read(lambda db: feed_by_url(db, address))
-        if known is not None:
-            return AddedFeeds((), (await self._describe_feed(known),))
-        discovered, facts = await self._refresher.discover_feed(address)
+        existing_feed = await self._env.store.read(lambda db: feed_by_url(db, address))
+        if existing_feed is not None:
+            return AddedFeeds((), (await self._describe_feed(existing_feed),))
+        discovered_feed, facts = await self._refresher.discover_feed(address)
         feed = replace(
-            discovered,
+            discovered_feed,
             title=facts.title,
             site=facts.site,
             tags=tags,
@@ -117,7 +117,7 @@ class FeedService:
         feed = schedule_after_success(
             feed, now=self._env.now(), default_interval_ms=self._refresher.default_interval_ms, random=0.5
         )
-        feed = replace(feed, problem=discovered.problem)
+        feed = replace(feed, problem=discovered_feed.problem)
         feed, is_new = await self._env.store.write(lambda db: _add_if_new(db, feed))
         if not is_new:
             return AddedFeeds((), (await self._describe_feed(feed),))
@@ -181,20 +181,20 @@ class FeedService:
         """
         feed = await self._env.store.read(lambda db: _find_feed(db, ref))
         description = await self._describe_feed(feed)
-        retracted: Sequence[str] = ()
+        retracted_ids: Sequence[str] = ()
         if entries:
-            removable = await self._env.store.read(lambda db: removable_entries(db, feed.number))
-            retracted = [cid_text(item) for item in removable]
+            removable_items = await self._env.store.read(lambda db: removable_entries(db, feed.number))
+            retracted_ids = [cid_text(item) for item in removable_items]
         await self._env.store.write(lambda db: remove_feed(db, feed.number))
-        for item in retracted:
+        for item in retracted_ids:
             try:
-                await self._deleting.delete_one(item, RetractOptions())
+                await self._deletion_service.delete_one(item, RetractOptions())
             except DomainError as error:
                 # An entry may have expired meanwhile.
                 if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED):
                     raise
         await self._env.store.write(forget_orphaned_entry_data)
-        return RemovedFeed(description, len(retracted))
+        return RemovedFeed(description, len(retracted_ids))
 
     async def refresh(self, request: RefreshFeedsRequest) -> AsyncGenerator[Progress | RefreshedFeeds, None]:
         """Refresh feeds now, except those whose server must not be asked again yet."""
@@ -206,9 +206,9 @@ class FeedService:
                 )
             return [feed for feed in all_feeds(db) if feed.due is not None]
 
-        selected = await self._env.store.read(select_feeds)
+        selected_feeds = await self._env.store.read(select_feeds)
         now = self._env.now()
-        ready = [feed for feed in selected if feed.not_before <= now]
+        ready = [feed for feed in selected_feeds if feed.not_before <= now]
         result_queue: asyncio.Queue[RefreshResult] = asyncio.Queue()
         task = asyncio.ensure_future(self._refresher.refresh_feeds(ready, result_queue.put_nowait))
         task.add_done_callback(lambda _: result_queue.put_nowait(_END_OF_RESULTS))
@@ -222,12 +222,12 @@ class FeedService:
         finally:
             task.cancel()
         offline = {feed.number for feed in ready} - {result.feed.number for result in results}
-        failed = [
+        feed_problems = [
             FeedProblem(_display_name(result.feed), result.problem)
             for result in results
             if result.problem is not None
         ]
-        failed += [
+        feed_problems += [
             FeedProblem(_display_name(feed), "this computer is offline")
             for feed in ready
             if feed.number in offline
@@ -236,10 +236,10 @@ class FeedService:
             len(results),
             sum(result.new_count for result in results),
             sum(result.changed_count for result in results),
-            tuple(failed),
+            tuple(feed_problems),
             tuple(
                 FeedProblem(_display_name(feed), feed.problem or "its server asked for a pause")
-                for feed in selected
+                for feed in selected_feeds
                 if feed.not_before > now
             ),
         )
@@ -264,15 +264,15 @@ class FeedService:
     async def _add_from_opml(self, path: Path, tags: tuple[str, ...], interval_ms: int | None) -> AddedFeeds:
         listed_feeds = await asyncio.to_thread(self._read_opml, path)
         now = self._env.now()
-        usable = []
-        refused = []
+        usable_feeds = []
+        refused_urls = []
         for listed_feed in listed_feeds:
             try:
                 parse_web_address(listed_feed.url)
             except DomainError:
-                refused.append(listed_feed.url)
+                refused_urls.append(listed_feed.url)
             else:
-                usable.append(listed_feed)
+                usable_feeds.append(listed_feed)
 
         def add_feeds(db: sqlite3.Connection) -> list[tuple[StoredFeed, bool]]:
             return [
@@ -288,15 +288,15 @@ class FeedService:
                         due=now,
                     ),
                 )
-                for listed_feed in usable
+                for listed_feed in usable_feeds
             ]
 
-        written = await self._env.store.write(add_feeds)
+        feeds_and_is_new = await self._env.store.write(add_feeds)
         counts = await self._env.store.read(entry_counts)
         return AddedFeeds(
-            tuple(self._to_api_feed(feed, counts) for feed, is_new in written if is_new),
-            tuple(self._to_api_feed(feed, counts) for feed, is_new in written if not is_new),
-            tuple(refused),
+            tuple(self._to_api_feed(feed, counts) for feed, is_new in feeds_and_is_new if is_new),
+            tuple(self._to_api_feed(feed, counts) for feed, is_new in feeds_and_is_new if not is_new),
+            tuple(refused_urls),
         )
 
     def _read_opml(self, path: Path) -> list[ListedFeed]:
@@ -352,9 +352,9 @@ def _is_downloaded(db: sqlite3.Connection, entry: StoredRecord) -> bool:
 
 def _add_if_new(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, bool]:
     """Store a feed, unless its URL is already followed. Return the stored feed, and whether it is new."""
-    known = feed_by_url(db, feed.url)
-    if known is not None:
-        return known, False
+    existing_feed = feed_by_url(db, feed.url)
+    if existing_feed is not None:
+        return existing_feed, False
     if db.execute("SELECT count(*) FROM feed").fetchone()[0] >= MAX_FEEDS:
         raise DomainError(ErrorCode.TOO_MANY, f"you follow {MAX_FEEDS:,} feeds, the maximum", "remove one")
     return follow_feed(db, feed), True
@@ -367,13 +367,13 @@ def _find_feed(db: sqlite3.Connection, ref: str) -> StoredFeed:
         DomainError: no feed matches, or several do.
     """
     reference = ref.strip()
-    by_number = (
+    feed_with_number = (
         feed_by_number(db, int(reference))
-        if reference.isascii() and reference.isdigit() and len(reference) < _NUMBER_DIGITS_LIMIT
+        if reference.isascii() and reference.isdigit() and len(reference) < _FEED_NUMBER_DIGITS_LIMIT
         else None
     )
-    if (found := by_number or feed_by_url(db, reference)) is not None:
-        return found
+    if (found_feed := feed_with_number or feed_by_url(db, reference)) is not None:
+        return found_feed
     matches = [
         feed for feed in all_feeds(db) if reference.casefold() in f"{feed.title} {feed.url}".casefold()
     ]
@@ -389,8 +389,8 @@ def _find_feed(db: sqlite3.Connection, ref: str) -> StoredFeed:
 def _usable_tags(tags: Sequence[str]) -> tuple[str, ...]:
     """Turn an OPML file's folder names into tags: without invisible characters, and cut to length."""
     visible = ("".join(char for char in tag if char.isprintable() or char in "\u200c\u200d") for tag in tags)
-    truncated = (tag.encode()[:TAG_BYTES].decode(errors="ignore") for tag in visible)
-    return clean_tags(tag for tag in truncated if tag.strip("# "))
+    truncated_tags = (tag.encode()[:TAG_BYTES].decode(errors="ignore") for tag in visible)
+    return clean_tags(tag for tag in truncated_tags if tag.strip("# "))
 
 
 def _display_name(feed: StoredFeed) -> str:

@@ -37,12 +37,12 @@ def find_waiting_attachments(files: Iterable[str], waiting: Iterable[str]) -> se
     attachments = set[str]()
     while notes and candidates:
         text = _read_lowercase(note := notes.pop())
-        referenced = {
+        referenced_paths = {
             path for path in candidates if _may_refer_to(text, path) and not _are_plain_texts(note, path)
         }
-        candidates -= referenced
-        attachments |= referenced
-        notes += filter(is_note, referenced)
+        candidates -= referenced_paths
+        attachments |= referenced_paths
+        notes += filter(is_note, referenced_paths)
     return attachments
 
 
@@ -56,9 +56,9 @@ def _are_plain_texts(*paths: str) -> bool:
 
 def _may_refer_to(text: bytes, path: str) -> bool:
     stem = os.fsencode(Path(path).stem.lower())
-    longest = max(_ALPHANUMERIC_RUN.findall(stem), key=len, default=b"")
+    longest_name_word = max(_ALPHANUMERIC_RUN.findall(stem), key=len, default=b"")
     # A note is empty for a moment while an editor saves it.
-    return not text or longest in text or b"\0" in text
+    return not text or longest_name_word in text or b"\0" in text
 
 
 def _read_lowercase(path: str) -> bytes:

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from pkn_protocol.values import dataclass, value_class
 
-MAX_REST_PERIODS = 60
+MAX_DEBOUNCE_PERIODS = 60
 """A file that keeps changing is published after this many rest periods: an hour by default."""
 
 
@@ -48,7 +48,7 @@ class ChangeDebouncer:
     """
 
     def __init__(self, rest_s: float) -> None:
-        self._rest_s = rest_s
+        self._debounce_seconds = rest_s
         self._files: dict[str, _WaitingFile] = {}
 
     def __len__(self) -> int:
@@ -71,14 +71,14 @@ class ChangeDebouncer:
         for path in self._files.keys() - changed.keys():
             del self._files[path]
         for path, state in changed.items():
-            waiting = self._files.get(path)
-            if waiting is None:
+            waiting_file = self._files.get(path)
+            if waiting_file is None:
                 since = now if event_at is None else max(event_at, now - state.age_s)
                 self._files[path] = _WaitingFile(state, since, since)
                 continue
-            if waiting.state.content_digest != state.content_digest:
-                waiting.last_change_at = now
-            waiting.state = state
+            if waiting_file.state.content_digest != state.content_digest:
+                waiting_file.last_change_at = now
+            waiting_file.state = state
 
     def settled_files(self, now: float) -> dict[str, FileState]:
         """Return the files that have waited long enough by `now`.
@@ -107,5 +107,6 @@ class ChangeDebouncer:
 
     def _settle_time(self, waiting: _WaitingFile) -> float:
         return min(
-            waiting.last_change_at + self._rest_s, waiting.first_change_at + MAX_REST_PERIODS * self._rest_s
+            waiting.last_change_at + self._debounce_seconds,
+            waiting.first_change_at + MAX_DEBOUNCE_PERIODS * self._debounce_seconds,
         )

@@ -53,7 +53,7 @@ class FolderWatcher:
         paths = [root] if is_recursive else [folder for folder in sorted(folders) if is_utf8_path(folder)]
         self._root = root
         self._root_identity = _folder_identity(root) if is_recursive else None
-        self._notify = RustNotify(paths, False, False, 0, is_recursive, False)
+        self._native_watcher = RustNotify(paths, False, False, 0, is_recursive, False)
         self._on_change = on_change
         self._paths = frozenset(paths)
         self._stop = threading.Event()
@@ -70,10 +70,10 @@ class FolderWatcher:
 
         system.lower_thread_priority()
         is_recursive = system.has_recursive_watches
-        with self._notify:
+        with self._native_watcher:
             while not self._stop.is_set():
                 try:
-                    changes = self._notify.watch(
+                    changes = self._native_watcher.watch(
                         _DEBOUNCE_MS,
                         _POLL_INTERVAL_MS,
                         _ROOT_CHECK_INTERVAL_MS if is_recursive else 0,

@@ -61,17 +61,17 @@ WATCHED_SCAN_INTERVAL_S = 600.0
 """Time between two scans of a watched folder. Scans are still needed, since an event may get lost."""
 UNWATCHED_SCAN_INTERVAL_S = 30.0
 """Time between two scans of a folder without reliable events."""
-AWAY_SCAN_INTERVAL_S = 2.0
+UNAVAILABLE_SCAN_INTERVAL_S = 2.0
 """Time between two scans of a folder that is unavailable, for example on an unplugged drive."""
 MIN_RETRY_DELAY_S, MAX_RETRY_DELAY_S = 10.0, 600.0
 """Bounds of the delay before the import of a failed file is tried again.
 
 Retries need a timer, because no file system event reports that a locked file was released.
 """
-_DENIED_NOTICE = Notice(
+_ACCESS_DENIED_NOTICE = Notice(
     "pkn is not allowed to read the folder; its pages stay", code=NoticeCode.FOLDER_DENIED
 )
-IDLE_SCAN_SHARE, BUSY_SCAN_SHARE = 1 / 200, 1 / 50
+IDLE_SCAN_TIME_FRACTION, BUSY_SCAN_TIME_FRACTION = 1 / 200, 1 / 50
 """Limits on the fraction of time that is spent on scans.
 
 The first applies while nothing changes, and the second while files change constantly.
@@ -125,10 +125,10 @@ class FolderFollower:
         """Files whose import failed, by path: (hash of the file's state, time of the failure, error)."""
         self._kept_back_files: dict[str, _KeptBackFile] = {}
         self._left_out_recorder = LeftOutRecorder(env, str(folder.path))
-        self._moves = MoveTracker(env.store.files)
+        self._move_tracker = MoveTracker(env.store.files)
         self._problem_paths: set[str] = set()
         self._last_new_problem_at = 0.0
-        self._early_note_stamps: set[bytes] = set()
+        self._stamps_of_notes_to_relink: set[bytes] = set()
         """State hashes of the notes that were published while other files could not be imported.
 
         These notes may lack their links to the failed files.
@@ -142,7 +142,7 @@ class FolderFollower:
         self._scanned_at = 0.0
         self._first_event_at: float | None = None
         """Time of the first event since the last scan."""
-        self._is_dirty = True
+        self._needs_rescan = True
 
     @property
     def waiting_count(self) -> int:
@@ -180,29 +180,31 @@ class FolderFollower:
 
         `names` are their paths, as `list_kept_back` gives them.
         """
-        waiting = [
+        kept_back_paths = [
             *map(Path, self._kept_back_files),
             *(file.path for file in self.skipped_files if file.is_kept_back),
         ]
-        allowed = [path for path in waiting if format_path(path) in names]
+        approved_paths = [path for path in kept_back_paths if format_path(path) in names]
         scan_result = await run_in_own_thread(
-            partial(scan_folder, self._env.store, self.folder, frozenset(), allowed=allowed)
+            partial(scan_folder, self._env.store, self.folder, frozenset(), allowed=approved_paths)
         )
         if scan_result is None:
             raise DomainError(ErrorCode.CONFLICT, "the folder is missing or empty", "bring it back first")
-        allowed_set = set(allowed)
+        allowed_set = set(approved_paths)
         files = [
             file
             for file in scan_result.changed.values()
             if not allowed_set.isdisjoint((file.path, *file.path.parents))
         ]
-        still_kept_back = [file for file in self._kept_back_as_found() if file.path not in allowed_set]
+        still_kept_back = [
+            file for file in self._list_kept_back_found_files() if file.path not in allowed_set
+        ]
         selection = SelectedFiles(
             files,
             self.folder.default_audience,
             keeps_audience=True,
             left_out=[*scan_result.skipped_files, *still_kept_back],
-            allowed=allowed,
+            allowed=approved_paths,
         )
         request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages)
         async with aclosing(self._importer.run(request, selection)) as steps:
@@ -236,7 +238,7 @@ class FolderFollower:
             path: file for path, file in self._kept_back_files.items() if path not in stamps
         } | kept_back
 
-    def _kept_back_as_found(self) -> list[FoundFile]:
+    def _list_kept_back_found_files(self) -> list[FoundFile]:
         """Convert the files that wait for approval to `FoundFile` objects, marked as skipped."""
         root = self.folder.path
         return [
@@ -257,14 +259,14 @@ class FolderFollower:
     async def _follow(self) -> None:
         self._notify_change = threadsafe_callback(self._wakeup.set)
         self._known_stamps = await self._env.store.read(partial(known_stamps, path=self.folder.path))
-        self._is_dirty = True
+        self._needs_rescan = True
         try:
             while True:
                 await self._wait_while_paused()
                 await self._scan_and_publish()
                 self._update_problems()
                 if await self._wakeup.wait(self._next_scan_time() - self._env.monotonic()):
-                    self._is_dirty = True
+                    self._needs_rescan = True
                     self._first_event_at = self._first_event_at or self._env.monotonic()
         finally:
             self._watch(frozenset())
@@ -303,7 +305,7 @@ class FolderFollower:
             await pause.wait(pause_key)
             self.state = STARTING
             self.state_note = ""
-            self._is_dirty = True
+            self._needs_rescan = True
 
     async def _scan_and_publish(self) -> None:
         """If a scan is due, scan the folder, and publish the files that have stopped changing.
@@ -314,9 +316,9 @@ class FolderFollower:
         if now >= self._next_scan_time():
             # Even a settled file is checked again, since the user may have added a secret key to it.
             await self._scan_folder(now)
-            if settled := self._debouncer.settled_files(now):
-                await self._publish(settled, now)
-        elif self._is_dirty:
+            if settled_files := self._debouncer.settled_files(now):
+                await self._publish(settled_files, now)
+        elif self._needs_rescan:
             self._debouncer.update(
                 await run_in_own_thread(partial(read_file_states, self._debouncer.waiting_files)), now
             )
@@ -328,16 +330,16 @@ class FolderFollower:
         """
         problems = {*self._failed, *(str(file.path) for file in self.skipped_files if file.cause)}
         # A problem lasts until its file is published.
-        waiting = self._debouncer.waiting_files.items()
+        waiting_files = self._debouncer.waiting_files.items()
         problems.update(
-            path for path, state in waiting if state is UNREADABLE_STATE or path in self._problem_paths
+            path for path, state in waiting_files if state is UNREADABLE_STATE or path in self._problem_paths
         )
         if self._problem_paths - problems:
             # Other files may have waited for these.
             self.retry_failed()
-            self._known_stamps -= self._early_note_stamps
-            self._early_note_stamps = set()
-            self._is_dirty = True
+            self._known_stamps -= self._stamps_of_notes_to_relink
+            self._stamps_of_notes_to_relink = set()
+            self._needs_rescan = True
         if problems - self._problem_paths:
             self._last_new_problem_at = self._env.monotonic()
         self._problem_paths = problems
@@ -352,8 +354,8 @@ class FolderFollower:
     def _next_scan_time(self) -> float:
         """Return the monotonic time of the next scan."""
         times = [self._scanned_at + self._scan_interval()]
-        if self._is_dirty:
-            times.append(self._scanned_at + self._last_scan.duration_s / BUSY_SCAN_SHARE)
+        if self._needs_rescan:
+            times.append(self._scanned_at + self._last_scan.duration_s / BUSY_SCAN_TIME_FRACTION)
         if self._first_event_at is not None:
             times.append(self._first_event_at + max(self.folder.quiet_seconds, self._last_scan.duration_s))
         if self._debouncer.next_due_time is not None:
@@ -362,17 +364,17 @@ class FolderFollower:
 
     def _scan_interval(self) -> float:
         if self.state == AWAY:
-            return AWAY_SCAN_INTERVAL_S
+            return UNAVAILABLE_SCAN_INTERVAL_S
         min_interval = WATCHED_SCAN_INTERVAL_S if self.state == WATCHED else UNWATCHED_SCAN_INTERVAL_S
         if self._problem_paths:
             min_interval = min(min_interval, self._retry_delay(self._scanned_at))
-        return max(min_interval, self._last_scan.duration_s / IDLE_SCAN_SHARE)
+        return max(min_interval, self._last_scan.duration_s / IDLE_SCAN_TIME_FRACTION)
 
     async def _scan_folder(self, now: float) -> None:
-        self._is_dirty = False
+        self._needs_rescan = False
         first_event_at = self._first_event_at if self.state == WATCHED else None
         self._first_event_at = None
-        is_denied = await run_in_own_thread(partial(_is_denied, self.folder.path))
+        is_denied = await run_in_own_thread(partial(_is_folder_access_denied, self.folder.path))
         run_scan = partial(
             scan_folder,
             self._env.store,
@@ -383,9 +385,11 @@ class FolderFollower:
         scan_result = None if is_denied else await run_in_own_thread(run_scan)
         self._scanned_at = self._env.monotonic()
         if scan_result is None:
-            self.is_moved = not is_denied and await run_in_own_thread(partial(_is_moved, self.folder))
+            self.is_moved = not is_denied and await run_in_own_thread(
+                partial(_was_folder_renamed, self.folder)
+            )
             self._mark_unavailable(
-                _DENIED_NOTICE if is_denied else "the folder is missing or empty; its pages stay"
+                _ACCESS_DENIED_NOTICE if is_denied else "the folder is missing or empty; its pages stay"
             )
             return
         await self._left_out_recorder.record_skipped(
@@ -418,7 +422,7 @@ class FolderFollower:
             self.skipped_files.append(unreadable_file(file, scan_result.changed.pop(str(file)).root, cause))
         stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
         await self._left_out_recorder.record_kept_back_copies(stamps)
-        moves = partial(self._moves.update, stamps=stamps, renamed=self.missing.renamed)
+        moves = partial(self._move_tracker.update, stamps=stamps, renamed=self.missing.renamed)
         await run_in_own_thread(partial(self._env.store.read_blocking, moves))
         for path in self.file_notes.keys() - scan_result.stamps.keys():
             del self.file_notes[path]
@@ -441,20 +445,20 @@ class FolderFollower:
         until it changes, or until its retry delay has passed.
         """
         if (
-            kept_back := self._kept_back_files.get(path)
-        ) is not None and kept_back.stamp == self._last_scan.stamps.get(path):
+            kept_back_file := self._kept_back_files.get(path)
+        ) is not None and kept_back_file.stamp == self._last_scan.stamps.get(path):
             return False
-        failed = self._failed.get(path)
-        if failed is None or failed[0] != self._last_scan.stamps.get(path):
+        last_failure = self._failed.get(path)
+        if last_failure is None or last_failure[0] != self._last_scan.stamps.get(path):
             return True
-        return failed[1] + self._retry_delay(failed[1]) <= now
+        return last_failure[1] + self._retry_delay(last_failure[1]) <= now
 
     async def _publish(self, settled: Mapping[str, FileState], now: float) -> None:
         """Import the files that have stopped changing. Each file gets one new version."""
-        paths = await self._select_ready(settled, now)
+        paths = await self._select_publishable_paths(settled, now)
         if not paths:
             return
-        empty = {path for path in paths if not settled[path].size}
+        empty_paths = {path for path in paths if not settled[path].size}
         # Failed notes come along, since they decide who sees their pictures.
         if not all(path.lower().endswith(MARKUP_SUFFIXES) for path in paths):
             paths += [path for path in self._failed if is_note(path) and path not in self._debouncer]
@@ -464,11 +468,11 @@ class FolderFollower:
         def find_postponed() -> set[str]:
             changed = [path for path in paths if not has_same_stamp(Path(path), stamps[path])]
             postponed_paths.update(changed, find_waiting_attachments(paths, changed))
-            postponed_paths.update(self._moves.find_dependent_files(postponed_paths))
+            postponed_paths.update(self._move_tracker.find_dependent_files(postponed_paths))
             return postponed_paths
 
         selection = SelectedFiles(
-            [self._last_scan.changed[path] for path in paths if path not in empty],
+            [self._last_scan.changed[path] for path in paths if path not in empty_paths],
             self.folder.default_audience,
             keeps_audience=True,
             renamed=self.missing.renamed,
@@ -476,12 +480,12 @@ class FolderFollower:
             postponed_paths=find_postponed,
             left_out=[
                 *self.skipped_files,
-                *(file for file in self._kept_back_as_found() if str(file.path) not in stamps),
+                *(file for file in self._list_kept_back_found_files() if str(file.path) not in stamps),
             ],
-            moves=self._moves.old_paths,
+            moves=self._move_tracker.old_paths,
         )
-        await self._report_empty_files(sorted(empty))
-        failed: dict[str, str] = {}
+        await self._report_empty_files(sorted(empty_paths))
+        error_by_path: dict[str, str] = {}
         if selection.files:
             for file in selection.files:
                 self.file_notes.pop(format_path(file.path), None)
@@ -492,43 +496,43 @@ class FolderFollower:
                 summary = await self._import(request, selection)
             except DomainError as error:
                 log.event("folder.not_imported", LogLevel.WARNING, path=self.folder.path, error=error)
-                failed = dict.fromkeys((format_path(Path(path)) for path in paths), error.line())
+                error_by_path = dict.fromkeys((format_path(Path(path)) for path in paths), error.line())
             else:
-                failed = {file.path: file.error for file in summary.failed}
+                error_by_path = {file.path: file.error for file in summary.failed}
                 # Such a file is tried again, so its note is back after a restart.
-                failed |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
+                error_by_path |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
                 self._record_file_notes(summary)
                 await self.record_kept_back(
                     summary, {path: stamps[path] for path in paths if path not in postponed_paths}
                 )
-        handled = await run_in_own_thread(
+        handled_paths = await run_in_own_thread(
             lambda: [
                 path
                 for path in paths
                 if path not in postponed_paths and has_same_stamp(Path(path), stamps[path])
             ]
         )
-        for path in handled:
+        for path in handled_paths:
             self._debouncer.discard(path)
-            if (error_text := failed.get(format_path(Path(path)))) is not None:
+            if (error_text := error_by_path.get(format_path(Path(path)))) is not None:
                 self._failed[path] = stamps[path], now, error_text
                 continue
             self._failed.pop(path, None)
             if path not in self._kept_back_files:
                 self._known_stamps.add(stamps[path])
         if self._problem_paths or self._failed or any(file.cause for file in self.skipped_files):
-            self._early_note_stamps = self._known_stamps & self._early_note_stamps.union(
-                stamps[path] for path in handled if is_note(path)
+            self._stamps_of_notes_to_relink = self._known_stamps & self._stamps_of_notes_to_relink.union(
+                stamps[path] for path in handled_paths if is_note(path)
             )
-        done_stamps = [stamps[path] for path in handled if stamps[path] in self._known_stamps]
+        done_stamps = [stamps[path] for path in handled_paths if stamps[path] in self._known_stamps]
         await self._env.store.write(partial(add_stamps, path=self.folder.path, stamps=done_stamps))
-        self._is_dirty = True
+        self._needs_rescan = True
 
-    async def _select_ready(self, settled: Mapping[str, FileState], now: float) -> list[str]:
+    async def _select_publishable_paths(self, settled: Mapping[str, FileState], now: float) -> list[str]:
         """Select the files that can be published now. An attachment waits for a note that may show it."""
         waiting = [path for path in self._debouncer.waiting_files if path not in settled]
         deferred = await run_in_own_thread(partial(find_waiting_attachments, settled, waiting))
-        deferred |= self._moves.find_dependent_files([*waiting, *deferred]).intersection(settled)
+        deferred |= self._move_tracker.find_dependent_files([*waiting, *deferred]).intersection(settled)
         for path in deferred:
             self._debouncer.defer(path, now + self.folder.quiet_seconds)
         return [path for path in settled if path not in deferred and path in self._last_scan.changed]
@@ -567,14 +571,14 @@ class FolderFollower:
 
         A file then counts as changed when it is restored from a backup, or gets a former name back.
         """
-        stale = self._known_stamps - set(scan_result.stamps.values())
+        stale_stamps = self._known_stamps - set(scan_result.stamps.values())
         # A file that is no longer ignored has to be checked, even if it is unchanged.
-        stale |= self._known_stamps.intersection(
+        stale_stamps |= self._known_stamps.intersection(
             scan_result.stamps.get(str(file.path)) for file in scan_result.skipped_files
         )
-        if stale:
-            self._known_stamps -= stale
-            await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale))
+        if stale_stamps:
+            self._known_stamps -= stale_stamps
+            await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale_stamps))
 
     def _mark_unavailable(self, reason: str) -> None:
         if self.state != AWAY:
@@ -627,7 +631,7 @@ def files_with_erased_words(summary: ImportSummary) -> list[str]:
     return [skipped.path for skipped in summary.skipped if NoticeCode.ERASED_WORDS.matches(skipped.note)]
 
 
-def _is_moved(folder: FollowedFolder) -> bool:
+def _was_folder_renamed(folder: FollowedFolder) -> bool:
     """Tell whether a missing folder was renamed, rather than unplugged with its drive.
 
     After a renaming the parent folder still has other entries. On an unplugged drive those are gone too.
@@ -638,7 +642,7 @@ def _is_moved(folder: FollowedFolder) -> bool:
         return False
 
 
-def _is_denied(folder: Path) -> bool:
+def _is_folder_access_denied(folder: Path) -> bool:
     try:
         os.scandir(folder).close()
     except OSError as error:

@@ -35,7 +35,7 @@ from pknd.transfer.importing.kept_back_rows import (
 
 _RELIST_INTERVAL_S = 600.0
 """Time between two listings of watched folders. Listings are still needed, since an event may get lost."""
-_MAX_BUSY_SHARE = 1 / 50
+_MAX_LISTING_TIME_FRACTION = 1 / 50
 """The largest fraction of time to spend on listing ignored folders while their files change constantly."""
 
 
@@ -61,9 +61,9 @@ class LeftOutRecorder:
         try:
             while True:
                 await self._wakeup.wait()
-                began = self._env.monotonic()
+                began_at = self._env.monotonic()
                 await self._list_folders(is_due=False)
-                await asyncio.sleep((self._env.monotonic() - began) / _MAX_BUSY_SHARE)
+                await asyncio.sleep((self._env.monotonic() - began_at) / _MAX_LISTING_TIME_FRACTION)
         finally:
             self.stop_watching()
 
@@ -87,7 +87,7 @@ class LeftOutRecorder:
         if unchecked:
             await self._write_rows(
                 await run_in_own_thread(
-                    lambda: self._env.store.read_blocking(partial(_rows_for_copies, unchecked))
+                    lambda: self._env.store.read_blocking(partial(_build_kept_back_copy_rows, unchecked))
                 )
             )
         self._checked_stamps = dict(stamps)
@@ -138,7 +138,7 @@ class LeftOutRecorder:
             await self._env.store.write(partial(remember_kept_back, rows=rows, now=self._env.now()))
 
 
-def _rows_for_copies(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
+def _build_kept_back_copy_rows(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
     """Build database rows for the files that match a kept-back file by path, inode or content."""
     rows = []
     for hashes in filter(None, map(hash_file, paths if has_kept_back_files(db) else ())):

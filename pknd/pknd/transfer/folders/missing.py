@@ -38,7 +38,7 @@ from pknd.transfer.importing.missing_files import find_missing_files
 
 _MIN_SIMILARITY = 0.5
 """The similarity from which a new file may be a renamed copy of a missing note. It is Git's default."""
-_TEMPLATE_LINE = re.compile(r"#+ .*|.*[:?][*_]*")
+_HEADING_OR_PROMPT_PATTERN = re.compile(r"#+ .*|.*[:?][*_]*")
 _MAX_COMPARED_TEXTS = 200
 """The most new texts, and the most missing texts, to compare in the search for renamed files.
 
@@ -80,7 +80,7 @@ def check_missing_files(
     published_paths = env.store.read_blocking(partial(source_paths_below, folder=folder.path))
     present = set(map(os.fsencode, scan_result.stamps))
     present.update(os.fsencode(file.path) for file in scan_result.skipped_files)
-    paths = frozenset(path for path in published_paths - present if not _is_in_cloud(path, present))
+    paths = frozenset(path for path in published_paths - present if not _has_cloud_placeholder(path, present))
     if not paths:
         return MissingFiles()
     new_files = [Path(path) for path in changed if os.fsencode(path) not in published_paths]
@@ -89,23 +89,23 @@ def check_missing_files(
         for new_path, old_path in previous.renamed.items()
         if new_path in new_files and os.fsencode(old_path) in paths
     }
-    doubted = previous.doubted.intersection(new_files)
+    maybe_renamed_paths = previous.doubted.intersection(new_files)
     detected = MissingFiles()
     if has_new_files or previous.unreadable or paths != previous.paths:
         detected = _detect_renames(
             env, folder, paths, [path for path in new_files if path not in renamed], renamed, previous
         )
         renamed = {**renamed, **detected.renamed}
-        doubted = doubted | detected.doubted
-    elif (renamed, doubted) == (previous.renamed, previous.doubted):
+        maybe_renamed_paths = maybe_renamed_paths | detected.doubted
+    elif (renamed, maybe_renamed_paths) == (previous.renamed, previous.doubted):
         return previous
     existing_paths = set(map(Path, scan_result.stamps)) | {file.path for file in scan_result.skipped_files}
-    gone, _ = find_missing_files(env, [folder.path], existing_paths, set(renamed.values()))
+    gone_files, _ = find_missing_files(env, [folder.path], existing_paths, set(renamed.values()))
     return MissingFiles(
         paths,
         renamed,
-        tuple(file for file in gone if os.fsencode(file.path) in paths),
-        doubted,
+        tuple(file for file in gone_files if os.fsencode(file.path) in paths),
+        maybe_renamed_paths,
         detected.unreadable,
     )
 
@@ -122,11 +122,11 @@ def _detect_renames(
         return MissingFiles()
     old_paths = set(renamed.values())
     sources = env.store.read_blocking(partial(sources_below, folder=folder.path))
-    missing = [
+    missing_sources = [
         source for source in sources if os.fsencode(source.path) in paths and source.path not in old_paths
     ]
     default_audience = folder.audience or folder.default_audience
-    gone = {Path(file.path) for file in previous.gone_files}
+    gone_paths = {Path(file.path) for file in previous.gone_files}
     folders = {path.parent for path in new_files}
     present_sources = [source for source in sources if os.fsencode(source.path) not in paths]
     present_sources.sort(
@@ -138,18 +138,18 @@ def _detect_renames(
                 db,
                 env.store.files,
                 new_files,
-                missing,
+                missing_sources,
                 present_sources[:_MAX_COMPARED_TEXTS],
-                gone,
+                gone_paths,
                 default_audience=default_audience,
             )
-            if missing
+            if missing_sources
             else MissingFiles()
         )
     )
 
 
-def _is_in_cloud(path: bytes, present: Collection[bytes]) -> bool:
+def _has_cloud_placeholder(path: bytes, present: Collection[bytes]) -> bool:
     """Tell whether a missing file is only in the cloud: a sync program has left a placeholder for it."""
     folder, slash, name = path.rpartition(os.fsencode(os.sep))
     return any(
@@ -178,9 +178,9 @@ def _match_renamed_files(
     A file with changed content is never matched to an item that has more readers than `default_audience`, the
     audience of a new file.
     """
-    unmatched = {source.path: source for source in missing}
+    unmatched_sources = {source.path: source for source in missing}
     renamed: dict[Path, Path] = {}
-    changed: dict[Path, ParsedContent] = {}
+    changed_contents: dict[Path, ParsedContent] = {}
     doubted: set[Path] = set()
     unreadable: dict[Path, OSError] = {}
     for path in new_files:
@@ -194,17 +194,17 @@ def _match_renamed_files(
         if source is not None and source.path in gone:
             if audience_of_source(db, source) != default_audience:
                 doubted.add(path)
-        elif source is not None and source.path in unmatched:
+        elif source is not None and source.path in unmatched_sources:
             renamed[path] = source.path
-            del unmatched[source.path]
-        elif parsed.text and len(changed) < _MAX_COMPARED_TEXTS:
-            changed[path] = parsed
-    if not changed or len(unmatched) > _MAX_COMPARED_TEXTS:
+            del unmatched_sources[source.path]
+        elif parsed.text and len(changed_contents) < _MAX_COMPARED_TEXTS:
+            changed_contents[path] = parsed
+    if not changed_contents or len(unmatched_sources) > _MAX_COMPARED_TEXTS:
         return MissingFiles(renamed=renamed, doubted=frozenset(doubted), unreadable=unreadable)
     old_texts = {
         path: text
-        for path, source in unmatched.items()
-        if not _is_wider(audience_of_source(db, source) or PRIVATE, default_audience)
+        for path, source in unmatched_sources.items()
+        if not _is_wider_than_default(audience_of_source(db, source) or PRIVATE, default_audience)
         and (text := _published_text(db, files, source))
     }
     common_lines = {
@@ -221,21 +221,21 @@ def _match_renamed_files(
     other_audience_phrases = {
         path: own_phrases[path] or (set() if path in gone else _collect_phrases(text))
         for path, text in old_texts.items()
-        if audience_of_source(db, unmatched[path]) != default_audience
+        if audience_of_source(db, unmatched_sources[path]) != default_audience
     }
-    for path, parsed in changed.items():
+    for path, parsed in changed_contents.items():
         new_lines = set(_nonblank_lines(parsed.text or ""))
         candidates = [old_path for old_path in body_lines if body_lines[old_path] <= new_lines]
-        best = max(candidates, key=lambda old_path: len(body_lines[old_path]), default=None)
+        best_old_path = max(candidates, key=lambda old_path: len(body_lines[old_path]), default=None)
         if (
             other_audience_phrases
-            and best not in other_audience_phrases
+            and best_old_path not in other_audience_phrases
             and _is_similar_to_any(_collect_phrases(parsed.text or ""), other_audience_phrases.values())
         ):
             doubted.add(path)
-        elif best is not None:
-            renamed[path] = best
-            del body_lines[best]
+        elif best_old_path is not None:
+            renamed[path] = best_old_path
+            del body_lines[best_old_path]
     return MissingFiles(renamed=renamed, doubted=frozenset(doubted), unreadable=unreadable)
 
 
@@ -246,7 +246,7 @@ def _is_similar_to_any(new_phrases: set[str], notes: Iterable[set[str]]) -> bool
     )
 
 
-def _is_wider(audience: str, default_audience: str) -> bool:
+def _is_wider_than_default(audience: str, default_audience: str) -> bool:
     # A note of a circle must be recognised: as a new file it would go to the folder's readers.
     return widens_audience(default_audience, audience) and (
         default_audience == PRIVATE or audience in AUDIENCES
@@ -278,7 +278,7 @@ def _collect_phrases(text: str, common_lines: Container[str] | None = None) -> s
     own_lines = [
         line
         for line in _nonblank_lines(text)
-        if common_lines is None or not (line in common_lines or _TEMPLATE_LINE.fullmatch(line))
+        if common_lines is None or not (line in common_lines or _HEADING_OR_PROMPT_PATTERN.fullmatch(line))
     ]
     # A line of two words has no phrase.
     return {phrase for line in own_lines for phrase in phrases(line) or phrases(line, 1)}

@@ -26,8 +26,8 @@ class MoveTracker:
 
         It has only the moves where another file has the old path now, or had the new path before.
         """
-        self._files = files
-        self._renamed: dict[Path, Path] = {}
+        self._block_files = files
+        self._renamed_paths: dict[Path, Path] = {}
         self._digests: dict[str, tuple[bytes, bytes]] = {}
         """For each changed file, by path: the hash of its state, and the digest of its content."""
 
@@ -39,15 +39,15 @@ class MoveTracker:
         `stamps` has a state hash for each changed file of the scan. `renamed` has the plain renamings, which
         leave no file at the old path.
         """
-        previous_moves = {**self._renamed, **self.old_paths}
-        self._renamed = dict(renamed)
+        previous_moves = {**self._renamed_paths, **self.old_paths}
+        self._renamed_paths = dict(renamed)
         if not any(source_at(db, Path(path)) for path in stamps):
             self.old_paths = {}
             self._digests = {}
             return
         self._digests = {path: self._stamp_and_digest(path, stamp) for path, stamp in stamps.items()}
         digests = {Path(path): content for path, (_, content) in self._digests.items()}
-        self.old_paths = find_moves(db, self._files, digests)
+        self.old_paths = find_moves(db, self._block_files, digests)
         used_old_paths = set(self.old_paths.values())
         # A moved file that is edited before it has settled is still the same.
         for path, old_path in previous_moves.items():
@@ -69,21 +69,21 @@ class MoveTracker:
 
     def find_dependent_files(self, delayed: Iterable[str]) -> set[str]:
         """Find the files that must wait for the `delayed` ones, because items move between them."""
-        neighbours: dict[str, list[str]] = {}
+        move_partners_by_path: dict[str, list[str]] = {}
         for path, old_path in self.old_paths.items():
-            neighbours.setdefault(str(path), []).append(str(old_path))
-            neighbours.setdefault(str(old_path), []).append(str(path))
-        dependent: set[str] = set()
-        stack = list(delayed) if neighbours else []
+            move_partners_by_path.setdefault(str(path), []).append(str(old_path))
+            move_partners_by_path.setdefault(str(old_path), []).append(str(path))
+        dependent_paths: set[str] = set()
+        stack = list(delayed) if move_partners_by_path else []
         while stack:
-            new = set(neighbours.get(stack.pop(), ())) - dependent
-            dependent |= new
-            stack += new
-        return dependent
+            newly_found_paths = set(move_partners_by_path.get(stack.pop(), ())) - dependent_paths
+            dependent_paths |= newly_found_paths
+            stack += newly_found_paths
+        return dependent_paths
 
     def _stamp_and_digest(self, path: str, stamp: bytes) -> tuple[bytes, bytes]:
-        if (known := self._digests.get(path)) is not None and known[0] == stamp:
-            return known
+        if (cached_pair := self._digests.get(path)) is not None and cached_pair[0] == stamp:
+            return cached_pair
         try:
             return stamp, snapshot_file(Path(path), capture_file(Path(path))).content or b""
         except (DomainError, OSError):

@@ -94,7 +94,7 @@ def scan_folder(
     The scan skips subfolders that wait as a whole for the user's approval, unless they lie in an `allowed`
     path or contain published files.
     """
-    began = time.perf_counter()
+    began_at = time.perf_counter()
     if not folder.path.is_dir() or (folder.is_mount and not os.path.ismount(folder.path)):
         return None
     kept_back_marks = {
@@ -119,7 +119,7 @@ def scan_folder(
     if str(folder.path) not in result.folders or (known_stamps and not result.stamps):
         # It cannot be read, or is the empty mount point of a drive.
         return None
-    result.duration_s = time.perf_counter() - began
+    result.duration_s = time.perf_counter() - began_at
     return result
 
 
@@ -130,14 +130,14 @@ def read_file_states(previous_states: Mapping[str, FileState | None]) -> dict[st
     hash of its metadata) has changed.
     """
     states: dict[str, FileState] = {}
-    for path, previous in previous_states.items():
+    for path, previous_state in previous_states.items():
         try:
             file_stat = os.lstat(path)
             if not stat.S_ISREG(file_stat.st_mode):
                 continue
             stamp = _compute_stamp(path, file_stat)
-            if previous is not None and previous.stamp == stamp:
-                states[path] = previous
+            if previous_state is not None and previous_state.stamp == stamp:
+                states[path] = previous_state
             else:
                 # On Windows ctime is when the file was made.
                 now = time.time()  # noqa: TID251 - the clock that stamps files
@@ -149,7 +149,7 @@ def read_file_states(previous_states: Mapping[str, FileState | None]) -> dict[st
             continue
         except OSError:
             # It goes on waiting, and so do its pictures. The import names the error.
-            states[path] = previous or UNREADABLE_STATE
+            states[path] = previous_state or UNREADABLE_STATE
     return states
 
 

@@ -77,9 +77,11 @@ class FollowedFolderService:
             while True:
                 await people_changed.wait()
                 # A section takes no files while it waits for a removal.
-                blocked_before = blocked_sections
+                sections_blocked_before = blocked_sections
                 blocked_sections = set(self._importer.people.stale_members)
-                for follower in self._followers.values() if blocked_before - blocked_sections else ():
+                for follower in (
+                    self._followers.values() if sections_blocked_before - blocked_sections else ()
+                ):
                     follower.retry_failed()
         finally:
             for path in list(self._tasks):
@@ -157,7 +159,7 @@ class FollowedFolderService:
             for path, follower in self._followers.items()
             if NoticeCode.FOLDER_DENIED.matches(follower.state_note)
         ]
-        listing = Notice("", NextStep(Step.LIST_FOLDERS))
+        list_folders_hint = Notice("", NextStep(Step.LIST_FOLDERS))
         for path, follower in list(self._followers.items()):
             if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.matches(follower.state_note):
                 text = (
@@ -170,19 +172,19 @@ class FollowedFolderService:
                 text = (
                     f"a followed folder waits for {format_path(cause.filename or path)}, which cannot be read"
                 )
-                alerts.append(Alert("folder-unread", text, listing))
+                alerts.append(Alert("folder-unread", text, list_folders_hint))
             if kept_back := await follower.list_kept_back():
-                more = f" and {len(kept_back) - 1} more" if len(kept_back) > 1 else ""
-                text = f"a followed folder keeps back {kept_back[0].path}{more} until you say yes"
-                alerts.append(Alert("folder-kept-back", text, listing))
-            if conflicted := [
+                and_more_text = f" and {len(kept_back) - 1} more" if len(kept_back) > 1 else ""
+                text = f"a followed folder keeps back {kept_back[0].path}{and_more_text} until you say yes"
+                alerts.append(Alert("folder-kept-back", text, list_folders_hint))
+            if conflicted_paths := [
                 file.path for file in follower.failed_files if NoticeCode.MERGE_CONFLICT.matches(file.error)
             ]:
-                text = f"a followed folder waits for the merge conflict in {conflicted[0]}"
-                alerts.append(Alert("folder-conflict", text, listing))
+                text = f"a followed folder waits for the merge conflict in {conflicted_paths[0]}"
+                alerts.append(Alert("folder-conflict", text, list_folders_hint))
             if await self._find_unreported_items(follower):
                 text = f"some files in {format_path(path)} are left out now, but were shared earlier"
-                alerts.append(Alert("folder-left-out", text, listing))
+                alerts.append(Alert("folder-left-out", text, list_folders_hint))
         return alerts
 
     async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
@@ -290,9 +292,9 @@ class FollowedFolderService:
         people = self._importer.people
         empty_summary = ImportSummary(0, 0, (), {}, ignored=ignored)
         gone = follower.missing.gone_files
-        if unreported := await self._find_unreported_items(follower):
-            await self._env.store.write(partial(mark_reported, items=unreported))
-            follower.reported_paths += tuple(Path(left.path) for left in unreported)
+        if unreported_items := await self._find_unreported_items(follower):
+            await self._env.store.write(partial(mark_reported, items=unreported_items))
+            follower.reported_paths += tuple(Path(left_item.path) for left_item in unreported_items)
 
         def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
             # The trash changes no file, so the follower does not notice it.

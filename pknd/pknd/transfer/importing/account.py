@@ -33,33 +33,33 @@ def build_import_report(
     """
     link_counts = Counter[tuple[bool, bool]]()
     page_count = 0
-    titles_for = cache(
+    title_resolver_for = cache(
         lambda audience: TitleResolver(db, LinkOrigin(people.me, audience), include_friends=True)
     )
     for number, plan in plans.items():
-        scanned = scan.files[number]
-        if scanned.stays_file:
+        scanned_file = scan.files[number]
+        if scanned_file.stays_file:
             continue
         page_count += 1
         link_counts[True, False] += scan.converted.conversions.lost_pictures.get(scan.path(number), 0)
-        for href, target in scanned.targets:
+        for href, target in scanned_file.targets:
             if target is None and _NON_FILE_LINK.match(href):
                 continue
-            is_reachable = target is not None
+            is_target_reachable = target is not None
             if target is None and href.startswith("[[") and not is_file_link(href):
-                is_reachable = titles_for(plan.audience).find(href) is not None
+                is_target_reachable = title_resolver_for(plan.audience).find(href) is not None
             if isinstance(target, int) and target in scan.files:
                 target_plan = plans.get(target)
-                is_reachable = target_plan is not None and not widens_audience(
+                is_target_reachable = target_plan is not None and not widens_audience(
                     target_plan.audience, plan.audience, people
                 )
             elif target is not None:
                 item = scan.items.get(target) if isinstance(target, int) else target
                 if item is not None and (version := current_version(db, item)) is not None:
-                    is_reachable = not widens_audience(
+                    is_target_reachable = not widens_audience(
                         version.record.audience or PUBLIC, plan.audience, people
                     )
-            link_counts[_PICTURE_SUFFIX.search(href) is not None, is_reachable] += 1
+            link_counts[_PICTURE_SUFFIX.search(href) is not None, is_target_reachable] += 1
     return ImportAccount(
         page_count,
         link_counts[False, True],

@@ -23,8 +23,8 @@ workers, the daemon is the bottleneck.
 """
 REPLY_TIMEOUT_S = 60.0
 """Time to wait for a worker's reply. The longest text takes some seconds."""
-_CHUNK_ITEMS = 64
-_CHUNK_CHARS = 256 * 1024
+_MAX_ITEMS_PER_CHUNK = 64
+_MAX_CHARS_PER_CHUNK = 256 * 1024
 
 
 class AnalysisPool:
@@ -81,13 +81,13 @@ class _QueuedWorker:
 
     def submit(self, request: bytes) -> Future[bytes | None]:
         """Queue a request. The future's result is None if the process has ended or times out."""
-        return self._thread.submit(self._exchange, request)
+        return self._thread.submit(self._ask_worker, request)
 
     def close(self) -> None:
         self._worker.close()
         self._thread.shutdown()
 
-    def _exchange(self, request: bytes) -> bytes | None:
+    def _ask_worker(self, request: bytes) -> bytes | None:
         try:
             return self._worker.ask(request)
         except WorkerFailed as error:
@@ -103,7 +103,7 @@ def _split_into_chunks(wordings: Sequence[AnalysisInput]) -> Iterator[list[Analy
     for analysis_input in wordings:
         chunk.append(analysis_input)
         chars += len(analysis_input.text or "")
-        if len(chunk) >= _CHUNK_ITEMS or chars >= _CHUNK_CHARS:
+        if len(chunk) >= _MAX_ITEMS_PER_CHUNK or chars >= _MAX_CHARS_PER_CHUNK:
             yield chunk
             chunk = []
             chars = 0

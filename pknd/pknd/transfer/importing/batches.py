@@ -43,7 +43,7 @@ BATCH_FILES = 256
 """Files that are stored together: one transaction and one fsync."""
 BATCH_BYTES = 6 * 1024 * 1024
 """A batch takes no further file once its files have this size."""
-_MAX_UNGROUPED_FILES = 3
+_MAX_FILES_LISTED_SINGLY = 3
 """A team's home page lists up to this many imported files one by one."""
 
 
@@ -91,10 +91,10 @@ class BatchWriter:
         self._folder_plan = folder_plan
         self._keep_metadata = keep_metadata
         self._import_id: int | None = None
-        self._handles: dict[int, bytes] = {}
+        self._link_handle_by_file: dict[int, bytes] = {}
         self.progress = WriteProgress()
         team_file_count = sum(name_in(plan.audience) is not None for plan in plans.values())
-        self.batch_id = env.random_bytes(MARK_BYTES) if team_file_count > _MAX_UNGROUPED_FILES else None
+        self.batch_id = env.random_bytes(MARK_BYTES) if team_file_count > _MAX_FILES_LISTED_SINGLY else None
         """The field `batch`, which is the same in all new items that teams get from this import."""
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
@@ -105,12 +105,12 @@ class BatchWriter:
         batches = await asyncio.to_thread(self._split_into_batches)
         store_task: asyncio.Future[None] | None = None
         try:
-            next_drafted = await asyncio.to_thread(self._draft_batch, batches[0])
+            next_drafted_batch = await asyncio.to_thread(self._draft_batch, batches[0])
             for next_index, batch in enumerate(batches, 1):
-                drafted = next_drafted
+                drafted_batch = next_drafted_batch
                 if next_index < len(batches):
-                    next_drafted = await asyncio.to_thread(self._draft_batch, batches[next_index])
-                signed_drafts = await asyncio.to_thread(self._sign_batch, drafted)
+                    next_drafted_batch = await asyncio.to_thread(self._draft_batch, batches[next_index])
+                signed_drafts = await asyncio.to_thread(self._sign_batch, drafted_batch)
                 if store_task is not None:
                     await store_task
                     yield Progress(len(self.progress.stored), len(plans), self._shown_path(batch[0]))
@@ -216,20 +216,20 @@ class BatchWriter:
             draft = self._with_import_fields(number, draft)
             draft = self._with_kind_and_attachment(number, draft)
             try:
-                signed = self._publisher.sign_analysed(draft, analysis)
+                signed_draft = self._publisher.sign_analysed(draft, analysis)
             except DomainError as error:
                 self._fail_file(number, error)
                 continue
             if number in self._scan.linked:
-                self._scan.items[number] = signed.record.item_id
-            signed_drafts[number] = signed
+                self._scan.items[number] = signed_draft.record.item_id
+            signed_drafts[number] = signed_draft
             self._report_notices(number, draft, notice)
         self._publisher.check_room(list(signed_drafts.values()))
         return signed_drafts
 
     def _with_import_fields(self, number: int, draft: UnsignedVersion) -> UnsignedVersion:
         """Add what only the whole import knows: the file's folder, batch, link targets and handle."""
-        handle = self._handles.pop(number, None)
+        handle = self._link_handle_by_file.pop(number, None)
         targets = link_targets(self._scan, number, self._link_handle_for)
         draft = draft.with_fields(path=self._folder_plan.paths.get(number))
         draft = with_source_hash(draft)
@@ -264,15 +264,15 @@ class BatchWriter:
         messages = [notice, draft.parsed.missing_text]
         # The hidden parts of a document are found only now, and matter only if it is shared.
         if draft.audience != PRIVATE:
-            reported = self._scan.files[number].notices
-            messages += [warning for warning in draft.parsed.warnings if warning not in reported]
+            reported_notices = self._scan.files[number].notices
+            messages += [warning for warning in draft.parsed.warnings if warning not in reported_notices]
         self.progress.notes += [FileNote(self._shown_path(number), text) for text in messages if text]
 
     def _link_handle_for(self, number: int) -> bytes:
         """Return the random handle by which links name a file that is not an item yet."""
         if number not in self._plans:
             return NOWHERE
-        return self._handles.setdefault(number, self._env.random_bytes(HANDLE_BYTES))
+        return self._link_handle_by_file.setdefault(number, self._env.random_bytes(HANDLE_BYTES))
 
     # Storing
 
@@ -324,17 +324,17 @@ def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
     which earlier releases do not read. This order needs few of them.
     """
     pending_targets: dict[int, set[object]] = {}
-    linked_by: dict[object, list[int]] = {}
+    linking_files_by_target: dict[object, list[int]] = {}
     for number, targets in links.items():
         if not targets:
             continue
         pending_targets[number] = {target for target in targets if target in links and target != number}
         for target in pending_targets[number]:
-            linked_by.setdefault(target, []).append(number)
+            linking_files_by_target.setdefault(target, []).append(number)
 
     # Break a cycle at the file that most others link to.
-    candidates = [number for number in pending_targets if number in linked_by]
-    candidates.sort(key=lambda number: (-len(linked_by[number]), number))
+    candidates = [number for number in pending_targets if number in linking_files_by_target]
+    candidates.sort(key=lambda number: (-len(linking_files_by_target[number]), number))
     cycle_breakers = iter(candidates)
 
     ready = deque(number for number in links if not pending_targets.get(number))
@@ -346,7 +346,7 @@ def signing_order(links: Mapping[int, Sequence[object]]) -> list[int]:
         if number in ordered:
             continue
         ordered[number] = None
-        for dependant in linked_by.get(number, ()):
+        for dependant in linking_files_by_target.get(number, ()):
             pending_targets[dependant].discard(number)
             if not pending_targets[dependant] and dependant not in ordered:
                 ready.append(dependant)

@@ -23,7 +23,7 @@ _MAX_INDENT = 128
 _HEADING = re.compile(r"(#{1,6}) (.*)")
 _BULLET = re.compile(r"(?:[-*+]|[0-9]+[.)]) +")
 _LINK = re.compile(r"\[(.*)\]\((?:<([^>]*)>|(\S*))(?: +\"[^\"]*\")?\)")
-_MARKUP = re.compile(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
+_LABEL_MARKUP_PATTERN = re.compile(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
 
 
 class OutlineEntry(NamedTuple):
@@ -174,5 +174,5 @@ def choose_section_folders(
 
 def plain_label(label: str) -> str:
     """Strip markup and extra whitespace from a label, and cut it to the length of a title."""
-    text = " ".join(unescape(_MARKUP.sub(r"\1", label)).split())
+    text = " ".join(unescape(_LABEL_MARKUP_PATTERN.sub(r"\1", label)).split())
     return text.encode(errors="replace")[:TITLE_BYTES].decode(errors="ignore")

@@ -46,24 +46,24 @@ from pknd.library.sources.converted_files import is_converted
 from pknd.storage.environment import Environment
 
 _ATTACHMENTS_ROOT = EXPORTS_ROOT / "converted"
-_WIKI_INTERNALS = OmissionKind(
+_WIKI_INTERNALS_OMISSION = OmissionKind(
     "old revision or internal file of DokuWiki",
     "old revisions and internal files of DokuWiki",
     "left out, because they may hold what its readers could not see",
 )
-_RESTRICTED = OmissionKind(
+_RESTRICTED_FILE_OMISSION = OmissionKind(
     "file that DokuWiki's access rules restrict",
     "files that DokuWiki's access rules restrict",
     "kept private",
     "share each by hand",
 )
-_TEMPLATES = OmissionKind(
+_WIKI_TEMPLATE_OMISSION = OmissionKind(
     "template or plugin of another wiki",
     "templates and plugins of another wiki",
     "not carried out",
     "edit the page",
 )
-_LOST_PICTURES = OmissionKind(
+_LOST_PICTURE_OMISSION = OmissionKind(
     "picture that a page cannot show",
     "pictures that a page cannot show",
     "left in the attached original, as are all charts and EMF drawings",
@@ -107,18 +107,18 @@ class PageConversions:
         """Filter out a DokuWiki's old revisions and settings, and record its restricted files. Blocking."""
         data_dir_of = cache(find_data_folder)
         access_rules = cache(AccessControlList)
-        remaining = []
+        remaining_paths = []
         for path in files:
             with self.deferring_read_error(path):
                 data_dir = data_dir_of(path.parent)
                 if data_dir and is_internal_file(path, data_dir) and path not in named_paths:
-                    omissions.add(_WIKI_INTERNALS)
+                    omissions.add(_WIKI_INTERNALS_OMISSION)
                     continue
                 if data_dir and access_rules(data_dir).is_restricted(path):
                     self._restricted.add(path)
-                    omissions.add(_RESTRICTED, utf8_file_name(path))
-            remaining.append(path)
-        return remaining
+                    omissions.add(_RESTRICTED_FILE_OMISSION, utf8_file_name(path))
+            remaining_paths.append(path)
+        return remaining_paths
 
     async def convert(
         self,
@@ -153,21 +153,21 @@ class PageConversions:
         if jobs:
             name = f"import-{env.random_bytes(8).hex()}"
             self._temp_folder = await asyncio.to_thread(env.store.files.make_temporary_folder, name)
-        for done, (path, syntax, was_page) in enumerate(jobs, 1):
+        for done_count, (path, syntax, was_page) in enumerate(jobs, 1):
             step = partial(self._convert_file, converter, path, syntax, omissions, was_page=was_page)
             # The thread writes into the folder until it ends.
             await wait_for_thread(future := asyncio.ensure_future(asyncio.to_thread(step)))
             future.result()
-            yield Progress(done, len(jobs), format_path(path))
+            yield Progress(done_count, len(jobs), format_path(path))
 
     def _convert_file(
         self, converter: PageConverter, path: Path, syntax: str, omissions: Omissions, *, was_page: bool
     ) -> None:
         try:
-            original = make_private_if_archive(capture_file(path), path)
-            if is_kept_private(original):
+            original_content = make_private_if_archive(capture_file(path), path)
+            if is_kept_private(original_content):
                 return
-            page = converter.convert(path, syntax, original)
+            page = converter.convert(path, syntax, original_content)
             self._add_attachments(path, page)
         except (DomainError, OSError) as error:
             if was_page or isinstance(error, OSError) or error.code == UNREADABLE:
@@ -186,12 +186,12 @@ class PageConversions:
         for warning in covered_picture_warnings(page.losses.covered_pictures):
             self.shape_warnings[path] = warning
         self.lost_pictures[path] = page.losses.picture_count
-        omissions.add(_LOST_PICTURES, utf8_file_name(path), page.losses.picture_count)
+        omissions.add(_LOST_PICTURE_OMISSION, utf8_file_name(path), page.losses.picture_count)
         if page.losses.words:
             self._warnings[path] = lost_words_warning(page.losses.words)
             omissions.add_lost_words(utf8_file_name(path), page.losses.words)
         for name in page.losses.unconverted:
-            omissions.add(_TEMPLATES, name)
+            omissions.add(_WIKI_TEMPLATE_OMISSION, name)
 
     def _add_attachments(self, path: Path, page: ConvertedPage) -> None:
         for name, data in page.pictures.items() if self._temp_folder else ():

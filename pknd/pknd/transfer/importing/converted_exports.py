@@ -83,7 +83,7 @@ class ConvertedExports:
     export_folders: ExportFolders = field(default_factory=ExportFolders)
     unreadable_paths: dict[Path, OSError] = field(default_factory=dict)
     """Named files and folders that could not be read. They are postponed, because they may be exports."""
-    _private_parts: dict[DetectedExport, dict[Path, None]] = field(default_factory=dict)
+    _private_files_by_export: dict[DetectedExport, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
     _display_paths: dict[Path, str] = field(default_factory=dict)
 
@@ -107,9 +107,9 @@ class ConvertedExports:
 
     def all_omissions(self) -> Omissions:
         omissions = Omissions()
-        for converted in self.exports:
-            omissions.update(converted.output.omissions)
-        for export, files in self._private_parts.items():
+        for converted_export in self.exports:
+            omissions.update(converted_export.output.omissions)
+        for export, files in self._private_files_by_export.items():
             omissions.add(
                 private_export_omission(export),
                 PurePath(self._display_path(f"{format_path(Path(export.folder))}/-")).parent.name,
@@ -127,7 +127,7 @@ class ConvertedExports:
 
         Inside an export, only files of wiki markup are selected, and attachments are not.
         """
-        convertible = []
+        convertible_paths = []
         for path in filter(may_convert, files):
             with self.conversions.deferring_read_error(path):
                 is_text = (
@@ -137,8 +137,8 @@ class ConvertedExports:
                 )
                 # As a page, a file of bookmarks would no longer say which of them are private.
                 if is_text and not is_archive_or_export(path):
-                    convertible.append(path)
-        return convertible
+                    convertible_paths.append(path)
+        return convertible_paths
 
     def is_export(self, path: Path) -> bool:
         """Tell whether a file is an archive, an export or part of one, and so stays private. Blocking."""
@@ -177,7 +177,7 @@ class ConvertedExports:
         location = self._locate_in_export(path)
         is_converted = location is not None and location[0].format.is_wiki
         if not is_converted and (export := self._unconverted_export_of(path)) is not None:
-            parts = self._private_parts.setdefault(export, {})
+            parts = self._private_files_by_export.setdefault(export, {})
             parts[path] = None
             parsed = mark_export_part_private(parsed, export, already_warned=next(iter(parts)) != path)
         parsed = make_private_if_archive(parsed, self.conversions.path_on_disk(path))

@@ -40,26 +40,32 @@ def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -
     ]
     if not new_files or ((rollback := last_rollback(db)) is None and not has_met_other_device(db)):
         return []
-    lossy_rollback = rollback if rollback is not None and _may_have_lost_decisions(db, rollback, me) else None
+    lossy_rollback = (
+        rollback if rollback is not None and _may_have_lost_privacy_choices(db, rollback, me) else None
+    )
     old_roots = _find_known_roots(db, scan, lossy_rollback, me)
     for scanned in new_files:
         path = scan.path(scanned.number)
         is_in_old_root = any(
             known_path.is_relative_to(root) for root in old_roots for known_path in (path, scanned.file.path)
         )
-        is_old = is_in_old_root or (lossy_rollback is not None and _is_older(path, lossy_rollback.time))
+        is_old = is_in_old_root or (
+            lossy_rollback is not None and _was_modified_before(path, lossy_rollback.time)
+        )
         scanned.is_doubted = is_old or is_maybe_retracted(db, scanned.file)
     files_to_remember = [scanned.file for scanned in new_files if scanned.is_doubted]
     # Until the review, lost retractions may be on their way from peers. A follower waits for it anyway.
     if rollback is not None and not scan.keeps_audience and not rollback.reviewed:
         for scanned in new_files:
-            scanned.is_doubted = scanned.is_doubted or _is_older(scan.path(scanned.number), rollback.time)
+            scanned.is_doubted = scanned.is_doubted or _was_modified_before(
+                scan.path(scanned.number), rollback.time
+            )
     return files_to_remember
 
 
-def _may_have_lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:
+def _may_have_lost_privacy_choices(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:
     """Tell whether a rollback of the database may have lost the user's decision not to share a file."""
-    return rollback.cause == RECOVERY or _has_retracted(db, me, rollback.as_of, rollback.time)
+    return rollback.cause == RECOVERY or _has_user_retracted_between(db, me, rollback.as_of, rollback.time)
 
 
 def _find_known_roots(
@@ -74,23 +80,23 @@ def _find_known_roots(
         versions = (get_record(db, source.record) for source in matched_sources)
         if any(version is not None and version.record.time <= lossy_rollback.time for version in versions):
             return list(scan.roots)
-    may_items_arrive = (
+    is_recovery_unreviewed = (
         lossy_rollback is not None and lossy_rollback.cause == RECOVERY and not lossy_rollback.reviewed
     )
-    has_shared_retractions = has_met_other_device(db) and _has_retracted(db, me, 0, _END_OF_TIME)
+    has_shared_retractions = has_met_other_device(db) and _has_user_retracted_between(db, me, 0, _END_OF_TIME)
 
     def is_first_import(root: Path) -> bool:
         # After a first import, a file without an item is one that this machine is the first to see.
         known_count = len(source_paths_below(db, root))
         matched_count = sum(source.path.is_relative_to(root) for source in matched_sources)
-        return (may_items_arrive and not known_count) or (
+        return (is_recovery_unreviewed and not known_count) or (
             has_shared_retractions and matched_count > 0 and matched_count >= known_count
         )
 
     return list(filter(is_first_import, scan.roots))
 
 
-def _has_retracted(db: sqlite3.Connection, me: AuthorId, after: int, until: int) -> bool:
+def _has_user_retracted_between(db: sqlite3.Connection, me: AuthorId, after: int, until: int) -> bool:
     rows = db.execute(
         "SELECT 1 FROM record WHERE kind = 'retraction' AND author = ? AND time BETWEEN ? AND ?"
         " AND item IS NOT NULL",
@@ -99,7 +105,7 @@ def _has_retracted(db: sqlite3.Connection, me: AuthorId, after: int, until: int)
     return rows.fetchone() is not None
 
 
-def _is_older(path: Path, time: int) -> bool:
+def _was_modified_before(path: Path, time: int) -> bool:
     try:
         return path.stat().st_mtime * 1000 <= time
     except OSError:

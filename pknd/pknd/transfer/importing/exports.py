@@ -37,7 +37,7 @@ DRY_RUN_CACHE_SECONDS = 600.0
 
 The user usually reads the dry run's list, and then imports the same exports.
 """
-_STILL_SHARED = OmissionKind(
+_STILL_SHARED_FILE_OMISSION = OmissionKind(
     "file in the export's folder",
     "files in the export's folder",
     "still shared from an earlier import",
@@ -54,8 +54,8 @@ class ExportConverter:
 
     def __init__(self, env: Environment, check_room: Callable[[int], None]) -> None:
         self._env = env
-        self._check_room = check_room
-        self._cached: ConvertedExports | None = None
+        self._check_disk_room = check_room
+        self._cached_exports: ConvertedExports | None = None
 
     async def convert_exports(
         self, paths: Sequence[Path], converted: ConvertedExports, request: ImportRequest
@@ -72,12 +72,12 @@ class ExportConverter:
         )
         is_cached = False
         loop = asyncio.get_running_loop()
-        if self._cached is not None and self._cached.cache_key == converted.cache_key:
+        if self._cached_exports is not None and self._cached_exports.cache_key == converted.cache_key:
             is_cached = True
-            converted.exports += self._cached.exports
-            self._cached = None
+            converted.exports += self._cached_exports.exports
+            self._cached_exports = None
             paths = ()
-        addresses = await self._env.store.read(
+        former_address_lookup = await self._env.store.read(
             lambda db: FormerAddresses(db, request.former_addresses, request.audience)
         )
         for path in paths:
@@ -103,18 +103,18 @@ class ExportConverter:
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.make_temporary_folder, name)
-            former_addresses = await asyncio.to_thread(addresses.for_export, export_format.slug)
+            former_addresses = await asyncio.to_thread(former_address_lookup.for_export, export_format.slug)
             output = ConversionOutput(
                 folder,
                 format_path(path),
-                self._check_room,
+                self._check_disk_room,
                 former_addresses=former_addresses,
-                is_force_included=partial(_is_forced_in, request),
+                is_force_included=partial(_overrides_ignore_rules, request),
             )
             converted.exports.append(ConvertedExport(path, export_format, output, unpacked is not None))
             for file, audience in earlier_files.items():
                 if audience not in (None, PRIVATE):
-                    output.omissions.add(_STILL_SHARED, format_path(file.relative_to(path)))
+                    output.omissions.add(_STILL_SHARED_FILE_OMISSION, format_path(file.relative_to(path)))
             entries = export_format.convert(path, output)
             # The generator holds lxml's parsers and trees, which corrupt the heap if they change threads.
             thread = ThreadPoolExecutor(1, "pkn-export")
@@ -132,9 +132,9 @@ class ExportConverter:
                 raise CaptureError("unreadable", problem, "check the file and the free disk space") from error
             finally:
                 # The same thread closes the generator, after any step that still writes into the folder.
-                closed = loop.run_in_executor(thread, entries.close)
+                close_future = loop.run_in_executor(thread, entries.close)
                 thread.shutdown(wait=False)
-                await wait_for_thread(closed)
+                await wait_for_thread(close_future)
         converted.export_folders = ExportFolders((*map(Path, request.paths), *converted.folders))
         if converted.exports:
             await self._env.store.read(lambda db: assign_note_keys(db, converted.exports))
@@ -157,22 +157,22 @@ class ExportConverter:
         """Delete the temporary folders, or cache them for the next import of the same files."""
         if not converted.exports:
             return
-        obsolete = converted
+        obsolete_exports = converted
         # A change within a folder would not be seen.
         if (
             should_cache
             and not converted.unreadable_paths
             and not any(export.is_unpacked for export in converted.exports)
         ):
-            obsolete = self._cached or ConvertedExports()
-            self._cached = converted
+            obsolete_exports = self._cached_exports or ConvertedExports()
+            self._cached_exports = converted
             asyncio.get_running_loop().call_later(DRY_RUN_CACHE_SECONDS, self._expire_cache, converted)
         # The caller may have been cancelled by now.
-        await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(obsolete.remove_temp_folders)))
+        await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(obsolete_exports.remove_temp_folders)))
 
     def _expire_cache(self, converted: ConvertedExports) -> None:
-        if self._cached is converted:
-            self._cached = None
+        if self._cached_exports is converted:
+            self._cached_exports = None
             asyncio.get_running_loop().run_in_executor(None, converted.remove_temp_folders)
 
 
@@ -197,7 +197,7 @@ def collapse_export_paths(paths: Sequence[Path]) -> list[Path]:
     return [path.parent if path.parent in folders else path for path in paths]
 
 
-def _is_forced_in(request: ImportRequest, path: Path) -> bool:
+def _overrides_ignore_rules(request: ImportRequest, path: Path) -> bool:
     """Tell whether the request asks for a file even if an ignore rule leaves it out."""
     return request.everything or any(map(path.is_relative_to, request.also))
 

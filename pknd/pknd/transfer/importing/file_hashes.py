@@ -20,9 +20,9 @@ from pknd.storage.store.sources.kept_back import HASH_BYTES, Extent, KeptBackFil
 
 MAX_HASHED_BYTES = 1024 * 1024
 """The most bytes of a file to hash. A larger file is recognised by its size and its beginning."""
-_AUDIENCE_FIELD = re.compile(rb"audience\W++(?!private)", re.IGNORECASE)
+_SHARED_AUDIENCE_PATTERN = re.compile(rb"audience\W++(?!private)", re.IGNORECASE)
 _FRONT_MATTER_BYTES = 8 * 1024
-_BLANK_BYTES = b" \t\r\n\0\xef\xbb\xbf\xff\xfe"
+_WHITESPACE_AND_BOM_BYTES = b" \t\r\n\0\xef\xbb\xbf\xff\xfe"
 
 
 class FileHashes(NamedTuple):
@@ -71,22 +71,23 @@ def hash_file(path: Path | str, *, read_content: bool = True) -> FileHashes | No
     except OSError:
         return None
     head = read_file_head(path) if read_content and stat.S_ISREG(file_stat.st_mode) else b""
-    content = b""
-    if head.strip(_BLANK_BYTES):
-        content = digest_of_content(
+    content_digest = b""
+    if head.strip(_WHITESPACE_AND_BOM_BYTES):
+        content_digest = digest_of_content(
             head if file_stat.st_size <= MAX_HASHED_BYTES else b"%d %b" % (file_stat.st_size, head)
         )
     # An unread file may state an audience. In UTF-16 the word has zeros between its letters.
     is_unread = file_stat.st_size > 0 and not head
     states_audience = (
-        is_unread or _AUDIENCE_FIELD.search(head[:_FRONT_MATTER_BYTES].replace(b"\0", b"")) is not None
+        is_unread
+        or _SHARED_AUDIENCE_PATTERN.search(head[:_FRONT_MATTER_BYTES].replace(b"\0", b"")) is not None
     )
     path_hash = hash_path(path)
     return FileHashes(
         path_hash,
         hash_identity(path, file_stat),
         hash_state(path_hash, file_stat),
-        content,
+        content_digest,
         states_audience,
         file_stat,
     )
@@ -112,8 +113,8 @@ def hash_identity(path: Path | str, file_stat: os.stat_result) -> bytes | None:
     """
     if not file_stat.st_ino:
         return None
-    birth = system.birth_time(path, file_stat) or f"{file_stat.st_size} {file_stat.st_mtime_ns}"
-    return blake2b(f"{file_stat.st_ino} {birth}".encode(), digest_size=HASH_BYTES).digest()
+    creation_mark = system.birth_time(path, file_stat) or f"{file_stat.st_size} {file_stat.st_mtime_ns}"
+    return blake2b(f"{file_stat.st_ino} {creation_mark}".encode(), digest_size=HASH_BYTES).digest()
 
 
 def hash_state(path_hash: bytes, file_stat: os.stat_result) -> bytes:

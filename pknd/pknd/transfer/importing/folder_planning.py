@@ -125,27 +125,29 @@ class FolderPlanner:
         self._now = now
         self._requested_folder = checked_optional_folder(request.folder)
         self._exports = {export.output.folder: export for export in scan.converted.exports}
-        self._named_folders = {path for path in map(Path, request.paths) if path.is_dir()}
-        self._named_roots = self._named_folders | {export.file for export in self._exports.values()}
-        self._stored_root = cache(partial(get_import_root, db))
-        self._place_of = cache(partial(place_of, db))
-        self._root_for = cache(self._find_root)
+        self._requested_folders = {path for path in map(Path, request.paths) if path.is_dir()}
+        self._requested_roots = self._requested_folders | {export.file for export in self._exports.values()}
+        self._load_import_root = cache(partial(get_import_root, db))
+        self._cached_place_of = cache(partial(place_of, db))
+        self._cached_find_root = cache(self._find_root)
         self._folder_plan = FolderPlan()
 
     def plan(self, plans: Mapping[int, FilePlan]) -> FolderPlan:
         groups_by_root: dict[Path | None, dict[tuple[Path, str], dict[int, FilePlan]]] = {}
         for number, plan in plans.items():
             key = self._scan.team_files.folder_of(self._scan.path(number)), plan.audience
-            root = self._root_for(*key) or (
-                _outermost_root(key[0], self._named_folders) if plan.current_id is None else None
+            root = self._cached_find_root(*key) or (
+                _outermost_root(key[0], self._requested_folders) if plan.current_id is None else None
             )
             groups_by_root.setdefault(root, {}).setdefault(key, {})[number] = plan
         audience = self._scan.requested_audience or self._scan.default_audience
         shares_names = self._request.folder_names
-        for path in self._named_folders:
-            groups_by_root.setdefault(root := self._root_for(path, audience), {})
-            stored_root = self._stored_root(path)
-            if shares_names and (declined_above := self._declined_folders(path) - self._named_roots):
+        for path in self._requested_folders:
+            groups_by_root.setdefault(root := self._cached_find_root(path, audience), {})
+            stored_root = self._load_import_root(path)
+            if shares_names and (
+                declined_above := self._folders_with_private_names(path) - self._requested_roots
+            ):
                 message = (
                     "its folder names are not shared, because you declined that for "
                     f"{format_path(min(declined_above))}"
@@ -164,23 +166,23 @@ class FolderPlanner:
         export = self._exports.get(root) if root else None
         shares_names = self._request.folder_names
         for (folder, audience), group in groups.items():
-            declined = self._declined_folders(folder if export is None else export.file)
-            is_declined = shares_names is False or bool(
-                declined - self._named_roots if shares_names else declined
+            declined_folders = self._folders_with_private_names(folder if export is None else export.file)
+            is_name_sharing_declined = shares_names is False or bool(
+                declined_folders - self._requested_roots if shares_names else declined_folders
             )
-            is_declined = is_declined or (
+            is_name_sharing_declined = is_name_sharing_declined or (
                 root is not None and self._would_reveal_name(root, folder, audience)
             )
-            if is_declined:
+            if is_name_sharing_declined:
                 self._folder_plan.without_folder_names.update(group)
             if destination is None:
                 continue
-            if root and not is_declined:
+            if root and not is_name_sharing_declined:
                 subfolders = folder.relative_to(root).parts
-                flat_folder = destination if declined else None
+                flat_folder = destination if declined_folders else None
                 self._plan_folder(
                     group,
-                    self._fit_path(folder, destination, subfolders),
+                    self._extend_path_while_valid(folder, destination, subfolders),
                     subfolders,
                     audience,
                     root=root,
@@ -201,7 +203,7 @@ class FolderPlanner:
 
         That must not happen, because no user reviews the plan when a followed folder is imported.
         """
-        import_root = self._stored_root(root)
+        import_root = self._load_import_root(root)
         if (
             not self._scan.keeps_audience
             or audience == PRIVATE
@@ -213,12 +215,12 @@ class FolderPlanner:
         shared_tree = TreeReader(self._db, ItemFilter(audience=audience, now=self._now), self._people.me)
         return folder != root and not shared_tree.item_counts(path)
 
-    def _declined_folders(self, path: Path) -> set[Path]:
+    def _folders_with_private_names(self, path: Path) -> set[Path]:
         """Find the folders at or above a path whose names the user has declined to share."""
         return {
             folder
             for folder in (path, *path.parents)
-            if (import_root := self._stored_root(folder)) and not import_root.shares_names
+            if (import_root := self._load_import_root(folder)) and not import_root.shares_names
         }
 
     def _find_root(self, folder: Path, audience: str, *, before_import: bool = False) -> Path | None:
@@ -233,9 +235,9 @@ class FolderPlanner:
             (request.audience, self._requested_folder, request.folder_names)
         )
         for path in reversed((folder, *folder.parents)):
-            stored_root = self._stored_root(path)
+            stored_root = self._load_import_root(path)
             if (
-                path in self._named_folders
+                path in self._requested_folders
                 and (stored_root is None or has_explicit_settings)
                 and not before_import
             ):
@@ -254,9 +256,9 @@ class FolderPlanner:
         if export is not None and export.format.entry_noun == "bookmark":
             return self._requested_folder
         root_path = root if export is None else export.file
-        stored_root = self._stored_root(root_path)
+        stored_root = self._load_import_root(root_path)
         shares_names = self._request.folder_names
-        if stored_root is not None and (root_path not in self._named_roots or self._scan.keeps_audience):
+        if stored_root is not None and (root_path not in self._requested_roots or self._scan.keeps_audience):
             return stored_root.destination
         # A wiki's folders are named after pages, and a newer export may have moved all of those.
         is_wiki = export is not None and export.format.is_wiki
@@ -264,7 +266,7 @@ class FolderPlanner:
             shares_names is None
             and stored_root is None
             and not is_wiki
-            and self._was_imported_flat(root, groups)
+            and self._was_imported_without_folders(root, groups)
         ):
             if any(folder != root for folder, _ in groups):
                 self._folder_plan.awaiting_consent.append(format_path(root_path))
@@ -283,7 +285,7 @@ class FolderPlanner:
             self._folder_plan.roots[root_path] = import_root
         return import_root.destination
 
-    def _was_imported_flat(self, root: Path, groups: _PlanGroups) -> bool:
+    def _was_imported_without_folders(self, root: Path, groups: _PlanGroups) -> bool:
         """Tell whether a folder was imported before without the names of its subfolders.
 
         One earlier file directly in the folder proves nothing, since that file may have been published alone.
@@ -305,7 +307,7 @@ class FolderPlanner:
         subfolder_placements = {
             (folder, path)
             for folder, path in earlier_placements
-            if folder != root and not self._stored_root(folder)
+            if folder != root and not self._load_import_root(folder)
         }
         return bool(subfolder_placements) and all(
             _strip_folders(path, [folder.name]) is None for folder, path in subfolder_placements
@@ -359,7 +361,7 @@ class FolderPlanner:
                 file = self._scan.path(number)
                 if (owner := owners_by_name().get(file.name.casefold())) is not None:
                     folder_plan.name_clashes.append(FileNote(format_path(file), owner))
-            elif not self._should_move(plan.source, path, subfolders, audience, root, flat_folder):
+            elif not self._should_move_item(plan.source, path, subfolders, audience, root, flat_folder):
                 continue
             elif plan.is_same:
                 folder_plan.moves[plan.source.item] = path
@@ -368,7 +370,7 @@ class FolderPlanner:
             if audience != PRIVATE and path not in (TOP, self._requested_folder):
                 folder_plan.shared_folders.add(path)
 
-    def _should_move(
+    def _should_move_item(
         self,
         source: Source,
         path: str,
@@ -397,7 +399,9 @@ class FolderPlanner:
             return True
         if self._requested_folder is not None:
             export = None if root is None else self._exports.get(root)
-            stored_root = None if root is None else self._stored_root(root if export is None else export.file)
+            stored_root = (
+                None if root is None else self._load_import_root(root if export is None else export.file)
+            )
             # A `--folder` asks for a move, unless it repeats the earlier one.
             if root is None or (
                 stored_root is not None and stored_root.destination != self._requested_folder
@@ -406,7 +410,7 @@ class FolderPlanner:
             if stored_root is None:
                 return path not in folder_history(self._db, item)
         else:
-            root = self._root_for(file.parent, audience, before_import=True)
+            root = self._cached_find_root(file.parent, audience, before_import=True)
         if any(file.is_relative_to(export.stable_root) for export in self._exports.values()):
             # Entries of exports are known by keys, which do not say where they lay.
             return path not in folder_history(self._db, item)
@@ -415,7 +419,7 @@ class FolderPlanner:
         return file.parent.relative_to(root).parts != subfolders
 
     def _current_folder(self, item: Cid) -> str | None:
-        place = self._place_of(item)
+        place = self._cached_place_of(item)
         return None if place is None else place.path
 
     def _owners_by_name(self, path: str, audience: str) -> dict[str, str]:
@@ -431,17 +435,17 @@ class FolderPlanner:
             if entry.name
         }
 
-    def _fit_path(self, folder: Path, destination: str, subfolders: Sequence[str]) -> str:
+    def _extend_path_while_valid(self, folder: Path, destination: str, subfolders: Sequence[str]) -> str:
         """Append the names of subfolders to `destination`, and stop before the path becomes invalid."""
         path = destination
         for name in subfolders:
-            longer = typed_path(f"{path}/{UNFIT.sub('-', name)}")
-            if (problem := path_problem(longer)) is not None:
+            extended_path = typed_path(f"{path}/{UNFIT.sub('-', name)}")
+            if (problem := path_problem(extended_path)) is not None:
                 self._folder_plan.notes.append(
                     FileNote(format_path(folder), f'its files lie in "{path}": {problem}')
                 )
                 break
-            path = longer
+            path = extended_path
         return path
 
 

@@ -14,8 +14,8 @@ from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.storage.store.settings import FORMER_ADDRESSES
 
 _MAX_WIKIS = 100
-_MAX_NAMES = 100
-_MIN_SHARED_NAMES = 3
+_MAX_COMPARED_FILE_NAMES = 100
+_MIN_COMMON_FILE_NAMES = 3
 
 
 class _KnownWiki(NamedTuple):
@@ -56,7 +56,7 @@ class FormerAddresses:
         """
         if not self._new_addresses and not self._known_wikis:
             return []
-        name_hashes = [_hash(name) for name in sorted(list_folder_names(root))[:_MAX_NAMES]]
+        name_hashes = [_hash(name) for name in sorted(list_folder_names(root))[:_MAX_COMPARED_FILE_NAMES]]
         if self._new_addresses:
             wiki = _KnownWiki(
                 _hash(stable_path),
@@ -78,7 +78,7 @@ class FormerAddresses:
             for known_wiki in self._known_wikis
             if known_wiki.audience == self._audience
             and len({*name_hashes} & {*known_wiki.names})
-            >= max(_MIN_SHARED_NAMES, len({*name_hashes, *known_wiki.names}) * 0.6)
+            >= max(_MIN_COMMON_FILE_NAMES, len({*name_hashes, *known_wiki.names}) * 0.6)
         )
         return match.addresses if (match := next(same_path, None) or next(similar, None)) else []
 

@@ -96,7 +96,7 @@ def _has_front_page(reader: TreeReader, folder: str) -> bool:
     A page that is the front page only because it is named "Home" does not count. Below another page, "Home"
     is an ordinary subpage.
     """
-    front = reader.front_page(folder)
-    return front is not None and (
-        front.rank == FRONT_PAGE_RANK or Path(front.name or "").stem.lower() != "home"
+    front_page = reader.front_page(folder)
+    return front_page is not None and (
+        front_page.rank == FRONT_PAGE_RANK or Path(front_page.name or "").stem.lower() != "home"
     )

@@ -193,12 +193,12 @@ class Importer:
             named_paths = [
                 Path(path) for path in request.paths if selection is None and not request.as_followed
             ]
-            converting = self._export_converter.convert_exports(named_paths, converted, request)
+            conversion_steps = self._export_converter.convert_exports(named_paths, converted, request)
             async with (
-                aclosing(converting),
+                aclosing(conversion_steps),
                 aclosing(self._import_files(request, converted, pool, selection)) as steps,
             ):
-                async for progress in converting:
+                async for progress in conversion_steps:
                     yield progress
                 async for step in steps:
                     if isinstance(event := converted.with_display_paths(step), ImportSummary):
@@ -230,8 +230,8 @@ class Importer:
         await migrate_sources(self._env, keep_metadata=self._publisher.keep_metadata)
         named_paths = [Path(path) for path in request.paths]
         request = converted.redirect_request(request)
-        walked = walk_request(request) if selection is None else selection.files
-        found_files = await asyncio.to_thread(list, walked)
+        file_walk = walk_request(request) if selection is None else selection.files
+        found_files = await asyncio.to_thread(list, file_walk)
         if len(found_files) > MAX_FILES:
             raise DomainError(ErrorCode.TOO_LARGE, f"{len(found_files)} files; at most {MAX_FILES} at once")
         files = [file.path for file in found_files if file.problem is None and file.skip_reason is None]
@@ -269,18 +269,18 @@ class Importer:
         files = await asyncio.to_thread(
             conversions.without_wiki_internals, files, set(named_paths), omissions
         )
-        convertible = await asyncio.to_thread(
+        convertible_paths = await asyncio.to_thread(
             lambda: [
                 path
                 for path in converted.convertible_files(files)
                 if not (scan.sites.is_unused_scaffolding(path) or path in scan.team_files.by_path)
             ]
         )
-        converting = conversions.convert(
-            self._env, self._publisher.media, convertible, omissions, wants_pages=request.pages
+        conversion_steps = conversions.convert(
+            self._env, self._publisher.media, convertible_paths, omissions, wants_pages=request.pages
         )
-        async with aclosing(converting):
-            async for progress in converting:
+        async with aclosing(conversion_steps):
+            async for progress in conversion_steps:
                 yield progress
         files += conversions.attachment_paths
         keep_metadata = request.keep_metadata or self._publisher.keep_metadata
@@ -340,18 +340,18 @@ class Importer:
                 yield progress
             if scan.sites.addresses.has_changed:
                 await self._env.store.write(scan.sites.addresses.save)
-            if moved := _relocated_sources(scan):
-                await store.write(partial(relocate_sources, moved=moved))
+            if moved_sources := _relocated_sources(scan):
+                await store.write(partial(relocate_sources, moved=moved_sources))
             await self._update_unchanged_sources(import_plan)
             async with aclosing(writer.write(named_paths)) as steps:
                 async for progress in steps:
                     yield progress
             await self._mark_standalone(scan, set(named_paths), written.stored)
-            to_relink = [] if written.is_volume_full else import_plan.to_relink
-            async for step in relink(self._env, self._publisher, scan, to_relink):
+            files_to_relink = [] if written.is_volume_full else import_plan.to_relink
+            async for step in relink(self._env, self._publisher, scan, files_to_relink):
                 relinked_count += step.relinked
                 written.notes += [_missing_links_note(path, error) for path, error in step.failed]
-                yield Progress(step.checked, len(to_relink), "links")
+                yield Progress(step.checked, len(files_to_relink), "links")
             replaced = {} if written.is_volume_full else replaced
             redirects = [
                 (import_plan.to_write[number], old_version)
@@ -366,7 +366,7 @@ class Importer:
                 else [*named_paths, *(ZIPPED_FOLDERS if converted.exports else ())]
             )
             makes_folders = request.pages and not import_plan.folder_plan.without_folder_names
-            ordering = apply_navigations(
+            navigation_steps = apply_navigations(
                 self._env,
                 self._publisher,
                 scan,
@@ -376,7 +376,7 @@ class Importer:
                 batch_id=writer.batch_id,
             )
             wiki_restoration = restore_wikis(self._env, self._publisher, converted, writer.batch_id)
-            for phase in (ordering, wiki_restoration) if outline_roots else ():
+            for phase in (navigation_steps, wiki_restoration) if outline_roots else ():
                 async with aclosing(phase):
                     async for event in phase:
                         if isinstance(event, Progress):
@@ -398,7 +398,7 @@ class Importer:
         yield ImportSummary(
             len(imported),
             len(import_plan.unchanged),
-            (*_walk_failures(left_out), *scan.failed, *written.failed.values()),
+            (*_describe_walk_failures(left_out), *scan.failed, *written.failed.values()),
             dict(Counter(audience_label(people, plan.audience) for plan in imported.values())),
             request.dry_run,
             tuple(import_plan.skipped),
@@ -407,7 +407,7 @@ class Importer:
                 *withheld,
                 *kept_back_check.shared_by_script,
                 *narrow_audience_notes(scan, {**import_plan.unchanged, **imported}, people),
-                *(note for note in written.notes if not _repeats_caution(note, picture_warnings)),
+                *(note for note in written.notes if not _repeats_page_warning(note, picture_warnings)),
                 *empty_folder_notes,
                 *import_plan.folder_plan.notes,
                 *await self._env.store.read(lambda db: list(dead_link_notes(db, people, scan, imported))),
@@ -426,7 +426,7 @@ class Importer:
             doubled=tuple(import_plan.folder_plan.name_clashes),
             ignored=ignored_files(left_out),
             withheld=tuple(note.path for note in withheld),
-            with_place=0 if keep_metadata else _count_with_location(scan, imported),
+            with_place=0 if keep_metadata else _count_shared_geotagged_files(scan, imported),
             continued=tuple(import_plan.continued.values()),
             unconfirmed=tuple(import_plan.unconfirmed),
             cautions=(*picture_warnings, *import_plan.cautions),
@@ -522,20 +522,20 @@ class Importer:
                 confirmed=request.continues,
                 again=request.again,
             )
-            blocked = {
+            blocked_file_notes = {
                 number: FileNote(format_path(import_plan.to_write.pop(number).file.path), block_reason)
                 for number, block_reason in sorted(matches.blocked.items())
             }
-            import_plan.skipped += blocked.values()
-            continued = {
+            import_plan.skipped += blocked_file_notes.values()
+            matched_item_notes = {
                 number: note
                 for number, note in matches.matched.items()
                 if plan_and_add(db, scan.files[number]).current_id
             }
-            keep_current_folders(import_plan.folder_plan, continued | blocked)
+            keep_current_folders(import_plan.folder_plan, matched_item_notes | blocked_file_notes)
             import_plan.continued = {
                 number: note
-                for number, note in continued.items()
+                for number, note in matched_item_notes.items()
                 if number in import_plan.to_write or number in import_plan.unchanged
             }
             import_plan.unconfirmed = matches.unconfirmed
@@ -587,7 +587,7 @@ class Importer:
 
     async def _update_unchanged_sources(self, import_plan: _ImportPlan) -> None:
         """Store the current paths and digests of unchanged files."""
-        moved = [
+        old_and_new_paths = [
             (plan.moved_from, plan.file.path)
             for plan in import_plan.unchanged.values()
             if plan.moved_from is not None
@@ -599,33 +599,33 @@ class Importer:
             and (plan.source.file.content, plan.source.file.names) != (plan.file.content, plan.file.names)
         ]
 
-        matched = [
+        matched_sources = [
             plan.source
             for number, plan in import_plan.unchanged.items()
             if number in import_plan.continued and plan.source
         ]
 
         def update_sources(db: sqlite3.Connection) -> None:
-            put_sources(db, matched)
-            for old, new in moved:
+            put_sources(db, matched_sources)
+            for old, new in old_and_new_paths:
                 move_source(db, old, new)
             update_source_details(db, files_with_new_details)
 
-        if moved or files_with_new_details or matched:
+        if old_and_new_paths or files_with_new_details or matched_sources:
             await self._env.store.write(update_sources)
 
 
 def _skip_postponed(scan: ImportScan, selection: SelectedFiles) -> None:
-    postponed = selection.postponed_paths()
+    postponed_paths = selection.postponed_paths()
     for number, scanned in list(scan.files.items()):
-        if str(scanned.file.path) in postponed:
+        if str(scanned.file.path) in postponed_paths:
             scan.postpone(number)
 
 
 def _relocated_sources(scan: ImportScan) -> list[tuple[Source, Path]]:
     """List the texts that have moved to another file, as pairs of stored `Source` and new path."""
-    moved = (file for file in scan.files.values() if file.file.path in scan.moves) if scan.moves else ()
-    return [(file.source, file.file.path) for file in moved if file.source is not None]
+    moved_files = (file for file in scan.files.values() if file.file.path in scan.moves) if scan.moves else ()
+    return [(file.source, file.file.path) for file in moved_files if file.source is not None]
 
 
 def _with_canonical_paths(request: ImportRequest) -> ImportRequest:
@@ -637,14 +637,14 @@ def _with_canonical_paths(request: ImportRequest) -> ImportRequest:
     return replace(request, paths=tuple(paths), also=forced_paths)
 
 
-def _repeats_caution(note: FileNote, cautions: Sequence[FileNote]) -> bool:
+def _repeats_page_warning(note: FileNote, cautions: Sequence[FileNote]) -> bool:
     """Tell whether a warning about a page's attached original document repeats a warning about the page."""
     return any(
         note.note == caution.note and Path(note.path).name == Path(caution.path).name for caution in cautions
     )
 
 
-def _walk_failures(found_files: Sequence[FoundFile]) -> list[FailedFile]:
+def _describe_walk_failures(found_files: Sequence[FoundFile]) -> list[FailedFile]:
     return [describe_failure(file.path, file.problem) for file in found_files if file.problem is not None]
 
 
@@ -666,7 +666,7 @@ def _hidden_part_warnings(scan: ImportScan, number: int, publisher: Publisher) -
     return [FileNote(path, warning) for warning in warnings if warning not in scan.files[number].notices]
 
 
-def _count_with_location(scan: ImportScan, plans: dict[int, FilePlan]) -> int:
+def _count_shared_geotagged_files(scan: ImportScan, plans: dict[int, FilePlan]) -> int:
     """Count the shared pictures and videos that may reveal where they were taken."""
     return sum(scan.files[number].has_location and plan.audience != PRIVATE for number, plan in plans.items())
 

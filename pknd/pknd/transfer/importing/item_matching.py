@@ -40,7 +40,7 @@ from pknd.storage.store.sources.source_files import Source, paths_of, sources_of
 from pknd.transfer.importing.folder_planning import FolderPlan
 from pknd.transfer.importing.scan import ImportScan
 
-_YOU = "you"
+_OWN_NAME_LABEL = "you"
 _MAX_BOILERPLATE_PAGES = 10
 """The most identical pages that two unrelated projects may have, such as a licence and a code of conduct."""
 
@@ -80,10 +80,10 @@ def match_existing_items(
         if not again:
             unmatched = {number: location for number, location in files.items() if number not in matched}
             result.blocked |= dict.fromkeys(
-                _find_renamed(scan, unmatched, erased_names(db, circle)), ENDED_TITLE_NOTICE
+                _find_renamed_erased_pages(scan, unmatched, erased_names(db, circle)), ENDED_TITLE_NOTICE
             )
             result.blocked |= dict.fromkeys(find_ended_files(db, circle, unmatched), ENDED_NOTICE)
-    is_copy = _is_newer_copy(db, scan, plans, matches)
+    is_copy = _is_newer_copy_of_wiki(db, scan, plans, matches)
     sources = {}
     for number, item in matches:
         location = scan.files[number].file.path
@@ -106,7 +106,7 @@ def match_existing_items(
         scanned, item, state = scan.files[number], source.item, state_of(db, source.item)
         owner = state.creator or people.me
         owner_note = FileNote(
-            format_path(scanned.file.path), _YOU if owner == people.me else people.name(owner)[0]
+            format_path(scanned.file.path), _OWN_NAME_LABEL if owner == people.me else people.name(owner)[0]
         )
         is_by_other_member = owner != people.me and owner in people.members(state.circle or "")
         # Two of the user's folders may each have a README.md.
@@ -130,7 +130,7 @@ def match_existing_items(
     return result
 
 
-def _find_renamed(
+def _find_renamed_erased_pages(
     scan: ImportScan, files: Mapping[int, tuple[str, str]], erased: Mapping[str, set[bytes]]
 ) -> Iterator[int]:
     """Yield the numbers of the files that may be renamed copies of closed or partly erased pages.
@@ -146,7 +146,7 @@ def _find_renamed(
                     yield number
 
 
-def _is_newer_copy(
+def _is_newer_copy_of_wiki(
     db: sqlite3.Connection,
     scan: ImportScan,
     plans: Mapping[int, FilePlan],

@@ -44,7 +44,7 @@ REASON_MESSAGES: dict[str, str] = {
     Reason.NARROWER: _COPY_OF_NARROWER_NOTE_MESSAGE,
     Reason.TWIN: _COPY_OF_NARROWER_NOTE_MESSAGE,
 }
-_ITEM_REASONS = (Reason.NARROWER, Reason.TWIN)
+_REASONS_FROM_EXISTING_ITEMS = (Reason.NARROWER, Reason.TWIN)
 
 
 @dataclass(slots=True)
@@ -73,12 +73,12 @@ class KeptBackCheck:
         self._allowed = set(map(Path, request.also))
         self._allowed.update(selection.allowed if selection else ())
         self._hashes: dict[int, FileHashes] = {}
-        self._matches: dict[int, _MatchingRows] = {}
+        self._matching_rows_by_file: dict[int, _MatchingRows] = {}
         self._folder_rows: dict[Path, list[tuple[Path, KeptBackFile]]] = {}
         self._new_rows: list[KeptBackFile] = []
         self._released_files: list[tuple[FileHashes, str, tuple[bytes, ...]]] = []
         self._released_folders: set[tuple[Path, bytes]] = set()
-        self._waiting_paths = (
+        self._paths_awaiting_approval = (
             [found_file.path for found_file in selection.left_out if found_file.is_kept_back]
             if selection
             else []
@@ -92,17 +92,17 @@ class KeptBackCheck:
         has_rows = has_kept_back_files(db)
         has_items = has_sources(db)
         for number, scanned in self._files_on_disk() if has_rows or has_items else ():
-            match = _MatchingRows(list(self._narrower_item_rows(db, scanned)) if has_items else [])
+            match = _MatchingRows(list(self._rows_for_exposed_items(db, scanned)) if has_items else [])
             if (has_rows or match.rows) and (hashes := hash_file(scanned.file.path)) is not None:
                 self._hashes[number] = hashes
                 match.rows += find_kept_back_rows(
                     db, hashes, scanned.file.content or b"", is_new=scanned.source is None
                 )
                 match.folders = (
-                    self._ancestor_rows(db, scanned.file.path.parent) if scanned.source is None else []
+                    self._ancestor_folder_rows(db, scanned.file.path.parent) if scanned.source is None else []
                 )
             if match.rows or match.folders:
-                self._matches[number] = match
+                self._matching_rows_by_file[number] = match
 
     def check_notes(self, db: sqlite3.Connection) -> None:
         """Decide which notes must wait for the user's consent.
@@ -119,7 +119,7 @@ class KeptBackCheck:
         self._check_files(db, attachments=True)
         for number, scanned in self._scan.files.items():
             if not scanned.is_kept_back:
-                self._remember_if_narrower(number, scanned)
+                self._remember_if_fewer_readers(number, scanned)
 
     @property
     def has_changes(self) -> bool:
@@ -129,7 +129,7 @@ class KeptBackCheck:
         """Write the decisions into the table of kept-back files."""
         for hashes, audience, contents in self._released_files:
             release_kept_back(db, hashes.path_hash, audience, hashes.identity, contents)
-        blocked_folders = {folder for path in self._waiting_paths for folder in path.parents}
+        blocked_folders = {folder for path in self._paths_awaiting_approval for folder in path.parents}
         for folder, path_hash in self._released_folders:
             if folder not in blocked_folders:
                 release_kept_back(db, path_hash, PRIVATE)
@@ -142,7 +142,7 @@ class KeptBackCheck:
             if self._scan.is_on_disk(scanned)
         )
 
-    def _narrower_item_rows(self, db: sqlite3.Connection, scanned: ScannedFile) -> Iterator[KeptBackFile]:
+    def _rows_for_exposed_items(self, db: sqlite3.Connection, scanned: ScannedFile) -> Iterator[KeptBackFile]:
         """Yield a temporary row for each item that this file may expose to more readers.
 
         Such an item has the same text as the file, or was published from the file's path.
@@ -161,11 +161,13 @@ class KeptBackCheck:
     def _is_in_named_paths(self, source: Source) -> bool:
         return any(source.path.is_relative_to(root) for root in self._scan.named_paths)
 
-    def _ancestor_rows(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, KeptBackFile]]:
+    def _ancestor_folder_rows(self, db: sqlite3.Connection, folder: Path) -> list[tuple[Path, KeptBackFile]]:
         if folder not in self._folder_rows:
             folder_rows: list[tuple[Path, KeptBackFile]] = []
             if any(map(folder.is_relative_to, self._scan.named_paths)):
-                folder_rows += self._ancestor_rows(db, folder.parent) if folder != folder.parent else ()
+                folder_rows += (
+                    self._ancestor_folder_rows(db, folder.parent) if folder != folder.parent else ()
+                )
                 if (hashes := hash_file(folder)) is not None:
                     rows = find_kept_back(db, hashes.path_hash, hashes.identity)
                     folder_rows += [(folder, row) for row in rows if row.extent != Extent.FILE]
@@ -173,7 +175,7 @@ class KeptBackCheck:
         return self._folder_rows[folder]
 
     def _check_files(self, db: sqlite3.Connection, *, attachments: bool) -> None:
-        for number, match in self._matches.items():
+        for number, match in self._matching_rows_by_file.items():
             scanned = self._scan.files.get(number)
             hashes = self._hashes.get(number)
             if scanned is None or hashes is None or scanned.is_attachment != attachments:
@@ -185,7 +187,7 @@ class KeptBackCheck:
             causes = [row for row in rows if self._is_restricted_by(row, scanned, audience)]
             if not causes or self._is_already_shared(db, scanned, audience):
                 self._released_files.append((hashes, audience, ()))
-            elif self._has_consent(scanned, match, causes) or self._allow_for_script(scanned, causes):
+            elif self._has_consent(scanned, match, causes) or self._allow_if_run_by_script(scanned, causes):
                 self._released_files.append((hashes, audience, (hashes.content, scanned.file.content or b"")))
                 self._released_folders.update((folder, row.place) for folder, row in match.folders)
             else:
@@ -194,7 +196,7 @@ class KeptBackCheck:
     def _is_restricted_by(self, row: KeptBackFile, scanned: ScannedFile, audience: str) -> bool:
         is_widened = scanned.rules.may_widen and scanned.old_audience not in (None, audience)
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
-        if row.reason in _ITEM_REASONS and (scanned.rules.embedding_audiences or is_widened):
+        if row.reason in _REASONS_FROM_EXISTING_ITEMS and (scanned.rules.embedding_audiences or is_widened):
             return False
         return widens_audience(row.audience, audience, self._scan.people)
 
@@ -217,10 +219,10 @@ class KeptBackCheck:
             return True
         if self._allowed and not self._allowed.isdisjoint((path, *path.parents)):
             return True
-        is_stated = scanned.rules.stated_in_file not in (None, PRIVATE)
-        return is_stated and bool(match.rows) and not any(row.names_readers for row in match.rows)
+        file_states_audience = scanned.rules.stated_in_file not in (None, PRIVATE)
+        return file_states_audience and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
-    def _allow_for_script(self, scanned: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
+    def _allow_if_run_by_script(self, scanned: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
         """Allow a file without consent if a script started the import. Return whether it is allowed.
 
         Scripts may still share all files that they could in earlier releases, except for the text of a
@@ -237,7 +239,7 @@ class KeptBackCheck:
 
     def _keep_back(self, scanned: ScannedFile, hashes: FileHashes, causes: Sequence[KeptBackFile]) -> None:
         scanned.is_kept_back = True
-        self._waiting_paths.append(scanned.file.path)
+        self._paths_awaiting_approval.append(scanned.file.path)
         self.kept_back.append(FileNote(format_path(scanned.file.path), REASON_MESSAGES[causes[0].reason]))
         # Beyond the limit, the rows that matched go on holding the files.
         if (
@@ -246,7 +248,7 @@ class KeptBackCheck:
         ):
             self._new_rows.append(row)
 
-    def _remember_if_narrower(self, number: int, scanned: ScannedFile) -> None:
+    def _remember_if_fewer_readers(self, number: int, scanned: ScannedFile) -> None:
         """Remember a file if it has fewer readers than the other files of the import get by default."""
         scan = self._scan
         path = scanned.file.path
@@ -267,7 +269,7 @@ class KeptBackCheck:
 
 
 def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:
-    return any(row.reason in _ITEM_REASONS and row.audience == PRIVATE for row in causes)
+    return any(row.reason in _REASONS_FROM_EXISTING_ITEMS and row.audience == PRIVATE for row in causes)
 
 
 def find_kept_back_rows(
@@ -302,10 +304,10 @@ def build_lasting_row(hashes: FileHashes, causes: Iterable[KeptBackFile]) -> Kep
     `causes` are the rows that the file matched. Return None if all of them are ignored templates, whose
     copies are meant to be filled in.
     """
-    lasting = [row for row in causes if row.reason != Reason.TEMPLATE]
-    if not lasting:
+    non_template_rows = [row for row in causes if row.reason != Reason.TEMPLATE]
+    if not non_template_rows:
         return None
-    cause = min(lasting, key=lambda row: row.audience != PRIVATE)
+    cause = min(non_template_rows, key=lambda row: row.audience != PRIVATE)
     return hashes.to_kept_back_row(
-        Reason.TWIN if cause.reason in _ITEM_REASONS else cause.reason, cause.audience
+        Reason.TWIN if cause.reason in _REASONS_FROM_EXISTING_ITEMS else cause.reason, cause.audience
     )

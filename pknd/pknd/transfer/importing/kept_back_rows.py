@@ -55,7 +55,7 @@ class RememberedPath(NamedTuple):
 
 
 @dataclass(slots=True)
-class _Listing:
+class _IgnoredFolderListing:
     """An ignored folder, and all files and folders within it."""
 
     root: RememberedPath
@@ -80,7 +80,7 @@ def single_files_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPa
 def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     """List the folders that were left out. For small folders, list their files too."""
     entries: list[RememberedPath] = []
-    listings: list[_Listing] = []
+    listings: list[_IgnoredFolderListing] = []
     for folder in left_out:
         if folder.remember_as not in (ExclusionScope.FOLDER, ExclusionScope.TREE):
             continue
@@ -103,7 +103,7 @@ def build_kept_back_rows(store: Store, entries: Sequence[RememberedPath]) -> lis
     """Build rows for those `entries` that are not stored yet, or that have changed since they were stored."""
     if not entries:
         return []
-    entries = [*entries, *store.read_blocking(lambda db: list(_published_in_trees(db, entries)))]
+    entries = [*entries, *store.read_blocking(lambda db: list(_find_published_in_folders(db, entries)))]
     path_hashes = [hash_path(entry.path) for entry in entries]
     stored_states = store.read_blocking(lambda db: known_file_states(db, path_hashes))
     rows = []
@@ -115,7 +115,7 @@ def build_kept_back_rows(store: Store, entries: Sequence[RememberedPath]) -> lis
         if (hashes := hash_file(entry.path, read_content=entry.read_content)) is not None:
             row = hashes.to_kept_back_row(entry.reason, extent=entry.extent)
             rows.append(row._replace(state=hashes.state + entry.extent.encode()))
-    return store.read_blocking(lambda db: [_without_shared_content(db, row) for row in rows])
+    return store.read_blocking(lambda db: [_clear_hash_if_content_shared(db, row) for row in rows])
 
 
 def _is_unchanged(entry: RememberedPath, path_hash: bytes, stored_states: set[object]) -> bool:
@@ -125,7 +125,7 @@ def _is_unchanged(entry: RememberedPath, path_hash: bytes, stored_states: set[ob
         return False
 
 
-def _published_in_trees(
+def _find_published_in_folders(
     db: sqlite3.Connection, entries: Iterable[RememberedPath]
 ) -> Iterator[RememberedPath]:
     """List the already published files inside the folders that are remembered as a whole.
@@ -140,7 +140,7 @@ def _published_in_trees(
             )
 
 
-def _without_shared_content(db: sqlite3.Connection, row: KeptBackFile) -> KeptBackFile:
+def _clear_hash_if_content_shared(db: sqlite3.Connection, row: KeptBackFile) -> KeptBackFile:
     """Clear a row's content hash if that content is already shared with other people.
 
     An example is the ignored backup of a shared note.
@@ -150,13 +150,13 @@ def _without_shared_content(db: sqlite3.Connection, row: KeptBackFile) -> KeptBa
     return row._replace(content=b"") if is_shared else row
 
 
-def _list_folder(root: RememberedPath) -> _Listing | None:
+def _list_folder(root: RememberedPath) -> _IgnoredFolderListing | None:
     """List all files and folders within an ignored folder. Return None if there are too many."""
-    listing = _Listing(root)
-    pending = [root]
-    while pending:
-        folder = pending.pop()
-        entries = _scan_folder(folder.path, MAX_FOLDER_ENTRIES - len(listing.entries) - len(pending))
+    listing = _IgnoredFolderListing(root)
+    folders_to_scan = [root]
+    while folders_to_scan:
+        folder = folders_to_scan.pop()
+        entries = _scan_folder(folder.path, MAX_FOLDER_ENTRIES - len(listing.entries) - len(folders_to_scan))
         if entries is None:
             return None
         names = {entry.name for entry in entries}
@@ -175,15 +175,15 @@ def _list_folder(root: RememberedPath) -> _Listing | None:
             elif find_secret_by_folder_name(entry.name) or folder_clutter_reason(entry.name, names):
                 listing.entries.append(RememberedPath(entry.path, reason, Extent.TREE))
             else:
-                pending.append(RememberedPath(entry.path, reason, Extent.TREE))
+                folders_to_scan.append(RememberedPath(entry.path, reason, Extent.TREE))
     return listing
 
 
 def _scan_folder(folder: str, limit: int) -> list[os.DirEntry[str]] | None:
     entries: list[os.DirEntry[str]] = []
     try:
-        with os.scandir(folder) as listed:
-            for entry in listed:
+        with os.scandir(folder) as dir_entries:
+            for entry in dir_entries:
                 if len(entries) >= limit:
                     return None
                 entries.append(entry)

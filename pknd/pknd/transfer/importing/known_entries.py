@@ -41,7 +41,7 @@ class KnownBookmarks:
 
     def __init__(self, me: AuthorId) -> None:
         self._me = me
-        self._by_address: dict[str, Record] | None = None
+        self._bookmark_by_url: dict[str, Record] | None = None
 
     def claim_match(self, db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> Source | None:
         """Match a file to the user's existing bookmark with the same URL.
@@ -51,9 +51,9 @@ class KnownBookmarks:
         """
         if parsed.kind is not ItemKind.BOOKMARK or parsed.url is None:
             return None
-        if self._by_address is None:
-            self._by_address = self._load_bookmarks(db)
-        record = self._by_address.pop(parsed.url, None)
+        if self._bookmark_by_url is None:
+            self._bookmark_by_url = self._load_bookmarks(db)
+        record = self._bookmark_by_url.pop(parsed.url, None)
         if record is None or not isinstance(record.body, Item):
             return None
         adds_content = bool(parsed.text) or not set(parsed.tags) <= set(record.body.tags)
@@ -93,22 +93,22 @@ def assign_note_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport])
     A note that matches an existing item gets that item's key. Any other note gets an unused key.
     """
     for export_root in {export.stable_root for export in exports if not export.format.has_ids}:
-        earlier, used_keys = _load_earlier_notes(db, export_root)
+        earlier_notes_by_second, used_keys = _load_earlier_notes(db, export_root)
         notes = [
             (export.output, note)
             for export in exports
             if export.stable_root == export_root
             for note in export.output.written_notes
         ]
-        pairs = [
+        scored_matches = [
             (similarity, -number, earlier_note.key)
             for number, (_, note) in enumerate(notes)
-            for earlier_note in _find_candidates(earlier[_to_seconds(note.created)], note)
+            for earlier_note in _find_candidates(earlier_notes_by_second[_to_seconds(note.created)], note)
             if (similarity := _similarity(note, earlier_note)) is not None
         ]
         matched_keys: dict[int, str] = {}
         free_keys = set(used_keys)
-        for _, negated_number, key in sorted(pairs, reverse=True):
+        for _, negated_number, key in sorted(scored_matches, reverse=True):
             if -negated_number not in matched_keys and key in free_keys:
                 matched_keys[-negated_number] = key
                 free_keys.remove(key)

@@ -36,7 +36,7 @@ from pknd.storage.store.sources.source_files import source_at, sources_below
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.batches import BATCH_FILES
 
-_NOBODY = "nobody"
+_LEFT_OUT_AUDIENCE = "nobody"
 """The audience of a file that an import leaves out."""
 
 
@@ -95,7 +95,7 @@ def describe_left_item(left_item: LeftItem, people: PeopleView, *, moves: bool =
 
     Replace the old and the new audience by the names that the user types, and note which audience is wider.
     """
-    new_audience = PRIVATE if left_item.now == _NOBODY else left_item.now
+    new_audience = PRIVATE if left_item.now == _LEFT_OUT_AUDIENCE else left_item.now
     return replace(
         left_item,
         audience=audience_label(people, left_item.audience),
@@ -112,10 +112,10 @@ def with_overshared_items(
     """Add to a summary the items of earlier imports that still have too wide an audience."""
     left_items = {left_item.id: left_item for left_item in summary.left}
     for root in roots:
-        for left_item in _earlier_left_items(db, canonical_path(Path(root)), people):
+        for left_item in _find_overshared_former_items(db, canonical_path(Path(root)), people):
             left_items.setdefault(left_item.id, describe_left_item(left_item, people))
-    secrets = (Path(file.path) for file in summary.ignored if file.secret)
-    for shared_item in find_still_shared(db, secrets, people):
+    secret_file_paths = (Path(file.path) for file in summary.ignored if file.secret)
+    for shared_item in find_still_shared(db, secret_file_paths, people):
         left_items.setdefault(shared_item.id, shared_item)
     return replace(summary, left=tuple(left_items.values()))
 
@@ -129,12 +129,12 @@ async def report_overshared_items(
     item of a newly ignored file is reported only once.
     """
     paths = [Path(file.path) for file in summary.ignored if file.corrected]
-    unreported = await store.read(
+    unreported_items = await store.read(
         partial(find_still_shared, paths=paths, people=people, only_unreported=True)
     )
-    if unreported and not summary.dry_run:
-        await store.write(partial(mark_reported, items=unreported))
-    summary = replace(summary, left=(*summary.left, *unreported))
+    if unreported_items and not summary.dry_run:
+        await store.write(partial(mark_reported, items=unreported_items))
+    summary = replace(summary, left=(*summary.left, *unreported_items))
     return await store.read(partial(with_overshared_items, summary=summary, roots=roots, people=people))
 
 
@@ -144,7 +144,9 @@ def mark_reported(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
         IGNORED_ITEM.of(left_item.id).put(db, b"")
 
 
-def _earlier_left_items(db: sqlite3.Connection, root: Path, people: PeopleView) -> Iterator[LeftItem]:
+def _find_overshared_former_items(
+    db: sqlite3.Connection, root: Path, people: PeopleView
+) -> Iterator[LeftItem]:
     for item, path in former_items_below(db, root):
         source = source_at(db, path)
         old_audience = _item_audience(db, item)
@@ -184,7 +186,7 @@ def find_still_shared(
             ):
                 left_items.append(
                     describe_left_item(
-                        LeftItem(format_path(source.path), item, old_audience, _NOBODY), people
+                        LeftItem(format_path(source.path), item, old_audience, _LEFT_OUT_AUDIENCE), people
                     )
                 )
     return left_items

@@ -19,7 +19,7 @@ from pknd.storage.store.records.lookup import get_record, time_of
 from pknd.storage.store.sources.source_files import Source, source_at, sources_with_content
 from pknd.transfer.importing.file_hashes import read_file_head
 
-_MIN_KEPT_FRACTION = 0.5
+_MIN_KEPT_PHRASE_FRACTION = 0.5
 """The fraction of its published phrases that a file must keep to count as edited rather than replaced.
 
 If another file has an edited file's old text, that other file is only a backup.
@@ -55,13 +55,13 @@ def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path
     ]
     # Of several copies, the file itself comes first, and then one with the same name.
     pairs.sort(key=lambda pair: (not _was_renamed(db, *pair), pair[0].name != pair[1].path.name))
-    targets = {path for path, _ in pairs}
+    target_paths = {path for path, _ in pairs}
     moves: dict[Path, Path] = {}
     claimed_paths: set[Path] = set()
     for path, source in pairs:
         if path in moves or source.path in claimed_paths:
             continue
-        if source.path in targets or _was_renamed(db, path, source) or not _is_edited(db, files, source):
+        if source.path in target_paths or _was_renamed(db, path, source) or not _is_edited(db, files, source):
             moves[path] = source.path
             claimed_paths.add(source.path)
     return moves
@@ -90,11 +90,11 @@ def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
 def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> bool:
     """Tell whether a published file was merely edited: it still has most of its published text."""
     version = get_record(db, source.record)
-    published = None if version is None else parse_stored_text(db, files, version.record)
-    if published is None or not published.text:
+    published_content = None if version is None else parse_stored_text(db, files, version.record)
+    if published_content is None or not published_content.text:
         return False
     text = read_file_head(source.path).decode("utf-8", "replace")
-    old_phrases = set(phrases(published.text))
+    old_phrases = set(phrases(published_content.text))
     if not old_phrases:
-        return published.text.strip() in text
-    return len(old_phrases.intersection(phrases(text))) >= _MIN_KEPT_FRACTION * len(old_phrases)
+        return published_content.text.strip() in text
+    return len(old_phrases.intersection(phrases(text))) >= _MIN_KEPT_PHRASE_FRACTION * len(old_phrases)

@@ -51,7 +51,7 @@ async def migrate_sources(env: Environment, *, keep_metadata: bool) -> None:
     await store.write(_canonicalise_paths)
     while True:
         source_files = await store.read(
-            partial(_describe_next_batch, files=store.files, keep_metadata=keep_metadata)
+            partial(_compute_next_content_digests, files=store.files, keep_metadata=keep_metadata)
         )
         if not source_files:
             break
@@ -61,8 +61,8 @@ async def migrate_sources(env: Environment, *, keep_metadata: bool) -> None:
 
 def _canonicalise_paths(db: sqlite3.Connection) -> None:
     canonical_folders: dict[Path, Path] = {}
-    for (raw,) in db.execute("SELECT path FROM source").fetchall():
-        path = Path(os.fsdecode(raw))
+    for (encoded_path,) in db.execute("SELECT path FROM source").fetchall():
+        path = Path(os.fsdecode(encoded_path))
         folder = canonical_folders.get(path.parent)
         if folder is None:
             folder = canonical_folders[path.parent] = canonical_path(path.parent)
@@ -70,7 +70,7 @@ def _canonicalise_paths(db: sqlite3.Connection) -> None:
             move_source(db, path, folder / path.name)
 
 
-def _describe_next_batch(
+def _compute_next_content_digests(
     db: sqlite3.Connection, files: BlockFiles, *, keep_metadata: bool
 ) -> list[SourceFile]:
     """Return the next batch of files that lack a content digest, with the digest filled in.

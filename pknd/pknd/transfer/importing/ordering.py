@@ -67,7 +67,7 @@ from pknd.transfer.importing.scan import ImportScan
 
 _SUMMARY_FILE = "SUMMARY.md"
 _NAVIGATION_LABEL = "the navigation"
-_MAX_UNFILED_PAGES = 15
+_MAX_PAGES_WITHOUT_FOLDERS = 15
 """The most pages that a flat wiki may have without being sorted into folders.
 
 So few pages can be seen at a glance, and folders would only hide them.
@@ -109,33 +109,33 @@ async def apply_navigations(
     def plan_summary(db: sqlite3.Connection, file: Path, version: StoredRecord) -> _OutlinePlan | None:
         key = APPLIED_CONTENTS.of(version.record.item_id)
         new = _read_outline(db, store.files, file, version)
-        last_applied = key.get(db)
-        if not new or (packed := _encode_outline(new)) == last_applied:
+        last_applied_outline = key.get(db)
+        if not new or (packed := _encode_outline(new)) == last_applied_outline:
             return None
-        if (colleagues_version := _colleagues_version(db, version, people.me, started_at)) is not None:
+        if (colleagues_version := _find_colleagues_import(db, version, people.me, started_at)) is not None:
             # The colleague's import has applied it, except to the items that this import has created.
             their_chapters = _read_outline(db, store.files, file, colleagues_version)
-            last_applied = _encode_outline(
+            last_applied_outline = _encode_outline(
                 [
                     chapter._replace(item=None) if is_new(db, chapter.item) else chapter
                     for chapter in their_chapters
                 ]
             )
-        old = None if last_applied is None else _decode_outline(last_applied)
+        old = None if last_applied_outline is None else _decode_outline(last_applied_outline)
         return _OutlinePlanner(db, people, env.now()).plan(version.record.audience, old, new), packed, (key,)
 
     def plan_site(
         db: sqlite3.Connection, entries: Sequence[MenuEntry], stable_path: Path
     ) -> _OutlinePlan | None:
         new = [_to_outline_entry(db, scan, entry, stable_path) for entry in entries]
-        if (first := next((chapter.item for chapter in new if chapter.item), None)) is None:
+        if (first_item := next((chapter.item for chapter in new if chapter.item), None)) is None:
             return None
         # A newer copy may lie in another folder, or begin with another page.
-        keys = APPLIED_NAVIGATION.of(first), APPLIED_NAVIGATION.of(_hash(str(stable_path)))
-        last_applied = keys[0].get(db) or keys[1].get(db)
-        if (packed := _encode_outline(new)) == last_applied:
+        keys = APPLIED_NAVIGATION.of(first_item), APPLIED_NAVIGATION.of(_hash(str(stable_path)))
+        last_applied_chapters = keys[0].get(db) or keys[1].get(db)
+        if (packed := _encode_outline(new)) == last_applied_chapters:
             return None
-        old = None if last_applied is None else _decode_outline(last_applied)
+        old = None if last_applied_chapters is None else _decode_outline(last_applied_chapters)
         return _OutlinePlanner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed, keys
 
     def plan_sections(db: sqlite3.Connection, entries: Sequence[MenuEntry]) -> dict[Cid, str]:
@@ -149,7 +149,11 @@ async def apply_navigations(
     for stable_path, entries in await asyncio.to_thread(_collect_navigations, scan) if roots else ():
         planners.append(partial(plan_site, entries=entries, stable_path=stable_path))
         pages = [entry.page for entry in entries if entry.page]
-        if makes_folders and len(pages) > _MAX_UNFILED_PAGES and len({page.parent for page in pages}) == 1:
+        if (
+            makes_folders
+            and len(pages) > _MAX_PAGES_WITHOUT_FOLDERS
+            and len({page.parent for page in pages}) == 1
+        ):
             async with aclosing(
                 move_to_folders(
                     store, publisher, await store.read(partial(plan_sections, entries=entries)), batch_id
@@ -161,14 +165,14 @@ async def apply_navigations(
     for file, version in await store.read(partial(_find_summary_files, roots=roots)):
         planners.append(partial(plan_summary, file=file, version=version))
     for planner in planners:
-        if (planned := await store.read(planner)) is None:
+        if (outline_plan := await store.read(planner)) is None:
             continue
-        folder_changes, applied, keys = planned
+        folder_changes, applied_outline, keys = outline_plan
         async with aclosing(apply_filing(store, publisher, folder_changes, batch_id)) as steps:
             async for step in steps:
                 yield step
         for key in keys:
-            await store.write(partial(key.put, value=applied))
+            await store.write(partial(key.put, value=applied_outline))
 
 
 async def apply_filing(
@@ -197,12 +201,12 @@ class _OutlinePlanner:
         With `hides_labels`, a page's label becomes a folder title only in the tree that contains the page,
         since the label may be private.
         """
-        self._hides_labels = hides_labels
+        self._hides_private_labels = hides_labels
         self._db = db
         self._people = people
         self._now = now
         self._folder_changes = FolderChanges()
-        self._front_page = cache(self._find_front_page)
+        self._cached_front_page = cache(self._find_front_page)
 
     def plan(
         self, audience: str | None, old: Sequence[OutlineEntry] | None, new: Sequence[OutlineEntry]
@@ -226,14 +230,14 @@ class _OutlinePlanner:
             if tree != OWN_TREE and audience not in (None, tree):
                 continue
             old_title_hashes = folder_titles(old_chapters, locations)
-            labelled = _without_private_labels(new, locations) if self._hides_labels else new
-            for path, title in folder_titles(labelled, locations).items():
+            labelled_chapters = _without_private_labels(new, locations) if self._hides_private_labels else new
+            for path, title in folder_titles(labelled_chapters, locations).items():
                 is_changed = path in old_title_hashes and old_title_hashes[path] != _hash(title)
                 setting = folder_setting_of(self._db, tree, path)
                 if is_changed or (
                     path not in old_title_hashes
                     and not setting.title
-                    and not (self._hides_labels and setting.title_time >= 0)
+                    and not (self._hides_private_labels and setting.title_time >= 0)
                 ):
                     self._folder_changes.set_folder(tree, path, title=title)
         return self._folder_changes
@@ -259,7 +263,7 @@ class _OutlinePlanner:
                 tree = state.circle or OWN_TREE
                 folder = state.path or TOP
                 locations_by_tree.setdefault(tree, {})[state.item] = TreeLocation(
-                    folder, self._front_page(tree, folder) == state.item
+                    folder, self._cached_front_page(tree, folder) == state.item
                 )
         return locations_by_tree
 
@@ -279,32 +283,34 @@ class _OutlinePlanner:
             if not (isinstance(child, trees.FolderEntry) and child.is_front)
         }
         if old is None:
-            unmoved = {key for key in new if ranks.get(key)}
+            unmoved_keys = {key for key in new if ranks.get(key)}
         else:
-            blocks = SequenceMatcher(None, old, new, autojunk=False).get_matching_blocks()
-            unmoved = {key for _, start, size in blocks for key in new[start : start + size]}
-        listed = [key for key in new if key in ranks]
-        moved = {key for key in listed if key not in unmoved and self._may_rank(key)}
-        staying = [key for key in ranks if key not in moved]
+            matching_blocks = SequenceMatcher(None, old, new, autojunk=False).get_matching_blocks()
+            unmoved_keys = {key for _, start, size in matching_blocks for key in new[start : start + size]}
+        listed_keys = [key for key in new if key in ranks]
+        moved = {key for key in listed_keys if key not in unmoved_keys and self._may_reorder_entry(key)}
+        staying_keys = [key for key in ranks if key not in moved]
         # A new book goes after the pages that were ordered before it, and its own pages may be among them.
-        is_new = old is None or not any(ranks[key] for key in listed if key not in moved)
-        predecessor = next((key for key in reversed(staying) if is_new and ranks[key]), None)
+        is_first_ordering = old is None or not any(ranks[key] for key in listed_keys if key not in moved)
+        predecessor = next((key for key in reversed(staying_keys) if is_first_ordering and ranks[key]), None)
         successors: dict[EntryKey | None, list[EntryKey]] = {}
-        for key in listed:
+        for key in listed_keys:
             if key in moved:
                 successors.setdefault(predecessor, []).append(key)
-            elif ranks[key] and not is_new:
+            elif ranks[key] and not is_first_ordering:
                 predecessor = key
         order = successors.get(None, []) + [
-            child_key for key in staying for child_key in (key, *successors.get(key, ()))
+            child_key for key in staying_keys for child_key in (key, *successors.get(key, ()))
         ]
-        self._folder_changes.set_ranks(tree, parent, compute_ranks(order, ranks, moved, self._may_rank) or {})
+        self._folder_changes.set_ranks(
+            tree, parent, compute_ranks(order, ranks, moved, self._may_reorder_entry) or {}
+        )
 
-    def _may_rank(self, key: EntryKey) -> bool:
+    def _may_reorder_entry(self, key: EntryKey) -> bool:
         return isinstance(key, str) or reason_not_movable(state_of(self._db, key), self._people) is None
 
     def _find_front_page(self, tree: str, folder: str) -> Cid | None:
-        return front.item if (front := self._tree_reader(tree).front_page(folder)) else None
+        return front_page.item if (front_page := self._tree_reader(tree).front_page(folder)) else None
 
     def _tree_reader(self, tree: str) -> TreeReader:
         return whole_tree_reader(self._db, tree, self._people.me, self._now)
@@ -373,19 +379,19 @@ def _find_summary_files(db: sqlite3.Connection, roots: Sequence[Path]) -> list[t
     return summaries
 
 
-def _colleagues_version(
+def _find_colleagues_import(
     db: sqlite3.Connection, version: StoredRecord, me: AuthorId, started_at: int
 ) -> StoredRecord | None:
     """Find the version that the file had before this import, if a colleague imported it."""
     candidates = (version, *load_versions(db, version.record.replaces))
-    earlier = (
+    earlier_versions = (
         candidate
         for candidate in candidates
         if candidate.record.author != me or candidate.record.time < started_at
     )
-    imported = (candidate for candidate in earlier if body_of(candidate.record).source)
-    last = max(imported, key=lambda candidate: candidate.record.time, default=None)
-    return None if last is None or last.record.author == me else last
+    imported_versions = (candidate for candidate in earlier_versions if body_of(candidate.record).source)
+    latest_import = max(imported_versions, key=lambda candidate: candidate.record.time, default=None)
+    return None if latest_import is None or latest_import.record.author == me else latest_import
 
 
 def _read_outline(

@@ -41,7 +41,7 @@ from pknd.storage.store.sources.source_files import Source, audience_of_source
 
 _MAX_FILES_PER_FOLDER = 20_000
 """Limit on the files to scan in one ignored folder. A cache may have millions."""
-_READ_BYTES = 1024 * 1024
+_MAX_NOTE_READ_BYTES = 1024 * 1024
 _PROGRAM_FOLDERS = frozenset({*NEVER_IMPORTED_NAMES, "node_modules", "site-packages"})
 _SYSTEM_FOLDERS = re.compile(
     r"(?i)lost\+found|System Volume Information|\$RECYCLE\.BIN|My (?:Music|Pictures|Videos)|.*\.photoslibrary"
@@ -106,10 +106,10 @@ def links_in_left_out_notes(
     left_out: Iterable[FoundFile], failed: Iterable[Path], errors: list[OSError]
 ) -> Iterator[tuple[Path, str]]:
     """Yield (note's path, link) for each link in the ignored and the failed notes. Blocking."""
-    ignored = (
+    ignored_file_walks = (
         islice(_walk_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.skip_reason
     )
-    for path in chain(failed, chain.from_iterable(ignored)):
+    for path in chain(failed, chain.from_iterable(ignored_file_walks)):
         if path.name.lower().endswith(MARKUP_SUFFIXES):
             try:
                 yield from ((path, href) for href in possible_links(_read_text(path)))
@@ -140,5 +140,5 @@ def _read_text(path: Path) -> str:
     with suppress_missing(path):
         if path.is_file():
             with open_regular(path) as file:
-                return file.read(_READ_BYTES).decode("utf-8", "replace")
+                return file.read(_MAX_NOTE_READ_BYTES).decode("utf-8", "replace")
     return ""

@@ -77,8 +77,8 @@ def may_lack_links(
     That is so if its published version lacks a link, or if it links to a file that is not an item yet.
     """
     links = scan.files[number].links
-    is_waiting = any(isinstance(link, int) and link not in scan.items for link in links)
-    return is_waiting or (bool(links) and lacks_links(db, plan, link_targets(scan, number), me))
+    has_unpublished_target = any(isinstance(link, int) and link not in scan.items for link in links)
+    return has_unpublished_target or (bool(links) and lacks_links(db, plan, link_targets(scan, number), me))
 
 
 def dead_link_notes(
@@ -93,16 +93,16 @@ def dead_link_notes(
         dead = [href for href, target in scanned.targets if target is None and not _NON_FILE_LINK.match(href)]
         if wiki_links := [href for href in dead if href.startswith("[[") and not is_file_link(href)]:
             titles = TitleResolver(db, LinkOrigin(people.me, plan.audience), include_friends=True)
-            resolved = {href: match.item for href in wiki_links if (match := titles.find(href))}
-            dead = [href for href in dead if href not in resolved]
-            for warning in link_warnings(db, people, titles.origin, resolved.values(), ()):
+            item_by_wiki_link = {href: match.item for href in wiki_links if (match := titles.find(href))}
+            dead = [href for href in dead if href not in item_by_wiki_link]
+            for warning in link_warnings(db, people, titles.origin, item_by_wiki_link.values(), ()):
                 yield FileNote(format_path(scanned.file.path), warning)
         if dead and not scanned.is_attachment:
-            listing = ", ".join(f'"{href}"' for href in dead[:_MAX_LISTED_LINKS]) + (
+            dead_links_text = ", ".join(f'"{href}"' for href in dead[:_MAX_LISTED_LINKS]) + (
                 ", …" if dead[_MAX_LISTED_LINKS:] else ""
             )
             count = amounts.count(len(dead), "link leads", "links lead")
-            yield FileNote(format_path(scanned.file.path), f"{count} to no imported file: {listing}")
+            yield FileNote(format_path(scanned.file.path), f"{count} to no imported file: {dead_links_text}")
 
 
 async def relink(
@@ -113,15 +113,15 @@ async def relink(
     A failure for one file does not stop the others. Only links are at stake, since all these files are items
     already.
     """
-    checked = 0
+    checked_count = 0
     for batch in split_into_batches(scan, numbers):
         drafts = await asyncio.to_thread(_draft_link_updates, env, publisher.people, scan, batch)
-        failed = await _publish_drafts(publisher, drafts)
-        checked += len(batch)
+        failed_files = await _publish_drafts(publisher, drafts)
+        checked_count += len(batch)
         yield RelinkProgress(
-            checked,
-            len(drafts) - len(failed),
-            tuple((scan.files[number].file.path, error) for number, error in failed),
+            checked_count,
+            len(drafts) - len(failed_files),
+            tuple((scan.files[number].file.path, error) for number, error in failed_files),
         )
 
 
@@ -150,13 +150,13 @@ async def _publish_drafts(
     try:
         await publisher.publish([draft for _, draft in drafts])
     except DomainError:
-        failed = []
+        failed_files = []
         for number, draft in drafts:
             try:
                 await publisher.publish([draft])
             except DomainError as error:
-                failed.append((number, error))
-        return failed
+                failed_files.append((number, error))
+        return failed_files
     return []
 
 
@@ -173,7 +173,7 @@ def _draft_link_updates(
 
     # Files are read while no snapshot of the database is held.
     parsed = [
-        (number, plan, _unchanged_content(scan, number))
+        (number, plan, _read_content_if_unchanged(scan, number))
         for number, plan in env.store.read_blocking(find_outdated)
     ]
 
@@ -196,7 +196,7 @@ def _replan_file(
     return None if source is None else plan_file(db, files, scanned.file, scanned.rules, source, None, people)
 
 
-def _unchanged_content(scan: ImportScan, number: int) -> ParsedContent | None:
+def _read_content_if_unchanged(scan: ImportScan, number: int) -> ParsedContent | None:
     """Return a file's content, or None if it is unreadable or has changed since the scan."""
     try:
         return scan.parsed_content(number)

@@ -27,10 +27,10 @@ from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
-_PAGE_MISSING = "its page was deleted or moved, or has not arrived here"
-_NO_BASE_VERSION = "the export lacks its file .pkn-export.json, which says what you changed"
-_NEWER_TEAM_VERSION = "the team has a newer version, and two files cannot be merged"
-_NOT_EDITABLE = "you may not edit its page"
+_PAGE_MISSING_REASON = "its page was deleted or moved, or has not arrived here"
+_NO_BASE_VERSION_REASON = "the export lacks its file .pkn-export.json, which says what you changed"
+_NEWER_TEAM_VERSION_REASON = "the team has a newer version, and two files cannot be merged"
+_NOT_EDITABLE_REASON = "you may not edit its page"
 
 
 @value_class
@@ -78,7 +78,9 @@ class ReimportedFile:
             return (
                 None
                 if is_separate_item
-                else TeamPageMatch(skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING)
+                else TeamPageMatch(
+                    skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING_REASON
+                )
             )
         stored_source = stored_source if stored_source and stored_source.item == item else None
         matched_source = link_to_existing_item(db, state, file, parsed)
@@ -89,7 +91,7 @@ class ReimportedFile:
         if stored_source and stored_source.digest == file.digest:
             return TeamPageMatch(stored_source)
         if not may_edit(state, people):
-            return TeamPageMatch(matched_source, _NOT_EDITABLE)
+            return TeamPageMatch(matched_source, _NOT_EDITABLE_REASON)
         records_by_id = {
             cid_text(version.record.id): version.record
             for version in stored_versions(db, state.item)
@@ -97,7 +99,11 @@ class ReimportedFile:
         }
         if (base := records_by_id.get((self.origin and self.origin.version) or "")) is None:
             skip_reason = (
-                _NO_BASE_VERSION if not self.origin else ERASED_NOTICE if state.max_level else _PAGE_MISSING
+                _NO_BASE_VERSION_REASON
+                if not self.origin
+                else ERASED_NOTICE
+                if state.max_level
+                else _PAGE_MISSING_REASON
             )
             return TeamPageMatch(matched_source, "" if self.again else skip_reason)
         history = VersionHistory(records_by_id.values())
@@ -117,7 +123,7 @@ class ReimportedFile:
                 )
                 base = (
                     last_import
-                    if _builds_on(*((content and content.text) or "" for content in texts))
+                    if _is_further_edit_of_import(*((content and content.text) or "" for content in texts))
                     else base
                 )
         text = parse_stored_text(db, files, base)
@@ -125,12 +131,12 @@ class ReimportedFile:
         has_newer_version = parsed.text is None and base.id not in state.heads and not self.again
         return TeamPageMatch(
             Source(base_file, state.item, base.id),
-            _NEWER_TEAM_VERSION * has_newer_version,
+            _NEWER_TEAM_VERSION_REASON * has_newer_version,
             (not_ended_or_erased(state, base.id),),
         )
 
 
-def _builds_on(exported: str, imported: str, text: str) -> bool:
+def _is_further_edit_of_import(exported: str, imported: str, text: str) -> bool:
     """Tell whether `text` is a further edit of `imported`, an earlier import of the `exported` text.
 
     If not, `text` is an independent edit of another copy of the export, for example by a second reviewer.

@@ -29,13 +29,13 @@ from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, sources_below
 from pknd.transfer.importing.converted_exports import ConvertedExport
 
-_LEGACY_ARCHIVE = ""
+_LEGACY_ARCHIVE_NAME = ""
 """The archive name of the keys that earlier releases stored without any archive prefix.
 
 It is unknown which of these keys came from the same archive.
 """
 _HASH_CHARS = 8
-_BEGINNING_CHARS = 2000
+_COMPARED_TEXT_CHARS = 2000
 _PAGE_SUFFIXES = (*NOTE_SUFFIXES, ".mediawiki")
 
 
@@ -50,15 +50,15 @@ def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExpor
         if export.output.key_namespace is None:
             continue
         keys = export.output.keys
-        family = make_import_key(export.output.key_namespace)[:_HASH_CHARS]
+        namespace_hash = make_import_key(export.output.key_namespace)[:_HASH_CHARS]
         entry_keys, folder_prefix = (
             set(keys.values()),
-            f"{family}-{make_import_key(str(export.file.parent))[:_HASH_CHARS]}",
+            f"{namespace_hash}-{make_import_key(str(export.file.parent))[:_HASH_CHARS]}",
         )
         earlier = defaultdict[str, dict[str, Source]](dict)
         for source in sources_below(db, export.stable_root):
             archive, _, key = source.path.stem.rpartition("-")
-            if archive.startswith(family) or (archive == _LEGACY_ARCHIVE and key in entry_keys):
+            if archive.startswith(namespace_hash) or (archive == _LEGACY_ARCHIVE_NAME and key in entry_keys):
                 notes = earlier[archive]
                 if source.path.suffix in _PAGE_SUFFIXES:
                     notes[key] = source
@@ -68,17 +68,17 @@ def assign_archive_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExpor
             for archive, notes in earlier.items()
             if (
                 score := matcher.similarity(
-                    notes, is_same_folder=archive == _LEGACY_ARCHIVE or archive.startswith(folder_prefix)
+                    notes, is_same_folder=archive == _LEGACY_ARCHIVE_NAME or archive.startswith(folder_prefix)
                 )
             )
         ]
         unused = (name for number in count() if (name := f"{folder_prefix}{number}") not in earlier)
         for names in ([scored[2] for scored in sorted(scores, reverse=True)], unused):
-            free = (
+            free_archive_names = (
                 name for name in names if assigned_keys.isdisjoint(_join_key(name, key) for key in entry_keys)
             )
-            if (chosen := next(free, None)) is not None:
-                keys.update({path: _join_key(chosen, key) for path, key in keys.items()})
+            if (chosen_archive := next(free_archive_names, None)) is not None:
+                keys.update({path: _join_key(chosen_archive, key) for path, key in keys.items()})
                 assigned_keys.update(keys.values())
                 break
 
@@ -96,7 +96,7 @@ class _ArchiveMatcher:
         self._notes = {
             key: path for path, key in export.output.keys.items() if path.lower().endswith(_PAGE_SUFFIXES)
         }
-        self._note_facts = cache(self._read_note_facts)
+        self._cached_digest_title_words = cache(self._read_digest_title_words)
 
     def similarity(self, earlier: Mapping[str, Source], *, is_same_folder: bool) -> float:
         """Score how strongly the notes suggest that this export is a newer copy of an earlier archive.
@@ -109,11 +109,11 @@ class _ArchiveMatcher:
         same = similar = different = renamed = same_titles = rewritten = 0
         for key, path in self._notes.items():
             if key not in earlier:
-                renamed += bool(missing) and self._note_facts(path)[0] in missing
+                renamed += bool(missing) and self._cached_digest_title_words(path)[0] in missing
                 continue
             (content, title, words), (old_title, old_words) = (
-                self._note_facts(path),
-                self._stored_note_facts(earlier[key]),
+                self._cached_digest_title_words(path),
+                self._stored_digest_title_words(earlier[key]),
             )
             same_titles += title == old_title
             if content == earlier[key].file.content and (words or title == old_title):
@@ -126,28 +126,28 @@ class _ArchiveMatcher:
             else:
                 different += 1
                 rewritten += title == old_title
-        common = same + similar + different
+        common_key_count = same + similar + different
         if is_wiki:
             # An export may have any part of a wiki, so missing pages say nothing.
-            if not (same_titles or same) and common > is_same_folder:
+            if not (same_titles or same) and common_key_count > is_same_folder:
                 return 0
             # Two sites may each have a page "Home".
             matching = same + similar + rewritten / 2
             return matching + 0.1 if matching >= different - rewritten else 0
-        replaced = max(0, min(len(earlier), len(self._notes)) - common - renamed)
+        replaced = max(0, min(len(earlier), len(self._notes)) - common_key_count - renamed)
         if not same + renamed and (replaced or not is_same_folder):
             return 0
         matching = same + renamed + similar
         return matching if matching >= different + replaced * (1 if is_same_folder else 3) else 0
 
-    def _read_note_facts(self, path: str) -> tuple[bytes | None, str, frozenset[str]]:
+    def _read_digest_title_words(self, path: str) -> tuple[bytes | None, str, frozenset[str]]:
         with suppress(DomainError):
             parsed: ParsedContent = capture_file(self._export.output.folder / path)
-            words = _word_set((parsed.text or "")[:_BEGINNING_CHARS]) - _word_set(parsed.title)
+            words = _word_set((parsed.text or "")[:_COMPARED_TEXT_CHARS]) - _word_set(parsed.title)
             return parsed.data and digest_of_content(parsed.data), parsed.title, words
         return None, "", frozenset()
 
-    def _stored_note_facts(self, source: Source) -> tuple[str, frozenset[str]]:
+    def _stored_digest_title_words(self, source: Source) -> tuple[str, frozenset[str]]:
         version = get_record(self._db, source.record) or current_version(self._db, source.item)
         if version is None or not isinstance(item := version.record.body, Item):
             return "", frozenset()

@@ -82,14 +82,14 @@ from pknd.transfer.importing.team_files import TeamFiles
 from pknd.transfer.importing.vault_folders import VaultFolders
 
 _PLAIN_TEXT_SUFFIX = ".txt"
-_UNLINKED = OmissionKind(
+_UNLINKED_FILE_OMISSION = OmissionKind(
     "file of an export that no page links",
     "files of an export that no page links",
     "kept private",
     "you can share each by itself",
 )
 
-IN_CONFLICT = Notice(
+MERGE_CONFLICT_NOTICE = Notice(
     "it has the marks of a merge conflict; resolve that, and it goes out by itself",
     code=NoticeCode.MERGE_CONFLICT,
 )
@@ -195,20 +195,20 @@ class ImportScan:
     """
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
-    _claimed_paths: set[Path] = field(default_factory=set)
-    _vacated_paths: set[Path] = field(default_factory=set)
+    _matched_source_paths: set[Path] = field(default_factory=set)
+    _old_paths_of_moved_texts: set[Path] = field(default_factory=set)
     """The old paths of the texts that have moved to other files, and have taken their items along."""
-    _conflicted: set[Path] = field(default_factory=set)
-    _awaiting_merge: dict[int, Path] = field(default_factory=dict)
+    _merge_conflict_paths: set[Path] = field(default_factory=set)
+    _attachments_awaiting_merge: dict[int, Path] = field(default_factory=dict)
     """Attachments that wait because a note that embeds them has a merge conflict.
 
     Maps each attachment's number to the path of that note.
     """
     _interned_rules: dict[AudienceRules, AudienceRules] = field(default_factory=dict)
     """One shared instance of each distinct `AudienceRules`, since most files have equal rules."""
-    _hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
+    _hrefs_by_file: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
-    _outside_audiences: dict[int, set[str]] = field(default_factory=dict)
+    _outside_embedder_audiences: dict[int, set[str]] = field(default_factory=dict)
     _reread_errors: dict[int, DomainError] = field(default_factory=dict)
     """Errors from reading a file a second time, by file number.
 
@@ -241,21 +241,21 @@ class ImportScan:
         if not (known_moves or any(self.files[numbers[path]].stored_source for path in changed)):
             return
         self.moves = find_moves(db, files, changed)
-        self._vacated_paths = set(self.moves.values())
+        self._old_paths_of_moved_texts = set(self.moves.values())
         for path, old_path in known_moves.items():
-            if path in changed and path not in self.moves and old_path not in self._vacated_paths:
+            if path in changed and path not in self.moves and old_path not in self._old_paths_of_moved_texts:
                 self.moves[path] = old_path
-                self._vacated_paths.add(old_path)
-        to_reread = {}
+                self._old_paths_of_moved_texts.add(old_path)
+        files_to_reread = {}
         for path, number in numbers.items():
             source = self.files[number].source
-            if path in self.moves or (source is not None and source.path in self._vacated_paths):
-                to_reread[path] = number
+            if path in self.moves or (source is not None and source.path in self._old_paths_of_moved_texts):
+                files_to_reread[path] = number
                 self.postpone(number)
                 self.items.pop(number, None)
                 self._hidden_hrefs.pop(number, None)
-        self._claimed_paths |= self._vacated_paths
-        self._read_files(db, files, to_reread, to_reread)
+        self._matched_source_paths |= self._old_paths_of_moved_texts
+        self._read_files(db, files, files_to_reread, files_to_reread)
 
     def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell whether a file is one of the user's own, and not an upload or an entry of an export."""
@@ -267,9 +267,9 @@ class ImportScan:
         self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path], numbers: Mapping[Path, int]
     ) -> None:
         has_any_source = has_sources(db)
-        pending = deque(paths)
-        while pending:
-            path = pending.popleft()
+        pending_paths = deque(paths)
+        while pending_paths:
+            path = pending_paths.popleft()
             if (
                 self.sites.is_unused_scaffolding(path)
                 and source_at(db, self.converted.stable_path(path)) is None
@@ -280,12 +280,12 @@ class ImportScan:
                 continue
             number = numbers[path] if path in numbers else self.name_index.add(str(path))
             try:
-                parsed = self._capture(path)
+                parsed = self._read_and_parse_file(path)
                 choose_audience(None, parsed.audience, self.default_audience)
                 stable_path = self.converted.stable_path(path)
                 file = snapshot_file(stable_path, parsed, aliases_of(parsed))
                 hrefs = hrefs_of(parsed)
-                pending += self.sites.find_linked_extras(path, hrefs) if hrefs else ()
+                pending_paths += self.sites.find_linked_extras(path, hrefs) if hrefs else ()
             except (DomainError, OSError) as error:
                 self.failed.append(
                     describe_failure(
@@ -305,13 +305,13 @@ class ImportScan:
                 and _is_in_conflict(path, parsed)
                 and not (stored_source and stored_source.digest == file.digest)
             ):
-                self._conflicted.add(path)
-                self.failed.append(FailedFile(format_path(path), IN_CONFLICT))
+                self._merge_conflict_paths.add(path)
+                self.failed.append(FailedFile(format_path(path), MERGE_CONFLICT_NOTICE))
                 continue
             source = stored_source if is_team_file else None
             team_match = None
-            if (reimported := self.team_files.reimported.get(path)) and self.people:
-                team_match = reimported.match_page(db, files, file, parsed, stored_source, self.people)
+            if (reimported_file := self.team_files.reimported.get(path)) and self.people:
+                team_match = reimported_file.match_page(db, files, file, parsed, stored_source, self.people)
                 source = team_match.source if team_match else source
             if has_any_source and may_have_moved:
                 source = self._find_source(db, file)
@@ -365,7 +365,7 @@ class ImportScan:
                 scanned.is_attachment = scanned.needs_link = True
             self.files[number] = scanned
             if hrefs:
-                self._hrefs[number] = hrefs
+                self._hrefs_by_file[number] = hrefs
             for kind, name in parsed.omissions:
                 self.converted.omissions.add(kind, name or path.name)
             old_audience = None if source is None else audience_of_source(db, source)
@@ -375,7 +375,7 @@ class ImportScan:
             if hidden_hrefs := private_hrefs(parsed, old_audience):
                 self._hidden_hrefs[number] = hidden_hrefs
             if source is not None:
-                self._claimed_paths.add(source.path)
+                self._matched_source_paths.add(source.path)
                 self.items[number] = source.item
                 scanned.old_audience = old_audience
                 scanned.is_attachment = (
@@ -395,7 +395,7 @@ class ImportScan:
         self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None, path: Path
     ) -> AudienceRules:
         # The usual command for a whole folder must not undo a move to fewer readers.
-        stays_narrow = (
+        keeps_narrowed_audience = (
             source is not None
             and path not in self.named_paths
             and is_withdrawn(db, source.item)
@@ -408,7 +408,7 @@ class ImportScan:
             self.requested_audience,
             parsed.audience,
             parsed.audience_reason,
-            keeps_existing=self.keeps_audience or stays_narrow,
+            keeps_existing=self.keeps_audience or keeps_narrowed_audience,
             saved_from=None
             if self.saved_files is None or path in self.team_files.by_path
             else self.saved_files.audience_limit(db, parsed, source),
@@ -420,21 +420,21 @@ class ImportScan:
     def _find_source(self, db: sqlite3.Connection, file: SourceFile) -> Source | None:
         if file.path in self.moves:
             return source_at(db, self.moves[file.path])
-        if file.path in self._vacated_paths:
-            return find_moved_source(db, file, self._claimed_paths)
-        return self._find_renamed_source(db, file.path) or find_source(db, file, self._claimed_paths)
+        if file.path in self._old_paths_of_moved_texts:
+            return find_moved_source(db, file, self._matched_source_paths)
+        return self._find_renamed_source(db, file.path) or find_source(db, file, self._matched_source_paths)
 
     def _find_renamed_source(self, db: sqlite3.Connection, path: Path) -> Source | None:
         """Find the item of a file whose earlier path is known."""
         old_path = self.renamed.get(path)
-        if old_path is None or old_path in self._claimed_paths:
+        if old_path is None or old_path in self._matched_source_paths:
             return None
         return source_at(db, path) or source_at(db, old_path)
 
     def postpone(self, number: int) -> None:
         """Remove a file from this scan, and leave it for a later import."""
         scanned = self.files.pop(number)
-        self._hrefs.pop(number, None)
+        self._hrefs_by_file.pop(number, None)
         self.content_cache.take(number)
         if scanned.source is None:
             self.items.pop(number, None)
@@ -445,21 +445,21 @@ class ImportScan:
         The imported files may link to these earlier files, or be embedded in them.
         """
         has_attachments = any(scanned.is_attachment for scanned in self.files.values())
-        if not self._hrefs and not has_attachments:
+        if not self._hrefs_by_file and not has_attachments:
             return
-        published = [
+        published_sources = [
             root_source
             for root in self.roots
             for root_source in sources_below(db, root)
-            if root_source.path not in self._claimed_paths
+            if root_source.path not in self._matched_source_paths
         ]
-        for source in published:
+        for source in published_sources:
             number = self.name_index.add(str(source.path))
             self.name_index.set_aliases(number, source.file.names)
             self.items[number] = source.item
         if has_attachments:
             for number, audience in find_published_embeds(
-                db, files, published, self.name_index, self._is_attachment_of, self._read_errors
+                db, files, published_sources, self.name_index, self._is_attachment_of, self._read_errors
             ):
                 self._add_outside_audience(number, audience)
         outside_items = {item for number, item in self.items.items() if number not in self.files}
@@ -484,15 +484,15 @@ class ImportScan:
             number = self.name_index.find(href, str(path))
             if number in self.files and self.files[number].is_attachment:
                 self._add_outside_audience(number, PRIVATE)
-                if path in self._conflicted:
-                    self._awaiting_merge[number] = path
+                if path in self._merge_conflict_paths:
+                    self._attachments_awaiting_merge[number] = path
 
     def _record_read_error(self, path: Path, cause: OSError | None) -> None:
         # A folder may have notes.
         if cause and (path.name.lower().endswith(NOTE_SUFFIXES) or not os.path.isfile(path)):  # noqa: PTH113 - this one never raises
             self._read_errors.append(cause)
 
-    def _narrow_or_postpone(self) -> None:
+    def _narrow_or_postpone_attachments(self) -> None:
         """Decide the attachments' audiences, allowing for notes that could not be read.
 
         An unreadable note is assumed to be private, and to embed every attachment. An attachment that would
@@ -501,7 +501,7 @@ class ImportScan:
         attachments = [
             file
             for file in self.files.values()
-            if file.is_attachment and (self._read_errors or file.number in self._awaiting_merge)
+            if file.is_attachment and (self._read_errors or file.number in self._attachments_awaiting_merge)
         ]
         for file in attachments:
             self._add_outside_audience(file.number, PRIVATE)
@@ -519,7 +519,7 @@ class ImportScan:
                 self.failed.append(describe_failure(path, unreadable_error(path, self._read_errors[0])))
                 self.postpone(file.number)
             else:
-                note = format_path(self._awaiting_merge[file.number])
+                note = format_path(self._attachments_awaiting_merge[file.number])
                 self.failed.append(
                     FailedFile(format_path(path), f"it waits for the merge conflict in {note}")
                 )
@@ -527,7 +527,7 @@ class ImportScan:
 
     def _add_outside_audience(self, number: int, audience: str) -> None:
         """Record the audience of a note that embeds a file, but is not imported now."""
-        self._outside_audiences.setdefault(number, set()).add(audience)
+        self._outside_embedder_audiences.setdefault(number, set()).add(audience)
 
     def _is_attachment_of(self, number: int, note: Source) -> bool:
         """Tell whether a file that a note links to is a picture or an attachment of that note."""
@@ -536,9 +536,9 @@ class ImportScan:
 
     def resolve_links(self) -> None:
         """Resolve all links, and from them decide who may read pictures and attachments. Blocking."""
-        for scaffolding in sorted(self.sites.unlinked_scaffolding):
-            self.converted.omissions.add(SCAFFOLDING, scaffolding.name)
-        for number, hrefs in self._hrefs.items():
+        for site_build_file in sorted(self.sites.unlinked_scaffolding):
+            self.converted.omissions.add(SCAFFOLDING, site_build_file.name)
+        for number, hrefs in self._hrefs_by_file.items():
             path = self.name_index.paths[number]
             targets = [item_id_in_link(href) or self.name_index.find(href, path) for href in hrefs]
             unique_targets = dict.fromkeys(
@@ -547,7 +547,7 @@ class ImportScan:
             self.files[number].links = tuple(unique_targets)
             self.files[number].targets = tuple(zip(hrefs, targets, strict=True))
             self.linked.update(unique_targets, (number,))
-        self._hrefs.clear()
+        self._hrefs_by_file.clear()
         for number, hrefs in self._hidden_hrefs.items():
             # A hidden comment counts as a private note.
             for linked_number in {
@@ -559,7 +559,7 @@ class ImportScan:
                     and self.files[linked_number].is_attachment
                 ):
                     self._add_outside_audience(linked_number, PRIVATE)
-        self._narrow_or_postpone()
+        self._narrow_or_postpone_attachments()
         for scanned in self.files.values():
             if (
                 scanned.old_audience is not None
@@ -573,7 +573,7 @@ class ImportScan:
 
         An attachment may embed another one.
         """
-        embedders_by_file: dict[int, list[int]] = {number: [] for number in self._outside_audiences}
+        embedders_by_file: dict[int, list[int]] = {number: [] for number in self._outside_embedder_audiences}
         for scanned in self.files.values():
             for target in scanned.links:
                 if isinstance(target, int) and target in self.files and self.files[target].is_attachment:
@@ -589,15 +589,15 @@ class ImportScan:
         for scanned in self.files.values():
             if scanned.needs_link and scanned.is_attachment and scanned.number not in embedders_by_file:
                 scanned.rules = replace(scanned.rules, embedding_audiences=frozenset())
-                self.converted.omissions.add(_UNLINKED, self.path(scanned.number).name)
+                self.converted.omissions.add(_UNLINKED_FILE_OMISSION, self.path(scanned.number).name)
         for number in embedders_by_file:
             scanned = self.files[number]
             scanned.rules = replace(
-                scanned.rules, embedding_audiences=frozenset(self._outside_audiences.get(number, ()))
+                scanned.rules, embedding_audiences=frozenset(self._outside_embedder_audiences.get(number, ()))
             )
-        changed = True
-        while changed:
-            changed = False
+        has_audience_changed = True
+        while has_audience_changed:
+            has_audience_changed = False
             for number, embedders in embedders_by_file.items():
                 scanned = self.files[number]
                 audiences = frozenset(
@@ -608,7 +608,7 @@ class ImportScan:
                 )
                 if audiences != scanned.rules.embedding_audiences:
                     scanned.rules = replace(scanned.rules, embedding_audiences=audiences)
-                    changed = True
+                    has_audience_changed = True
 
     def _unattached_documents(self, embedded: Iterable[int]) -> list[int]:
         """Select the converted documents that are linked only by each other, like the pages of a website.
@@ -618,16 +618,18 @@ class ImportScan:
         is_document = self.converted.conversions.is_document
         if not (documents := [number for number in embedded if is_document(self.path(number))]):
             return []
-        reached = {
-            *self._outside_audiences,
+        reachable_files = {
+            *self._outside_embedder_audiences,
             *(scanned.number for scanned in self.files.values() if not scanned.is_attachment),
         }
-        pending = list(reached)
+        pending = list(reachable_files)
         while pending:
             links = self.files[current].links if (current := pending.pop()) in self.files else ()
-            pending += (newly_reached := {link for link in links if isinstance(link, int)} - reached)
-            reached |= newly_reached
-        return [number for number in documents if number not in reached]
+            pending += (
+                newly_reached_files := {link for link in links if isinstance(link, int)} - reachable_files
+            )
+            reachable_files |= newly_reached_files
+        return [number for number in documents if number not in reachable_files]
 
     def _is_plain_note(self, number: int, embedders: Iterable[Path]) -> bool:
         """Tell whether a `.txt` file is a separate note rather than an attachment.
@@ -666,7 +668,7 @@ class ImportScan:
         if number in self._reread_errors:
             raise self._reread_errors[number]
         try:
-            parsed = self._capture(path)
+            parsed = self._read_and_parse_file(path)
             digest = digest_of_file(path, parsed)
         except (DomainError, OSError) as error:
             self._reread_errors[number] = (
@@ -689,7 +691,7 @@ class ImportScan:
             return None
         return None if parsed.data is None else parsed
 
-    def _capture(self, path: Path) -> ParsedContent:
+    def _read_and_parse_file(self, path: Path) -> ParsedContent:
         if path in self.team_files.by_path:
             parsed = self.team_files.capture(path)
         else:

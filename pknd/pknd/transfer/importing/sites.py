@@ -48,7 +48,7 @@ SCAFFOLDING = OmissionKind(
     "left out of the tree",
     "import one by itself if you need it",
 )
-_UNPUBLISHED = OmissionKind(
+_EXCLUDED_PAGE_OMISSION = OmissionKind(
     "page that the site excludes",
     "pages that the site excludes",
     "kept private",
@@ -57,13 +57,13 @@ _UNPUBLISHED = OmissionKind(
 _MEDIA_SUFFIXES = (*PICTURE_SUFFIXES, ".mp4", ".webm", ".mov", ".mp3")
 _UPLOAD_FOLDERS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
 """Matches the hidden folders in which wikis keep their attachments."""
-_MAX_LEVELS_ABOVE = 3
+_MAX_CONFIG_SEARCH_LEVELS = 3
 """How many levels above an imported folder to search for a site's configuration.
 
 The user may import only the site's folder of pages, or a subfolder of it.
 """
 _WIKI_GENERATORS = (Generator.WIKI, Generator.WIKI_JS)
-_HEAD_BYTES = 4096
+_PAGE_HEAD_BYTES = 4096
 
 
 class SiteFinder:
@@ -93,22 +93,22 @@ class SiteFinder:
         self.as_pages = as_pages
         self.unlinked_scaffolding: set[Path] = set()
         """Scaffolding that no page has linked to so far."""
-        self._converted = converted
+        self._converted_exports = converted
         # Other exports are finished Markdown.
         markdown_folders = {
             export.output.folder for export in converted.exports if export.stable_root not in ZIPPED_FOLDERS
         }
         self._roots = {path for path in named_paths if path.is_dir()} - markdown_folders
         self._named_files = {path for path in named_paths if not path.is_dir()}
-        self._everything = everything
+        self._imports_every_file = everything
         self._forced_paths = {*forced_paths, *self._named_files}
         self._sites: dict[Path, Site | OSError | None] = {}
-        self._with_navigation: dict[Site, None] = {}
-        self._linked: set[Path] = set()
+        self._sites_with_navigation: dict[Site, None] = {}
+        self._linked_paths: set[Path] = set()
         self._read_paths: set[Path] = set()
         self._site_of_single_file = cache(self._find_outer_site)
-        self._navigation = cache(read_navigation)
-        self._labels = cache(self._labels_of)
+        self._cached_read_navigation = cache(read_navigation)
+        self._cached_page_labels = cache(self._labels_of)
 
     def is_unused_scaffolding(self, path: Path) -> bool:
         """Tell whether a file is left out: it only serves to build a site, and no page links to it yet."""
@@ -116,9 +116,13 @@ class SiteFinder:
             site = self._site_of(path)
         except OSError:
             return False  # `translate_page` raises it again.
-        if site is None or self._everything or not is_scaffolding(path, site.layout, as_pages=self.as_pages):
+        if (
+            site is None
+            or self._imports_every_file
+            or not is_scaffolding(path, site.layout, as_pages=self.as_pages)
+        ):
             return False
-        return path not in self._linked and self._forced_paths.isdisjoint((path, *path.parents))
+        return path not in self._linked_paths and self._forced_paths.isdisjoint((path, *path.parents))
 
     def check_repeated_read(self, path: Path) -> bool:
         """Tell whether a scaffolding file was read before, and record that it is read now.
@@ -126,7 +130,7 @@ class SiteFinder:
         The same file may be found twice: in its folder, and through a page's link.
         """
         is_repeated = path in self._read_paths
-        if path in self._linked or self.is_unused_scaffolding(path):
+        if path in self._linked_paths or self.is_unused_scaffolding(path):
             self._read_paths.add(path)
         return is_repeated
 
@@ -149,13 +153,13 @@ class SiteFinder:
         # Braces among a person's notes are words, or templates that are meant to stay as they are.
         if site is None or not (self.as_pages or site.addresses or site.generator is not Generator.NONE):
             return parsed
-        if self.as_pages and not as_legacy and site not in self._with_navigation:
-            head = read_site_file(path, _HEAD_BYTES)
+        if self.as_pages and not as_legacy and site not in self._sites_with_navigation:
+            head = read_site_file(path, _PAGE_HEAD_BYTES)
             if "{toctree}" in (parsed.text or "") or any(f"\n{name}:" in head for name in POSITION_FIELDS):
-                self._with_navigation[site] = None
-        page = translate_page(parsed, path, site, self._labels(site).get(path, ""))
+                self._sites_with_navigation[site] = None
+        page = translate_page(parsed, path, site, self._cached_page_labels(site).get(path, ""))
         if self.as_pages and site.excludes(path) and path not in self._named_files:
-            omissions = (*page.omissions, (_UNPUBLISHED, ""))
+            omissions = (*page.omissions, (_EXCLUDED_PAGE_OMISSION, ""))
             reason = "the site's settings exclude it"
             page = replace(page, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
         # A text that pkn has exported returns as it left.
@@ -166,13 +170,13 @@ class SiteFinder:
 
         These are the site's scaffolding (build files), and pictures and attachments in hidden folders.
         """
-        if (site := self._site_of(path)) is None or path in self._named_files or self._everything:
+        if (site := self._site_of(path)) is None or path in self._named_files or self._imports_every_file:
             return
-        is_plain = site.generator is Generator.NONE
+        has_no_generator = site.generator is Generator.NONE
         for href in hrefs:
             name = unquote(re.split("[?#|]", href.strip("[]") if href.startswith("[[") else href)[0])
             suffix = suffix_of(name)
-            may_be_left_out = not is_plain or self.as_pages or "/." in f"/{name}"
+            may_be_left_out = not has_no_generator or self.as_pages or "/." in f"/{name}"
             if "\0" in name or suffix in MARKDOWN_SUFFIXES or not may_be_left_out:
                 continue
             # GitBook leaves the dots of a link as they were when it moves a page.
@@ -182,36 +186,36 @@ class SiteFinder:
                 *(join_normalised(top, relative_name) for top in (site.docs_folder, site.root)),
             ):
                 is_attachment = suffix in _MEDIA_SUFFIXES or _UPLOAD_FOLDERS.search(file.as_posix())
-                if file in self._linked:
+                if file in self._linked_paths:
                     break
                 if file in self.unlinked_scaffolding or (
                     is_attachment
                     and site.hidden_files.is_only_hidden(file)
                     and self._forced_paths.isdisjoint((file, *file.parents))
                 ):
-                    self._linked.add(file)
+                    self._linked_paths.add(file)
                     self.unlinked_scaffolding.discard(file)
                     yield file
                     break
-                if is_plain and not (os.path.lexists(file) and self.is_unused_scaffolding(file)):
+                if has_no_generator and not (os.path.lexists(file) and self.is_unused_scaffolding(file)):
                     continue
                 if file in site.files:
                     # A follower may have passed over it before any page linked to it.
                     was_left_out = self.is_unused_scaffolding(file) and file.is_relative_to(site.root)
-                    self._linked.add(file)
+                    self._linked_paths.add(file)
                     if was_left_out:
                         yield file
                     break
 
     def navigations(self) -> Iterator[tuple[Path, list[MenuEntry]]]:
         """Yield (path, menu entries) for each site. The path identifies the site across imports."""
-        for site in self._with_navigation:
+        for site in self._sites_with_navigation:
             # A SUMMARY.md is imported, and the tree is ordered by its item.
             if "SUMMARY.md" not in list_folder_names(site.docs_folder) or site.layout.navigation_file:
-                entries = self._navigation(site)
+                entries = self._cached_read_navigation(site)
                 stable_path = site.docs_folder
-                if site.root in self._converted.folders:
-                    stable_path = self._converted.stable_path(
+                if site.root in self._converted_exports.folders:
+                    stable_path = self._converted_exports.stable_path(
                         next((entry.page for entry in entries if entry.page), stable_path)
                     )
                 yield stable_path, entries
@@ -226,7 +230,7 @@ class SiteFinder:
                 join_normalised(site.docs_folder, unquote(chapter.href)): chapter.label
                 for chapter in chapters
             }
-        entries = self._navigation(site) if site.generator is Generator.MKDOCS else ()
+        entries = self._cached_read_navigation(site) if site.generator is Generator.MKDOCS else ()
         return {entry.page: entry.label for entry in entries}
 
     def _site_of(self, path: Path) -> Site | None:
@@ -235,13 +239,13 @@ class SiteFinder:
 
     def _site_at(self, folder: Path) -> Site | None:
         if folder not in self._sites:
-            outer = None if folder == folder.parent else self._site_at(folder.parent)
+            outer_site = None if folder == folder.parent else self._site_at(folder.parent)
             try:
-                if outer is None and folder in self._roots:
-                    outer = self._find_outer_site(folder)
-                self._sites[folder] = site = outer and self._find_inner_site(folder, outer)
+                if outer_site is None and folder in self._roots:
+                    outer_site = self._find_outer_site(folder)
+                self._sites[folder] = site = outer_site and self._find_inner_site(folder, outer_site)
                 if site is not None and site.generator is not Generator.NONE:
-                    self._with_navigation[site] = None
+                    self._sites_with_navigation[site] = None
             except OSError as error:
                 self._sites[folder] = error
         if isinstance(cached := self._sites[folder], OSError):
@@ -250,9 +254,12 @@ class SiteFinder:
 
     def _find_outer_site(self, root: Path) -> Site:
         """Find the site of a folder that the user named. The folder may be only a part of that site."""
-        ancestors = () if root in self._converted.folders else root.parents[:_MAX_LEVELS_ABOVE]
+        ancestors = (
+            () if root in self._converted_exports.folders else root.parents[:_MAX_CONFIG_SEARCH_LEVELS]
+        )
         layouts = (
-            detect_layout(folder, list_folder_names(folder) or _settings_in(folder)) for folder in ancestors
+            detect_layout(folder, list_folder_names(folder) or _find_site_settings_files(folder))
+            for folder in ancestors
         )
         layout = (
             detect_layout(
@@ -269,27 +276,31 @@ class SiteFinder:
             or SiteLayout(Generator.NONE, root, root)
         )
         stable_path = next(
-            (export.file for export in self._converted.exports if export.output.folder == root), root
+            (export.file for export in self._converted_exports.exports if export.output.folder == root), root
         )
-        return Site(layout, root, self.addresses.for_folder(root, stable_path), self._converted.is_export)
+        return Site(
+            layout, root, self.addresses.for_folder(root, stable_path), self._converted_exports.is_export
+        )
 
     def _find_inner_site(self, folder: Path, outer: Site) -> Site:
         names = list_folder_names(folder, strict=True)
         if not FOLDER_ORDER_FILES.isdisjoint(names):
-            self._with_navigation[outer] = None
-        is_wrapped = folder.parent == outer.root and len(list_folder_names(outer.root)) == 1
+            self._sites_with_navigation[outer] = None
+        is_only_child_of_root = folder.parent == outer.root and len(list_folder_names(outer.root)) == 1
         layout = (
             None
             if folder == outer.root
-            else detect_layout(folder, names, guess_from_names=is_wrapped and self.as_pages)
+            else detect_layout(folder, names, guess_from_names=is_only_child_of_root and self.as_pages)
         )
         if layout is None or layout.docs_folder == outer.docs_folder:
             return outer
         is_part = outer.generator is not Generator.NONE and layout.generator in _WIKI_GENERATORS
-        return outer if is_part else Site(layout, outer.root, outer.addresses, self._converted.is_export)
+        return (
+            outer if is_part else Site(layout, outer.root, outer.addresses, self._converted_exports.is_export)
+        )
 
 
-def _settings_in(folder: Path) -> set[str]:
+def _find_site_settings_files(folder: Path) -> set[str]:
     """Find the names of the site settings files that can exclude pages, without listing the folder.
 
     This serves for a folder that cannot be listed.

@@ -23,10 +23,10 @@ from pknd.social.trust.view import PeopleView
 from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.returning_files import ReimportedFile, is_unchanged_since_export
 
-_NO_TEAM_CHOSEN = OmissionKind(
+_NO_TEAM_CHOSEN_OMISSION = OmissionKind(
     "file of a team's export", "files of a team's export", "kept private", "import its own folder, for a team"
 )
-_SECTION_OPENED = OmissionKind(
+_SECTION_OPENED_OMISSION = OmissionKind(
     "restricted section",
     "restricted sections",
     "opened to the whole team",
@@ -42,9 +42,9 @@ class TeamFiles:
         """The files, by the paths from which they are read."""
         self.reimported: dict[Path, ReimportedFile] = {}
         """The files that go back to the team that they came from."""
-        self._origins: dict[Path, ManifestEntry] = {}
+        self._manifest_entry_by_path: dict[Path, ManifestEntry] = {}
         self._folders: dict[Path, Path] = {}
-        self._private: set[Path] = set()
+        self._private_paths: set[Path] = set()
 
     def add_exports(self, converted: ConvertedExports, request: ImportRequest, people: PeopleView) -> None:
         """Register the files of the team exports among `converted`.
@@ -55,10 +55,10 @@ class TeamFiles:
             output = export.output
             if (index := output.team_index) is None:
                 continue
-            may_go_to_team = _is_export_itself(export.file) and not output.private
+            may_go_to_team = _is_team_export_root(export.file) and not output.private
             team = people.circles.get(request.audience or "") if may_go_to_team else None
             if team is None:
-                self._private.update(output.folder / name for name in index.files)
+                self._private_paths.update(output.folder / name for name in index.files)
             if index.is_section and team and not followed_team(team):
                 if not request.widen:
                     raise DomainError(
@@ -66,8 +66,10 @@ class TeamFiles:
                         f'"{index.name}" was a restricted section, and would go to all of {team.name}',
                         Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
                     )
-                converted.omissions.add(_SECTION_OPENED, index.name)
-            self._origins |= {output.folder / name: origin for name, origin in output.manifest.items()}
+                converted.omissions.add(_SECTION_OPENED_OMISSION, index.name)
+            self._manifest_entry_by_path |= {
+                output.folder / name: origin for name, origin in output.manifest.items()
+            }
             for name, file in index.files.items():
                 if team and team.id == index.team:
                     path = output.folder / name
@@ -95,7 +97,7 @@ class TeamFiles:
                 warning for warning in parsed.warnings if not warning.startswith(parsed.audience_reason)
             )
             tags = set(parsed.tags)
-            if not is_unchanged_since_export(path, self._origins.get(path), parsed):
+            if not is_unchanged_since_export(path, self._manifest_entry_by_path.get(path), parsed):
                 tags.update(possible_hashtags(parsed.text or ""))
                 if self.by_path[path].comments and _has_text_after_comments(
                     path.read_text("utf-8", "replace")
@@ -111,9 +113,9 @@ class TeamFiles:
             )
         elif parsed.media_type != "text/markdown" or not parsed.stated_title:
             parsed = with_exported_fields(parsed, fields)
-        if path in self._private:
+        if path in self._private_paths:
             reason = "it is from a team's export"
-            omissions = ((_NO_TEAM_CHOSEN, ""),)
+            omissions = ((_NO_TEAM_CHOSEN_OMISSION, ""),)
             parsed = replace(
                 parsed, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
             )
@@ -126,7 +128,7 @@ def _has_text_after_comments(text: str) -> bool:
     return bool(mark) and not remarks.rstrip().rpartition("\n")[2].startswith(">")
 
 
-def _is_export_itself(named_path: Path) -> bool:
+def _is_team_export_root(named_path: Path) -> bool:
     """Tell whether a path is a team's export itself, and not a folder that contains one.
 
     An export in a subfolder of the same name counts too, since Windows unpacks a zip that way.

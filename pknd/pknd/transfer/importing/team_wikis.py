@@ -41,8 +41,8 @@ from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.converted_exports import ConvertedExport, ConvertedExports
 from pknd.transfer.importing.ordering import apply_filing
 
-_Pages = list[tuple[TeamFile, ItemState]]
-_ITEM_ID = re.compile(r"bafyrei[a-z2-7]{52}")
+_TeamFilesWithStates = list[tuple[TeamFile, ItemState]]
+_ITEM_ID_PATTERN = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
 async def restore_wikis(
@@ -61,15 +61,15 @@ async def restore_wikis(
                 yield step
         new_ids = {file.item: cid_text(state.item) for file, state in pages}
         commented_pages = [page for page in pages if page[0].comments]
-        for done, (file, state) in enumerate(commented_pages, 1):
+        for done_count, (file, state) in enumerate(commented_pages, 1):
             for problem in await _write_comments(env, publisher, file, state, new_ids):
                 yield FileNote(file.fields.title, problem)
-            yield Progress(done, len(commented_pages), "comments")
+            yield Progress(done_count, len(commented_pages), "comments")
 
 
 def _find_imported_pages(
     db: sqlite3.Connection, converted: ConvertedExports, export: ConvertedExport, index: TeamIndex
-) -> _Pages:
+) -> _TeamFilesWithStates:
     pages = (
         (file, state_of(db, source.item))
         for name, file in index.files.items()
@@ -81,12 +81,15 @@ def _find_imported_pages(
     return [(file, state) for file, state in new_pages if state.heads and not state.is_trashed]
 
 
-def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> FolderChanges:
+def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _TeamFilesWithStates) -> FolderChanges:
     folder_changes = FolderChanges()
     for file, state in pages:
         tree = state.circle or OWN_TREE
-        for mark_folder, is_marked in ((PINS_FOLDER, file.pinned), (TEMPLATES_FOLDER, file.template)):
-            mark = f"{mark_folder}/{cid_text(state.item)}"
+        for pins_or_templates_folder, is_marked in (
+            (PINS_FOLDER, file.pinned),
+            (TEMPLATES_FOLDER, file.template),
+        ):
+            mark = f"{pins_or_templates_folder}/{cid_text(state.item)}"
             if is_marked and state.circle and folder_setting_of(db, tree, mark).title_time < 0:
                 folder_changes.set_folder(tree, mark, title="pinned")
         # The wiki may lie below a folder now. A page may have moved, or the user has shared no folder names.
@@ -127,7 +130,7 @@ async def _write_comments(
         UnsignedRecord, "comment", state.audience, state.item, preconditions=[not_ended_or_erased(state)]
     )
     problems = []
-    resolved = []
+    resolved_thread_ids = []
     for comment in file.comments:
         key = IMPORTED_COMMENT.of(make_import_key(state.item.hex(), comment.id))
         try:
@@ -139,16 +142,16 @@ async def _write_comments(
                     [draft(body=body, in_transaction=partial(key.put, value=True))]
                 )
                 record_ids[comment.id] = record.id
-                resolved += [record.id] * comment.resolved
+                resolved_thread_ids += [record.id] * comment.resolved
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.
         except DomainError as error:
             problems.append(f"a comment by {comment.author} was not imported: {error.message}")
     try:
-        if marks := [
+        if resolution_drafts := [
             draft(body=Comment(thread_id, THREAD_MARK_TEXTS[RESOLVED], mark=RESOLVED))
-            for thread_id in resolved
+            for thread_id in resolved_thread_ids
         ]:
-            await publisher.commit(marks)
+            await publisher.commit(resolution_drafts)
     except DomainError as error:
         problems.append(f"its resolved threads are open: {error.message}")
     return problems
@@ -161,7 +164,9 @@ def _build_comment(comment: TeamComment, about: Cid, new_ids: Mapping[str, str])
     make the text too long.
     """
     quote = to_record_quote(comment.quote) if comment.quote else None
-    comment_text = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
+    comment_text = _ITEM_ID_PATTERN.sub(
+        lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text)
+    )
     text = f"{quote_prefix(quote)}{comment.author}, {comment.date}:\n\n{comment_text}"
     final_text = text if len(text.encode()) <= TEXT_BYTES else quote_prefix(quote) + comment_text
     return Comment(about, validate_text(final_text, "comment"), quote=quote)

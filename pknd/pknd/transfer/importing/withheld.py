@@ -48,7 +48,7 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
         text = f"it is for {actual_readers}, and has not gone to {desired_readers}"
         # Neither a followed folder nor an earlier client can repeat its request with a yes.
         step = (
-            _sharing_step(scanned, desired, people)
+            _suggest_sharing_action(scanned, desired, people)
             if scan.may_widen is None
             else NextStep(Step.CONFIRM_READERS)
         )
@@ -68,12 +68,12 @@ def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> li
         if plan.audience == PRIVATE or not (warning := conversions.shape_warnings.get(plan.file.path)):
             continue
         links = (link for link in scan.files[number].links if isinstance(link, int) and link in plans)
-        attached = [link for link in links if scan.path(link) in conversions.attachment_paths]
-        if scan.keeps_audience and any(plans[link].source is None for link in attached):
+        attached_files = [link for link in links if scan.path(link) in conversions.attachment_paths]
+        if scan.keeps_audience and any(plans[link].source is None for link in attached_files):
             problem = f"{warning}; to share it as it is, import its folder as pages"
             scan.failed.append(FailedFile(format_path(plan.file.path), problem))
-            for postponed in (number, *attached):
-                del plans[postponed]
+            for postponed_file in (number, *attached_files):
+                del plans[postponed_file]
         else:
             notes.append(FileNote(format_path(plan.file.path), warning))
     return notes
@@ -111,12 +111,12 @@ def narrow_audience_notes(
                 path,
                 Notice(
                     f"its audience is still {label}, as before",
-                    _sharing_step(scan.files[number], usual_audience, people),
+                    _suggest_sharing_action(scan.files[number], usual_audience, people),
                 ),
             )
 
 
-def _sharing_step(scanned: ScannedFile, audience: str, people: PeopleView) -> NextStep:
+def _suggest_sharing_action(scanned: ScannedFile, audience: str, people: PeopleView) -> NextStep:
     """Return the action to suggest to the user for giving a file more readers.
 
     For a note with links, the action is to share its item. Importing only the note's file again would not

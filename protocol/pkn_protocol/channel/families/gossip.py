@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import SHORT_BYTES, ShortId
 
 _PART_HEADER_BYTES = 2 + HASH_BYTES
 _MAX_IDS_PER_PART = 255
-_MAX_PARTS = m.MAX_ANNOUNCED_AUTHORS + m.MAX_ANNOUNCED_IDS // _MAX_IDS_PER_PART
+_MAX_PARTS_PER_ANNOUNCE = m.MAX_ANNOUNCED_AUTHORS + m.MAX_ANNOUNCED_IDS // _MAX_IDS_PER_PART
 """The most parts in an encoded `Announce`. A part has up to 255 short ids of one author.
 
 The limit suffices for every valid announcement, however its ids are spread over the authors.
@@ -25,7 +25,7 @@ def _read_short_ids(data: bytes) -> tuple[ShortId, ...]:
     return tuple(ShortId(data[offset : offset + SHORT_BYTES]) for offset in range(0, len(data), SHORT_BYTES))
 
 
-def _read_announced(data: bytes) -> Iterator[m.Announced]:
+def _read_announcement_parts(data: bytes) -> Iterator[m.Announced]:
     offset = 0
     while offset < len(data):
         header = data[offset : offset + _PART_HEADER_BYTES]
@@ -37,11 +37,11 @@ def _read_announced(data: bytes) -> Iterator[m.Announced]:
 
 
 def _read_announce(fields: Fields) -> m.Announce:
-    max_bytes = _MAX_PARTS * _PART_HEADER_BYTES + m.MAX_ANNOUNCED_IDS * SHORT_BYTES
+    max_bytes = _MAX_PARTS_PER_ANNOUNCE * _PART_HEADER_BYTES + m.MAX_ANNOUNCED_IDS * SHORT_BYTES
     lists: list[m.Announced] = []
-    for number, part in enumerate(_read_announced(fields.bytes("d", 0, max_bytes)), 1):
-        if number > _MAX_PARTS:
-            raise BadField(f"d: more than {_MAX_PARTS} parts")
+    for number, part in enumerate(_read_announcement_parts(fields.bytes("d", 0, max_bytes)), 1):
+        if number > _MAX_PARTS_PER_ANNOUNCE:
+            raise BadField(f"d: more than {_MAX_PARTS_PER_ANNOUNCE} parts")
         if lists and (lists[-1].author, lists[-1].hops) == (part.author, part.hops):
             lists[-1] = m.Announced(part.author, lists[-1].shorts + part.shorts, part.hops)
         else:
@@ -55,12 +55,12 @@ def _write_announce(announce: m.Announce) -> dict[str, Value]:
     data = bytearray()
     for part in announce.lists:
         for offset in range(0, len(part.shorts), _MAX_IDS_PER_PART):
-            shorts = part.shorts[offset : offset + _MAX_IDS_PER_PART]
-            data += bytes((len(shorts), part.hops)) + part.author + b"".join(shorts)
+            short_ids = part.shorts[offset : offset + _MAX_IDS_PER_PART]
+            data += bytes((len(short_ids), part.hops)) + part.author + b"".join(short_ids)
     return {"d": bytes(data)}
 
 
-def _read_tree(data: bytes, minimum: m.Tree) -> m.Tree:
+def _read_tree_kind(data: bytes, minimum: m.Tree) -> m.Tree:
     if not minimum <= data[0] <= m.Tree.EVERYBODY:
         raise BadField(f"d: no tree is {data[0]}")
     return m.Tree(data[0])
@@ -70,13 +70,13 @@ def _read_graft(fields: Fields) -> m.Graft:
     header_bytes = 1 + HASH_BYTES
     data = fields.bytes("d", header_bytes, header_bytes + m.MAX_FETCHED_RECORDS * SHORT_BYTES)
     return m.Graft(
-        data[1:header_bytes], _read_short_ids(data[header_bytes:]), _read_tree(data, m.Tree.NOBODY)
+        data[1:header_bytes], _read_short_ids(data[header_bytes:]), _read_tree_kind(data, m.Tree.NOBODY)
     )
 
 
 def _read_prune(fields: Fields) -> m.Prune:
     data = fields.bytes("d", 1 + HASH_BYTES)
-    return m.Prune(data[1:], _read_tree(data, m.Tree.AUTHOR))
+    return m.Prune(data[1:], _read_tree_kind(data, m.Tree.AUTHOR))
 
 
 GOSSIP: Table = (

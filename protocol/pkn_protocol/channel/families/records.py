@@ -26,8 +26,8 @@ def _read_small_blocks(fields: Fields) -> m.Blocks:
 
 
 def _read_short_ids(value: Value) -> m.ShortIds:
-    author, joined = checked_list(value, "shorts", 2, 2)
-    data = checked_bytes(joined, "shorts", SHORT_BYTES, m.MAX_FETCHED_RECORDS * SHORT_BYTES)
+    author, concatenated_ids = checked_list(value, "shorts", 2, 2)
+    data = checked_bytes(concatenated_ids, "shorts", SHORT_BYTES, m.MAX_FETCHED_RECORDS * SHORT_BYTES)
     if len(data) % SHORT_BYTES:
         raise BadField(f"shorts: {len(data)} bytes are no multiple of {SHORT_BYTES}")
     return m.ShortIds(
@@ -36,7 +36,7 @@ def _read_short_ids(value: Value) -> m.ShortIds:
     )
 
 
-def _read_through(fields: Fields) -> m.Through | None:
+def _read_fetch_through_options(fields: Fields) -> m.Through | None:
     steps = fields.optional_integer("through", 1, m.MAX_THROUGH_STEPS)
     if steps is None:
         return None
@@ -48,7 +48,7 @@ def _read_fetch(fields: Fields) -> m.Fetch:
         links(fields, "ids", m.MAX_FETCHED_RECORDS),
         flag(fields, "devices"),
         tuple(map(_read_short_ids, listed(fields, "shorts", m.MAX_FETCHED_RECORDS))),
-        _read_through(fields),
+        _read_fetch_through_options(fields),
     )
     if fetch.through and (len(fetch.ids) != 1 or fetch.shorts):
         raise BadField("through: exactly one id is asked for")

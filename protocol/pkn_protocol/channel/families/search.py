@@ -32,18 +32,18 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import KIND_BYTES, TAG_BYTES, TAGS, TIME_MOST
 
 _QUERY_ID_BYTES = 16
-_WORD_BYTES = 256
-_TEXT_BYTES = 4096
+_MAX_WORD_BYTES = 256
+_MAX_QUERY_TEXT_BYTES = 4096
 _MAX_CORRECTIONS = 3
-_MAX_POSITION = 10_000_000
+_MAX_HIT_PAGE_OR_SECOND = 10_000_000
 """The limit on a hit's position: a page number in a scan, or a time in seconds in a recording."""
 
 
 def _read_term(value: Value) -> m.QueryTerm:
     word, stems, frequency = checked_list(value, "terms", 3, 3)
     return m.QueryTerm(
-        checked_text(word, "terms", _WORD_BYTES, 1),
-        tuple(checked_integer(s, "terms", 0, 2**24 - 1) for s in checked_list(stems, "terms", 0, 32)),
+        checked_text(word, "terms", _MAX_WORD_BYTES, 1),
+        tuple(checked_integer(stem, "terms", 0, 2**24 - 1) for stem in checked_list(stems, "terms", 0, 32)),
         checked_integer(frequency, "terms", 0, COUNT),
     )
 
@@ -53,7 +53,9 @@ def _write_terms(terms: tuple[m.QueryTerm, ...]) -> Value:
 
 
 def _read_phrases(fields: Fields, name: str) -> tuple[tuple[str, ...], ...]:
-    return tuple(texts(part, name, m.MAX_TERMS, _WORD_BYTES) for part in listed(fields, name, m.MAX_TERMS))
+    return tuple(
+        texts(part, name, m.MAX_TERMS, _MAX_WORD_BYTES) for part in listed(fields, name, m.MAX_TERMS)
+    )
 
 
 def _read_period(fields: Fields, name: str) -> str | None:
@@ -63,11 +65,11 @@ def _read_period(fields: Fields, name: str) -> str | None:
     return text
 
 
-def _read_ask(fields: Fields) -> m.Ask:
+def _read_query_message(fields: Fields) -> m.Ask:
     author = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES)
     return m.Ask(
         query_id=fields.bytes("id", _QUERY_ID_BYTES),
-        text=fields.text("text", _TEXT_BYTES, least=0),
+        text=fields.text("text", _MAX_QUERY_TEXT_BYTES, least=0),
         terms=tuple(map(_read_term, listed(fields, "terms", m.MAX_TERMS * 8))),
         phrases=_read_phrases(fields, "phrases"),
         excluded_phrases=_read_phrases(fields, "excluded_phrases"),
@@ -94,7 +96,7 @@ def _read_ask(fields: Fields) -> m.Ask:
     )
 
 
-def _write_ask(ask: m.Ask) -> dict[str, Value]:
+def _write_query_message(ask: m.Ask) -> dict[str, Value]:
     fields: dict[str, Value] = {
         "id": ask.query_id,
         "text": ask.text,
@@ -141,8 +143,8 @@ def _read_hit(value: Value) -> m.AnswerHit:
 
 def _read_correction(value: Value) -> tuple[str, str]:
     word, replacement = checked_list(value, "corrected", 2, 2)
-    return checked_text(word, "corrected", _WORD_BYTES, 1), checked_text(
-        replacement, "corrected", _WORD_BYTES, 1
+    return checked_text(word, "corrected", _MAX_WORD_BYTES, 1), checked_text(
+        replacement, "corrected", _MAX_WORD_BYTES, 1
     )
 
 
@@ -156,22 +158,22 @@ def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
         position = detail_fields.integer("hit", 0, len(hits) - 1)
         detail = m.HitDetail(
             detail_fields.integer("relevance", 0, COUNT),
-            detail_fields.optional_integer("page", 1, _MAX_POSITION),
-            detail_fields.optional_integer("seconds", 0, _MAX_POSITION),
+            detail_fields.optional_integer("page", 1, _MAX_HIT_PAGE_OR_SECOND),
+            detail_fields.optional_integer("seconds", 0, _MAX_HIT_PAGE_OR_SECOND),
             tuple(map(_read_correction, listed(detail_fields, "corrected", _MAX_CORRECTIONS))),
         )
         hits[position] = replace(hits[position], detail=detail)
     return tuple(hits)
 
 
-def _write_details(answers: m.Answers) -> dict[str, Value]:
+def _write_hit_details(answers: m.Answers) -> dict[str, Value]:
     details: list[Value] = [
         _omit_none(
             {
                 "hit": position,
                 "relevance": detail.relevance,
                 "page": detail.page,
-                "seconds": detail.seconds and min(detail.seconds, _MAX_POSITION),
+                "seconds": detail.seconds and min(detail.seconds, _MAX_HIT_PAGE_OR_SECOND),
                 "corrected": [list(pair) for pair in detail.corrected] or None,
             }
         )
@@ -182,7 +184,7 @@ def _write_details(answers: m.Answers) -> dict[str, Value]:
 
 
 SEARCH: Table = (
-    ("query", Row(m.Ask, 64 * KIB, Stage.OPEN, _read_ask, _write_ask)),
+    ("query", Row(m.Ask, 64 * KIB, Stage.OPEN, _read_query_message, _write_query_message)),
     (
         "answers",
         Row(
@@ -198,7 +200,7 @@ SEARCH: Table = (
             ),
             lambda x: {
                 "hits": [[CidLink(h.id), h.score, h.passage, list(h.marks), h.confirmed] for h in x.hits],
-                **_write_details(x),
+                **_write_hit_details(x),
                 "asked": x.asked,
                 "more": x.more,
                 **{name: True for name, is_set in (("partial", x.partial), ("cut", x.cut)) if is_set},

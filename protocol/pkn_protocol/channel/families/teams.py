@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import AUDIENCE_BYTES
 
 
-def _read_pull(fields: Fields) -> m.Pull:
+def _read_pull_message(fields: Fields) -> m.Pull:
     tags = tuple(
         checked_bytes(tag, "tags", TAG_BYTES, TAG_BYTES) for tag in listed(fields, "tags", m.MAX_PROOFS)
     )
@@ -40,7 +40,7 @@ TEAMS: Table = (
             m.Pull,
             128 * KIB,
             Stage.OPEN,
-            _read_pull,
+            _read_pull_message,
             lambda x: {"circle": x.circle, "ids": list(map(CidLink, x.ids)), "tags": list(x.tags)},
         ),
     ),

@@ -28,7 +28,7 @@ from pkn_protocol.records.fields import (
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import TIME_MOST
 
-_LEADS_BYTES = 65_536
+_MAX_LEADS_MESSAGE_BYTES = 65_536
 
 
 def _read_entry_with_floor(value: Value) -> m.WantEntry:
@@ -64,10 +64,10 @@ def _write_want(want: m.Want) -> dict[str, Value]:
     fields: dict[str, Value] = {"n": want.number}
     if want.base:
         fields["b"] = want.base
-    if without_floor := [entry.author for entry in want.add if entry.floor is None]:
-        fields["a"] = b"".join(without_floor)
-    if with_floor := [(entry.author, *entry.floor) for entry in want.add if entry.floor is not None]:
-        fields["f"] = [[author, time, CidLink(lowest_id)] for author, time, lowest_id in with_floor]
+    if entries_without_floor := [entry.author for entry in want.add if entry.floor is None]:
+        fields["a"] = b"".join(entries_without_floor)
+    if entries_with_floor := [(entry.author, *entry.floor) for entry in want.add if entry.floor is not None]:
+        fields["f"] = [[author, time, CidLink(lowest_id)] for author, time, lowest_id in entries_with_floor]
     if want.drop:
         fields["d"] = b"".join(want.drop)
     if want.more:
@@ -88,7 +88,7 @@ def _write_leads(leads: m.Leads) -> dict[str, Value]:
 
 WANTS: Table = (
     ("w", Row(m.Want, LARGEST_MESSAGE, Stage.OPEN, _read_want, _write_want)),
-    ("leads", Row(m.Leads, _LEADS_BYTES, Stage.OPEN, _read_leads, _write_leads)),
+    ("leads", Row(m.Leads, _MAX_LEADS_MESSAGE_BYTES, Stage.OPEN, _read_leads, _write_leads)),
     (
         "circles",
         Row(

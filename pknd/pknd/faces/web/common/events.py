@@ -11,7 +11,7 @@ from aiohttp import web
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, VIEW_TOPICS
 
-_MIN_GAP_SECONDS = 1.0
+_MIN_EVENT_INTERVAL_SECONDS = 1.0
 """The least time between two events. An import commits many times a second, too often to show each change."""
 
 
@@ -28,7 +28,7 @@ async def send_changes(request: web.Request, read_digest: Callable[[], Awaitable
             if digest != sent_digest:
                 await response.write(f"data: {digest}\n\n".encode())
                 sent_digest = digest
-            await asyncio.sleep(_MIN_GAP_SECONDS)
+            await asyncio.sleep(_MIN_EVENT_INTERVAL_SECONDS)
             await wakeup.wait()
             digest = await read_digest()
     return response

@@ -57,9 +57,9 @@ def marked(passage: str, marks: Sequence[Mark]) -> Markup:
     position = 0
     for mark in marks:
         if mark.start >= position:
-            before = escape(passage[position : mark.start])
-            marked = escape(passage[mark.start : mark.end])
-            parts.append(f"{before}<mark>{marked}</mark>")
+            preceding_text = escape(passage[position : mark.start])
+            highlighted_text = escape(passage[mark.start : mark.end])
+            parts.append(f"{preceding_text}<mark>{highlighted_text}</mark>")
             position = mark.end
     return Markup("".join(parts) + escape(passage[position:]))  # noqa: S704 - each part is escaped
 

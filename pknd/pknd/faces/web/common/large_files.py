@@ -29,7 +29,7 @@ class FormStart:
     """The reader of the remaining parts."""
 
 
-_FORM_START = web.RequestKey("start of the form", FormStart)
+_FORM_START_REQUEST_KEY = web.RequestKey("start of the form", FormStart)
 
 
 def incomplete_upload_error() -> DomainError:
@@ -38,7 +38,7 @@ def incomplete_upload_error() -> DomainError:
 
 async def read_form_start(request: web.Request) -> FormStart:
     """Read a form up to its first file. Later calls for the request reuse the result. Raises DomainError."""
-    if _FORM_START not in request:
+    if _FORM_START_REQUEST_KEY not in request:
         if request.content_type != "multipart/form-data":
             raise DomainError(ErrorCode.BAD_REQUEST, "choose a file")
         try:
@@ -51,16 +51,16 @@ async def read_form_start(request: web.Request) -> FormStart:
             first_part = await parts.next() if 0 < len(token) < _MAX_TOKEN_BYTES else None
         except DAMAGED_FORM_ERRORS as error:
             raise incomplete_upload_error() from error
-        request[_FORM_START] = FormStart(token.decode(errors="replace"), first_part, parts)
-    return request[_FORM_START]
+        request[_FORM_START_REQUEST_KEY] = FormStart(token.decode(errors="replace"), first_part, parts)
+    return request[_FORM_START_REQUEST_KEY]
 
 
 async def read_uploaded_file(request: web.Request) -> AsyncIterator[bytes]:
     """Check a form's token, and return the chunks of the file that follows it. Raises DomainError."""
-    start = await read_form_start(request)
-    request.app[FACE].check_token(request, start.token)
-    if isinstance(start.first_part, BodyPartReader) and start.first_part.filename:
-        return _read_chunks(start.first_part)
+    form_start = await read_form_start(request)
+    request.app[FACE].check_token(request, form_start.token)
+    if isinstance(form_start.first_part, BodyPartReader) and form_start.first_part.filename:
+        return _read_chunks(form_start.first_part)
     raise DomainError(ErrorCode.BAD_REQUEST, "choose a file")
 
 

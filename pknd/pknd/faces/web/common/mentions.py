@@ -11,8 +11,8 @@ from markupsafe import Markup
 from pkn_protocol.control.comments import Mention
 from pknd.formats.capture.syntax.at_signs import AT_SIGN, NAME_END
 
-_TAG = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
-_NON_PROSE_TAG = re.compile(r"<(/?)(?:a|code|pre|math)[\s>]")
+_HTML_TAG_PATTERN = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
+_UNLINKABLE_ELEMENT_PATTERN = re.compile(r"<(/?)(?:a|code|pre|math)[\s>]")
 
 
 def link_mentions(safe_html: Markup, mentions: Sequence[Mention]) -> Markup:
@@ -23,9 +23,9 @@ def link_mentions(safe_html: Markup, mentions: Sequence[Mention]) -> Markup:
     if not mentions:
         return safe_html
     person_by_name = {
-        spelling[1:]: mention.person
+        escaped_mention[1:]: mention.person
         for mention in mentions
-        for spelling in (html.escape(mention.text, quote=False), str(Markup.escape(mention.text)))
+        for escaped_mention in (html.escape(mention.text, quote=False), str(Markup.escape(mention.text)))
     }
     names = "|".join(map(re.escape, sorted(person_by_name, key=len, reverse=True)))
     mention_pattern = re.compile(rf"(?<!`){AT_SIGN}({names}){NAME_END}")
@@ -33,11 +33,11 @@ def link_mentions(safe_html: Markup, mentions: Sequence[Mention]) -> Markup:
     def to_link(match: re.Match[str]) -> str:
         return f'<a class="mention" href="/people/{person_by_name[match[1]]}">{match[0]}</a>'
 
-    parts = _TAG.split(str(safe_html))
-    depth = 0
+    parts = _HTML_TAG_PATTERN.split(str(safe_html))
+    unlinkable_element_depth = 0
     for index, part in enumerate(parts):
         if index % 2 == 0:
-            parts[index] = part if depth else mention_pattern.sub(to_link, part)
-        elif tag := _NON_PROSE_TAG.match(part):
-            depth += -1 if tag[1] else 1
+            parts[index] = part if unlinkable_element_depth else mention_pattern.sub(to_link, part)
+        elif tag := _UNLINKABLE_ELEMENT_PATTERN.match(part):
+            unlinkable_element_depth += -1 if tag[1] else 1
     return Markup("".join(parts))  # noqa: S704 - only links to keys were added

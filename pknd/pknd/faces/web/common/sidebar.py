@@ -28,11 +28,11 @@ from pknd.faces.web.news.inbox import is_seen_by_user
 from pknd.library.reading.collections import FolderListing
 from pknd.storage.store.records.trees import Child, Folder, ListsInUse
 
-_PLACEHOLDER = b"<!--sidebar-->"
+_SIDEBAR_PLACEHOLDER = b"<!--sidebar-->"
 """The comment in base.html that the sidebar replaces."""
 _MAX_OPEN_FOLDERS = 8
 MAX_BROWSERS = 32
-_VIEWED_PAGE_KEYS = {"item.html": "item", "collection/folder.html": "front"}
+_PAGE_VARIABLE_BY_TEMPLATE = {"item.html": "item", "collection/folder.html": "front"}
 """The templates whose rendering records a page as recently viewed.
 
 Each template maps to the key under which its context has that page.
@@ -90,7 +90,7 @@ class SidebarTrees:
         tree: TreeView | None = None,
         item: Row | None = None,
     ) -> None:
-        self._levels = levels
+        self._folder_listings = levels
         self._tree = tree
         self._item = item if item is not None and item.is_current else None
 
@@ -114,23 +114,23 @@ class SidebarTrees:
         return Markup("".join(rows))  # noqa: S704 - the macros escape
 
     def level_of(self, root: TreeRoot, path: str) -> FolderListing | None:
-        return self._levels.get((root, path))
+        return self._folder_listings.get((root, path))
 
     def has_more(self, level: FolderListing) -> bool:
         return level.has_more or len(level.children) > SIDEBAR_ROWS
 
     def rows_of(self, root: TreeRoot, level: FolderListing) -> Iterator[Row]:
         """Yield the first rows of an open folder. Always include the row that leads to the current view."""
-        current = self._current_row(root, level.path)
+        current_row = self._current_row(root, level.path)
         for child in level.children[:SIDEBAR_ROWS]:
             row = _build_row(root, level.path, child)
-            if current is not None and row.key == current.key:
-                yield current
-                current = None
+            if current_row is not None and row.key == current_row.key:
+                yield current_row
+                current_row = None
             elif isinstance(child, Folder) or not child.is_front:
                 yield row
-        if current is not None:
-            yield current
+        if current_row is not None:
+            yield current_row
 
     def _current_row(self, root: TreeRoot, path: str) -> Row | None:
         """Return the row in the folder `path` that leads to the current view, or None.
@@ -177,23 +177,23 @@ async def insert_sidebar(request: web.Request, handler: Handler) -> web.StreamRe
         isinstance(response, web.Response)
         and isinstance(body, bytes)
         and COOKIE in request
-        and _PLACEHOLDER in body
+        and _SIDEBAR_PLACEHOLDER in body
     ):
         response.body = body.replace(
-            _PLACEHOLDER, (await _render_for_view(request)).encode(errors="replace"), 1
+            _SIDEBAR_PLACEHOLDER, (await _render_sidebar_recording_visit(request)).encode(errors="replace"), 1
         )
     return response
 
 
-async def _render_for_view(request: web.Request) -> str:
+async def _render_sidebar_recording_visit(request: web.Request) -> str:
     """Render the sidebar of a complete view, and record the page and folder that the user views."""
     template, context = request[RENDERED_TEMPLATE]
     tree: TreeView | None = context.get("tree")
     if tree is not None and is_seen_by_user(request):
         _open_folders_of(request).branch = [(tree.root, level.path) for level in tree.levels]
-    if (viewed_page := context.get(_VIEWED_PAGE_KEYS.get(template, ""))) is not None and is_seen_by_user(
-        request
-    ):
+    if (
+        viewed_page := context.get(_PAGE_VARIABLE_BY_TEMPLATE.get(template, ""))
+    ) is not None and is_seen_by_user(request):
         await request.app[FACE].library.shelf.record_view(viewed_page.item)
     item = context.get("item")
     if item is not None:
@@ -213,13 +213,13 @@ async def _refresh_sidebar(request: web.Request) -> web.StreamResponse:
     item = None
     if query.get("stamp") == str(request[TREE_STAMP]):
         return web.Response(status=204)
-    collections = face.library.collections
+    collection_service = face.library.collections
     # The page or its team may be gone.
     with suppress(DomainError, ValueError):
         branch = None
         if "item" in query:
             item = Row(query["item"], "", "", "", TOP, False)
-            branch = await collections.branch_of(item.key, limit=SIDEBAR_ROWS)
+            branch = await collection_service.branch_of(item.key, limit=SIDEBAR_ROWS)
             for page in await face.library.shelf.describe_items(
                 [parse_cid(item.key)] if "listed" in query else []
             ):
@@ -228,7 +228,7 @@ async def _refresh_sidebar(request: web.Request) -> web.StreamResponse:
             tree_request = TreeRequest(
                 query.get("circle"), query.get("author"), query["path"], limit=SIDEBAR_ROWS
             )
-            branch = await collections.branch(tree_request)
+            branch = await collection_service.branch(tree_request)
         tree = None if branch is None else TreeView(branch, await face.known_people())
     text = await _render_sidebar(request, query.get("here", "/"), tree, item)
     return web.Response(body=text.encode(errors="replace"), content_type="text/html", charset="utf-8")
@@ -253,13 +253,13 @@ async def _render_sidebar(
     branch = list(levels) or (default_branch if open_folders.branch is None else open_folders.branch)
     favourites: list[Shelved] = []
     delivery_stage = None
-    used_lists = ListsInUse()
+    lists_in_use = ListsInUse()
     try:
         if any(face.social.people.view.colleagues.values()):
             delivery_stage = await face.network.deliveries.stage_in_teams()
-        used_lists = await face.library.collections.used_lists()
+        lists_in_use = await face.library.collections.used_lists()
         favourites = await face.library.shelf.favourites()
-        levels |= await _load_levels(
+        levels |= await _load_folder_listings(
             request, [folder for folder in {*branch, *open_folders.expanded} if folder not in levels]
         )
     except Exception as error:
@@ -288,9 +288,9 @@ async def _render_sidebar(
         team=next((name for name in (*candidate_teams, *team_names) if name in team_names), None),
         connections=sorted((view.name(person)[0], did_key(person)) for person in view.team_of_two_people),
         favourites=favourites,
-        online=_count_online(face),
+        online=_count_online_people(face),
         copies=delivery_stage,
-        used=used_lists,
+        used=lists_in_use,
         root_of=TreeRoot,
     )
 
@@ -306,13 +306,15 @@ async def _toggle_folder(request: web.Request) -> web.StreamResponse:
     if "closed" in query:
         open_folders.branch = [other for other in open_folders.branch or () if other != folder]
         return web.Response(status=204)
-    if not (levels := await _load_levels(request, [folder])):
+    if not (levels := await _load_folder_listings(request, [folder])):
         raise web.HTTPNotFound
     open_folders.expanded.append(folder)
     return request.app[FACE].render(request, "collection/rows.html", trees=SidebarTrees(levels), place=folder)
 
 
-async def _load_levels(request: web.Request, folders: list[_FolderKey]) -> dict[_FolderKey, FolderListing]:
+async def _load_folder_listings(
+    request: web.Request, folders: list[_FolderKey]
+) -> dict[_FolderKey, FolderListing]:
     tree_requests = [
         TreeRequest(root.circle, root.author, path, limit=SIDEBAR_ROWS) for root, path in folders
     ]
@@ -320,7 +322,7 @@ async def _load_levels(request: web.Request, folders: list[_FolderKey]) -> dict[
     return {folder: level for folder, level in zip(folders, levels, strict=True) if level is not None}
 
 
-def _count_online(face: Face) -> dict[str, int]:
+def _count_online_people(face: Face) -> dict[str, int]:
     view = face.social.people.view
     people = face.social.people.online() - {view.me}
     colleagues = sum(any(person in members for members in view.colleagues.values()) for person in people)

@@ -20,7 +20,7 @@ from pknd.storage.store.records.trees import Child, Folder, FolderEntry
 
 SIDEBAR_ROWS = 50
 """The most items and subfolders that the sidebar shows of one folder. The folder's own view has all."""
-_MAX_SIBLINGS = 1000
+_MAX_LISTED_FOLDER_ENTRIES = 1000
 
 
 class TreeRoot(NamedTuple):
@@ -122,7 +122,9 @@ async def resolve_typed_folder(face: Face, circle: str | None, typed_folder: str
         return typed_folder
     resolved = TOP
     for name in names_in(path):
-        [level] = await collections.list_folders([TreeRequest(circle, folder=resolved, limit=_MAX_SIBLINGS)])
+        [level] = await collections.list_folders(
+            [TreeRequest(circle, folder=resolved, limit=_MAX_LISTED_FOLDER_ENTRIES)]
+        )
         subfolders = [child for child in level.children if isinstance(child, Folder)] if level else []
         resolved = posixpath.join(resolved, name)
         if all(folder.path != resolved for folder in subfolders):
@@ -132,12 +134,12 @@ async def resolve_typed_folder(face: Face, circle: str | None, typed_folder: str
                 if name.casefold() in (folder.label.casefold(), posixpath.basename(folder.path).casefold())
             ]
             if not matches and posixpath.dirname(resolved) == TOP:
-                _check_is_no_section(face, circle, name)
+                _refuse_restricted_section_name(face, circle, name)
             resolved = matches[0] if len(matches) == 1 else resolved
     return resolved
 
 
-def _check_is_no_section(face: Face, team: str, name: str) -> None:
+def _refuse_restricted_section_name(face: Face, team: str, name: str) -> None:
     sections = next(
         (candidate.sections for candidate in face.library.collections.teams() if candidate.name == team), ()
     )

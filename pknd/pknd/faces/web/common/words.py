@@ -64,9 +64,9 @@ def credit_speaker(name: str | None, author: Speaker) -> Speaker:
     """
     if name is None:
         return author
-    carrier = "you" if author.own else author.name
+    forwarder_name = "you" if author.own else author.name
     note = author.note if author.distance == STRANGER_DISTANCE else ""
-    return Speaker(name, f"{name}, through {carrier}", max(author.distance, 1), note, carrier=author)
+    return Speaker(name, f"{name}, through {forwarder_name}", max(author.distance, 1), note, carrier=author)
 
 
 def build_speaker(
@@ -104,11 +104,11 @@ def build_speaker(
 def speaker_from_person(person: Person, voucher_name: str | None = None) -> Speaker:
     """Describe a person from the list of people as a `Speaker`."""
     name = person.petname or person.member_name or person.name or person.id[-10:]
-    claimed = not (person.petname or person.member_name)
+    is_name_self_given = not (person.petname or person.member_name)
     return build_speaker(
         person.id,
         name,
-        claimed=claimed,
+        claimed=is_name_self_given,
         trust=person.trust,
         distance=person.distance,
         voucher_name=voucher_name,
@@ -153,10 +153,10 @@ def format_utc_date(time_ms: int) -> str:
     This is for the date that a text gives as its own.
     """
     try:
-        then = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms)
+        utc_time = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms)
     except (OverflowError, OSError, ValueError):
         return "some day"
-    return f"{then.day} {_MONTHS[then.month - 1]} {then.year}"
+    return f"{utc_time.day} {_MONTHS[utc_time.month - 1]} {utc_time.year}"
 
 
 def format_calendar_day(text: str) -> str:
@@ -168,10 +168,10 @@ def format_calendar_day(text: str) -> str:
 def format_date_time(time_ms: int) -> str:
     """Format a date and time to the minute, in the local time zone."""
     try:
-        then = datetime.fromtimestamp(time_ms / 1000)
+        local_time = datetime.fromtimestamp(time_ms / 1000)
     except (OverflowError, OSError, ValueError):
         return "at some time"
-    return f"{then.day} {_MONTHS[then.month - 1][:3]} {then.year}, {then:%H:%M}"
+    return f"{local_time.day} {_MONTHS[local_time.month - 1][:3]} {local_time.year}, {local_time:%H:%M}"
 
 
 def as_sentence(text: str) -> str:

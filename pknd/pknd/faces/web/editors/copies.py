@@ -24,7 +24,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/templates", _list_templates),
         web.get("/items/{item}/cut", _open_copy_editor),
-        web.post("/items/{item}/cut", _publish_cutting),
+        web.post("/items/{item}/cut", _publish_copy_or_excerpt),
     ]
 
 
@@ -45,16 +45,16 @@ async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
     """
     face = request.app[FACE]
     query = request.query
-    origin = await face.library.templates.fetch_template(request.match_info["item"])
-    context = await _cutting_context(face, origin)
-    values = BLANK_VALUES | {"text": origin.text or "", "to": context["offered"][0]}
-    values["origin"] = await encode_draft_base(face, origin) if origin.in_circle else ""
-    team = query.get("to", origin.audience)
+    source_item = await face.library.templates.fetch_template(request.match_info["item"])
+    context = await _build_copy_form_context(face, source_item)
+    values = BLANK_VALUES | {"text": source_item.text or "", "to": context["offered"][0]}
+    values["origin"] = await encode_draft_base(face, source_item) if source_item.in_circle else ""
+    team = query.get("to", source_item.audience)
     circles = [circle for circle in await face.writable_circles() if circle.name == team]
     template_request = FromTemplateRequest(None, team, query.get("folder"))
     if "to" not in query:
-        template_request = FromTemplateRequest(f"Copy of {origin.title}", team, origin.folder)
-    if circles and (draft := await face.library.templates.draft_page(origin, template_request)):
+        template_request = FromTemplateRequest(f"Copy of {source_item.title}", team, source_item.folder)
+    if circles and (draft := await face.library.templates.draft_page(source_item, template_request)):
         # It is the team's new page. A cutting would be offered as a change to its origin.
         values |= {
             "title": draft.title or "",
@@ -68,12 +68,12 @@ async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
     return face.render(request, "copy.html", **await editor_context(request, values), **context)
 
 
-async def _publish_cutting(request: web.Request) -> web.StreamResponse:
+async def _publish_copy_or_excerpt(request: web.Request) -> web.StreamResponse:
     """Handle the form that publishes a cutting (the user's own copy or excerpt of another item)."""
     face = request.app[FACE]
     ref = request.match_info["item"]
-    origin = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
-    context = await _cutting_context(face, origin)
+    source_item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
+    context = await _build_copy_form_context(face, source_item)
 
     async def save(form: EditorForm) -> tuple[str, Sequence[str]]:
         audience = form.values["to"] or context["offered"][0]
@@ -86,7 +86,7 @@ async def _publish_cutting(request: web.Request) -> web.StreamResponse:
     return await handle_editor_form(request, save, "copy.html", **context)
 
 
-async def _cutting_context(face: Face, origin: ItemDetail) -> dict[str, Any]:
+async def _build_copy_form_context(face: Face, origin: ItemDetail) -> dict[str, Any]:
     """Gather the template context for the form of a cutting (the user's own copy or excerpt of an item).
 
     The key `offered` lists the audiences to choose from. The first is the default.

@@ -27,9 +27,9 @@ STORED_FILE_KEY = "draft"
 That field lists the files that were attached earlier, each as KEY/NAME.
 """
 _DRAFT_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
-_DRAFT_ID = re.compile(r"\w{1,64}", re.ASCII)
-_STAMP = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
-_CAUSE_MESSAGES = {
+_DRAFT_ID_PATTERN = re.compile(r"\w{1,64}", re.ASCII)
+_DRAFT_STAMP_PATTERN = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
+_MESSAGE_BY_DRAFT_CAUSE = {
     DraftCause.LATE: "Words of this page were erased before your edit arrived, so it was not published.",
     DraftCause.DROPPED: (
         "Old versions were deleted while you wrote. Your changes are now on the current text."
@@ -50,7 +50,7 @@ _CAUSE_MESSAGES = {
 
 def describe_cause(cause: str) -> str:
     """Return the sentence that tells the user why pkn changed their draft, or "" if there is none."""
-    return _CAUSE_MESSAGES.get(DraftCause(cause), "")
+    return _MESSAGE_BY_DRAFT_CAUSE.get(DraftCause(cause), "")
 
 
 def parse_tags(text: str) -> tuple[str, ...]:
@@ -64,25 +64,25 @@ def parse_draft_form(face: Face, values: Mapping[str, str]) -> DraftForm:
     them.
     """
     new_id = face.random_bytes(8).hex()
-    base = None
+    draft_base = None
     versions = tuple[Cid, ...]()
     with suppress(ValueError, RecursionError):
         versions = tuple(map(parse_cid, values["base"].split()))
         if values["start"]:
-            base = decode_base(values["start"])
+            draft_base = decode_base(values["start"])
         elif versions:
-            base = DraftBase(parse_cid(values["item"]), versions, 0, None)
+            draft_base = DraftBase(parse_cid(values["item"]), versions, 0, None)
     content = DraftContent(" ".join(values["title"].split()), parse_tags(values["tags"]), values["text"])
-    if values["merged"] and base is not None and base.content is not None:
-        content = DraftContent(base.content.title, base.content.tags, content.text)
+    if values["merged"] and draft_base is not None and draft_base.content is not None:
+        content = DraftContent(draft_base.content.title, draft_base.content.tags, content.text)
     draft = PrivateDraft(
-        values["draft"] if _DRAFT_ID.fullmatch(values["draft"]) else new_id,
-        base,
+        values["draft"] if _DRAFT_ID_PATTERN.fullmatch(values["draft"]) else new_id,
+        draft_base,
         content,
         face.now(),
-        place=values["place"] or ("edit" if base else "/write"),
+        place=values["place"] or ("edit" if draft_base else "/write"),
         fields={name: values[name] for name in _DRAFT_FIELDS if values[name]},
-        stamp=values["stamp"] if _STAMP.fullmatch(values["stamp"]) else f"{new_id}.0",
+        stamp=values["stamp"] if _DRAFT_STAMP_PATTERN.fullmatch(values["stamp"]) else f"{new_id}.0",
     )
     return DraftForm(draft, versions, values["seen"])
 
@@ -134,8 +134,8 @@ async def editor_context(
         )
 
     resumable = sorted(
-        (pair for pair in stored_drafts if should_resume(pair[0])),
-        key=lambda pair: pair[0].id != requested_id,
+        (draft_and_summary for draft_and_summary in stored_drafts if should_resume(draft_and_summary[0])),
+        key=lambda draft_and_summary: draft_and_summary[0].id != requested_id,
     )
     other_drafts = [
         summary for _, summary in stored_drafts if not resumable or summary is not resumable[0][1]
@@ -177,11 +177,11 @@ async def end_orphaned_draft(face: Face, outcome: RebasedDraft) -> tuple[str, li
     message = (
         f"The page {endings.get(outcome.page.state.ended or '', 'was moved or deleted')} while you wrote."
     )
-    kept_message = " Your own words are in this private note." if note else ""
-    if remainder := await face.library.drafts.find_leftover(outcome.draft):
-        kept_message += (
-            f" Your {'files are' if remainder.cause is DraftCause.FILES else 'text is'} under Drafts."
+    where_text_is_kept = " Your own words are in this private note." if note else ""
+    if leftover_draft := await face.library.drafts.find_leftover(outcome.draft):
+        where_text_is_kept += (
+            f" Your {'files are' if leftover_draft.cause is DraftCause.FILES else 'text is'} under Drafts."
         )
     return f"/items/{cid_text(note)}" if note else "/drafts", [
-        f"{message} Nothing was published.{kept_message}"
+        f"{message} Nothing was published.{where_text_is_kept}"
     ]

@@ -109,11 +109,11 @@ async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
     if "check" in values:
         outcome = await drafts.rebase_form(draft_form)
     else:
-        file_names, chosen_names = (
+        file_names, chosen_file_names = (
             list(map(str, editor_form.fields.getall(field_name, []))) for field_name in ("names", "chosen")
         )
         files = {
-            DraftFile(upload.filename, 0, upload.filename in chosen_names): await asyncio.to_thread(
+            DraftFile(upload.filename, 0, upload.filename in chosen_file_names): await asyncio.to_thread(
                 upload.file.read
             )
             for upload in editor_form.fields.getall("files", [])
@@ -122,12 +122,12 @@ async def _save_or_check_draft(request: web.Request) -> dict[str, object]:
         outcome = await drafts.save(draft_form, file_names, files)
     draft = outcome.draft
     is_outdated = outcome.status in (RebaseStatus.MERGED, RebaseStatus.ENDED)
-    start = (
+    encoded_original_base = (
         ""
         if outcome.original_base is None or outcome.original_base == draft_form.draft.base
         else encode_base(outcome.original_base)
     )
-    reply: dict[str, object] = {"id": draft.id, "start": start, "outdated": is_outdated}
+    reply: dict[str, object] = {"id": draft.id, "start": encoded_original_base, "outdated": is_outdated}
     reply |= {
         "waits": outcome.status is RebaseStatus.WAITS,
         "files": [file.name for file in await drafts.list_files(draft.id)],
@@ -163,9 +163,9 @@ async def _discard_draft(request: web.Request) -> web.StreamResponse:
             " Their Done leaves your words out, or asks if your computer is not connected to theirs."
         )
     if draft_form is not None:
-        editor = "suggest" if draft_form.draft.place == "suggest" else "edit"
+        editor_route_name = "suggest" if draft_form.draft.place == "suggest" else "edit"
         address = (
-            f"/items/{draft.item}/{editor}"
+            f"/items/{draft.item}/{editor_route_name}"
             if draft.item
             else local_address(draft_form.draft.place) or "/write"
         )

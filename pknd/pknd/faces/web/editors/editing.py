@@ -50,7 +50,7 @@ from pknd.library.live.point import draft_point_of
 from pknd.library.versions.editors import not_editable_error
 
 _FETCH_SECONDS = 10.0
-_WORDING_CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MAX_WORDINGS)}}
+_CONFLICT_SIDE_BY_CHOICE: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MAX_WORDINGS)}}
 
 
 def routes() -> list[web.RouteDef]:
@@ -100,8 +100,8 @@ async def _publish_edit(request: web.Request) -> web.StreamResponse:
 
     async def save(form: EditorForm) -> tuple[str, Sequence[str]]:
         address, warnings = await publish(form)
-        if discarding_people := form.values.get("left_out"):
-            warnings = (*warnings, f"Changes that {discarding_people} discarded are left out.")
+        if discarded_by_names := form.values.get("left_out"):
+            warnings = (*warnings, f"Changes that {discarded_by_names} discarded are left out.")
         return address, warnings
 
     async def publish(form: EditorForm) -> tuple[str, Sequence[str]]:
@@ -129,9 +129,9 @@ async def _publish_edit(request: web.Request) -> web.StreamResponse:
 
     context = await _edit_context(face, item)
     # The user may have become a reader while typing. The refused text comes back as a suggestion.
-    editor = "suggest" if item.reader else "edit"
+    editor_route_name = "suggest" if item.reader else "edit"
     return await handle_editor_form(
-        request, save, f"{editor}.html", action=f"/items/{ref}/{editor}", **context
+        request, save, f"{editor_route_name}.html", action=f"/items/{ref}/{editor_route_name}", **context
     )
 
 
@@ -180,10 +180,10 @@ async def check_merge_outcome(face: Face, item: ItemDetail, outcome: RebasedDraf
     That is the case if the page has a new audience, or if merging the draft caused new conflicts.
     """
     draft = outcome.draft
-    start = outcome.original_base
-    if outcome.status is not RebaseStatus.MERGED or start is None:
+    original_base = outcome.original_base
+    if outcome.status is not RebaseStatus.MERGED or original_base is None:
         return
-    if cid_text(start.item) != item.item:
+    if cid_text(original_base.item) != item.item:
         advice = await face.describe_readers(item, await face.known_people())
     elif count_conflicts(draft.content.text) > item.conflicts:
         advice = "Some places now have two wordings. Choose one in each."
@@ -207,8 +207,8 @@ def _with_line_ends_of(old: str, text: str) -> str:
 
     A browser's form does not preserve the kind of line end.
     """
-    is_windows = 2 * old.count("\r\n") > old.count("\n")
-    return text.replace("\n", "\r\n") if is_windows else text
+    uses_crlf = 2 * old.count("\r\n") > old.count("\n")
+    return text.replace("\n", "\r\n") if uses_crlf else text
 
 
 async def edited_item_context(face: Face, item: ItemDetail) -> dict[str, Any]:
@@ -231,8 +231,8 @@ async def edited_item_context(face: Face, item: ItemDetail) -> dict[str, Any]:
 async def _edit_context(face: Face, item: ItemDetail) -> dict[str, Any]:
     context = await edited_item_context(face, item)
     # An earlier version replaces the text, so it cannot be a part of the shared draft.
-    may_share = context["has_visual"] and item.in_circle and item.id in item.heads
-    return context | {"is_shared": may_share and await face.library.live.can_edit_live(item.item)}
+    may_be_edited_live = context["has_visual"] and item.in_circle and item.id in item.heads
+    return context | {"is_shared": may_be_edited_live and await face.library.live.can_edit_live(item.item)}
 
 
 def can_edit_by_click(item: ItemDetail) -> bool:
@@ -253,7 +253,7 @@ async def _tick_task(request: web.Request) -> web.StreamResponse:
     ref = request.match_info["item"]
     fields = await face.read_form(request)
     task = form_field(fields, "done") or form_field(fields, "open")
-    write_task = _write_tick(face, ref, task, done="done" in fields)
+    write_task = _publish_task_checkbox(face, ref, task, done="done" in fields)
     if request.headers.get("Accept") != "application/json":
         return face.redirect_with_warnings(request, f"/items/{ref}#task-{task}", await write_task)
     try:
@@ -265,8 +265,8 @@ async def _tick_task(request: web.Request) -> web.StreamResponse:
     return web.json_response({"saved": is_saved, "message": message})
 
 
-async def _write_tick(face: Face, ref: str, task: str, *, done: bool) -> list[str]:
-    return await _rewrite_part(
+async def _publish_task_checkbox(face: Face, ref: str, task: str, *, done: bool) -> list[str]:
+    return await _rewrite_task_or_conflict(
         face, ref, "task", lambda item: set_task_done(item.text or "", task, done=done)
     )
 
@@ -278,17 +278,17 @@ async def choose_wording(face: Face, ref: str, choice: str) -> list[str]:
     visible_item = (await face.library.items.show(ref, fetch=False, timeout_s=0)).for_editor()
 
     def apply_choice(item: ItemDetail) -> str | None:
-        if wording not in _WORDING_CHOICES or item.shown != visible_item.shown:
+        if wording not in _CONFLICT_SIDE_BY_CHOICE or item.shown != visible_item.shown:
             return None
-        text = resolve_conflict(visible_item.text or "", conflict_name, _WORDING_CHOICES[wording])
+        text = resolve_conflict(visible_item.text or "", conflict_name, _CONFLICT_SIDE_BY_CHOICE[wording])
         if text is None or item.text == visible_item.text:
             return text
         return copy_hidden_comments(item.text or "", text, item.media_type)
 
-    return await _rewrite_part(face, ref, "place", apply_choice)
+    return await _rewrite_task_or_conflict(face, ref, "place", apply_choice)
 
 
-async def _rewrite_part(
+async def _rewrite_task_or_conflict(
     face: Face, ref: str, part_name: str, rewrite_text: Callable[[ItemDetail], str | None]
 ) -> list[str]:
     """Publish a change to one task or merge conflict in an item's current text, and return warnings.
@@ -303,18 +303,18 @@ async def _rewrite_part(
         raise DomainError(ErrorCode.CONFLICT, f"This {part_name} was changed meanwhile. Load the page again.")
     if text == item.text:
         return []
-    title = await asyncio.to_thread(_title_after_choice, item, text)
+    title = await asyncio.to_thread(_title_after_resolved_conflict, item, text)
     change = EditRequest(text=text, title=title, tags=item.tags, shown=item.shown)
     published = await face.library.items.edit(ref, change)
     # Other warnings are about the words of the text, which a click leaves alone.
     return list(published.warnings) if item.source_file or published.kind == "comment" else []
 
 
-def _title_after_choice(item: ItemDetail, text: str) -> str:
+def _title_after_resolved_conflict(item: ItemDetail, text: str) -> str:
     """Return the item's title for the new `text`.
 
     The title changes only if the user has resolved a merge conflict in the title heading.
     """
-    before = item.text or ""
-    title_had_conflict = f"# {item.title}" in before.splitlines() and not title_heading(before)
+    old_text = item.text or ""
+    title_had_conflict = f"# {item.title}" in old_text.splitlines() and not title_heading(old_text)
     return (title_had_conflict and title_heading(without_comments(text))) or item.title

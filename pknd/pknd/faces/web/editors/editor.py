@@ -139,13 +139,13 @@ class EditorForm:
         audience, ref = (readers, None) if isinstance(readers, str) else (None, readers.item)
         if not (isinstance(readers, str) or can_take_files(readers)):
             raise DomainError(ErrorCode.CONFLICT, "This text cannot take files. Remove them below.")
-        hidden_files = await asyncio.to_thread(hidden_names, self.text)
+        hidden_file_names = await asyncio.to_thread(hidden_names, self.text)
         items = self.item_by_file_name
         self._uploads.clear()
         for file in self.files:
             publish_request = PublishRequest(
                 path=str(file.path),
-                audience=PRIVATE if file.name in hidden_files else audience,
+                audience=PRIVATE if file.name in hidden_file_names else audience,
                 widen=bool(self.values["widen"]),
             )
             self._uploads.append(

@@ -29,24 +29,24 @@ _MAX_MESSAGE_BYTES = 1 << 20
 
 One message has up to 384 KiB of editing steps, and escaping them as a JSON string makes them longer.
 """
-_HELLO_SECONDS = 30.0
+_FIRST_MESSAGE_TIMEOUT_SECONDS = 30.0
 _HEARTBEAT_SECONDS = 30.0
 """The time between WebSocket pings.
 
 A phone that leaves the network does not close its socket. Without pings, its user would still seem to be
 writing.
 """
-_FETCH_SECONDS = 10.0
+_FETCH_TIMEOUT_SECONDS = 10.0
 
 
 def routes() -> list[web.RouteDef]:
     return [
         web.get("/pulse", _answer_heartbeats),
-        web.get("/items/{item}/writers", _stream_writers),
+        web.get("/items/{item}/writers", _stream_people_editing),
         web.get("/items/{item}/live", _join_shared_draft),
-        web.post("/items/{item}/live/merge", _merge_with_shared),
+        web.post("/items/{item}/live/merge", _merge_into_shared_draft),
         web.post("/items/{item}/live/shared", _strip_hidden_comments),
-        web.post("/items/{item}/live/files", _publish_file_early),
+        web.post("/items/{item}/live/files", _publish_attachment_before_page),
     ]
 
 
@@ -93,7 +93,7 @@ async def _answer_heartbeats(request: web.Request) -> web.StreamResponse:
     return socket
 
 
-async def _stream_writers(request: web.Request) -> web.StreamResponse:
+async def _stream_people_editing(request: web.Request) -> web.StreamResponse:
     """Send the list of people who are editing an item: at once, and then at each change."""
     face = request.app[FACE]
     wakeup = face.changes.wakeup(Topic.WRITING)
@@ -128,12 +128,12 @@ async def _join_shared_draft(request: web.Request) -> web.StreamResponse:
     socket = await _open_websocket(request, _HEARTBEAT_SECONDS)
     with suppress(ConnectionError, TimeoutError):
         try:
-            hello = await asyncio.wait_for(_receive_message(socket), _HELLO_SECONDS)
-            face.check_token(request, hello.get("token"))
-            tab_name = str(hello.get("tab"))
-            resumes = hello.get("resumes") is True
+            hello_message = await asyncio.wait_for(_receive_message(socket), _FIRST_MESSAGE_TIMEOUT_SECONDS)
+            face.check_token(request, hello_message.get("token"))
+            tab_name = str(hello_message.get("tab"))
+            is_reconnecting = hello_message.get("resumes") is True
             async with face.library.live.open_tab(
-                request.match_info["item"], tab_name, is_reconnecting=resumes
+                request.match_info["item"], tab_name, is_reconnecting=is_reconnecting
             ) as tab:
                 await _run_until_first_ends(_forward_events(socket, tab), _forward_messages(socket, tab))
         except DomainError as error:
@@ -143,12 +143,12 @@ async def _join_shared_draft(request: web.Request) -> web.StreamResponse:
 
 async def _forward_events(socket: web.WebSocketResponse, tab: Tab) -> None:
     async for event in tab.events():
-        with_hues = {
+        people_lists_with_hues = {
             name: [person | {"hue": hue(person["id"])} for person in event[name]]
             for name in ("people", "cursors")
             if name in event
         }
-        await socket.send_json(event | with_hues)
+        await socket.send_json(event | people_lists_with_hues)
 
 
 async def _forward_messages(socket: web.WebSocketResponse, tab: Tab) -> None:
@@ -174,7 +174,7 @@ async def _strip_hidden_comments(request: web.Request) -> web.StreamResponse:
     return web.json_response({"text": await asyncio.to_thread(without_comments, text)})
 
 
-async def _merge_with_shared(request: web.Request) -> web.StreamResponse:
+async def _merge_into_shared_draft(request: web.Request) -> web.StreamResponse:
     """Merge a text that the user wrote alone into the text of a page's shared (live) draft."""
     face = request.app[FACE]
     fields = await face.read_form(request)
@@ -182,7 +182,9 @@ async def _merge_with_shared(request: web.Request) -> web.StreamResponse:
     if "since" not in fields:
         try:
             versions = form_field(fields, "base").split()
-            base_text = (await face.library.items.show_versions(versions, timeout_s=_FETCH_SECONDS)).text
+            base_text = (
+                await face.library.items.show_versions(versions, timeout_s=_FETCH_TIMEOUT_SECONDS)
+            ).text
         except (DomainError, ValueError):
             base_text = None
     text = await asyncio.to_thread(
@@ -206,7 +208,7 @@ def _three_way_merge(base_text: str | None, mine: str, theirs: str) -> str:
     return copy_hidden_comments(mine, text, MARKDOWN)
 
 
-async def _publish_file_early(request: web.Request) -> web.StreamResponse:
+async def _publish_attachment_before_page(request: web.Request) -> web.StreamResponse:
     """Publish an attachment before its page is published, so that the page's other writers see the file."""
     face = request.app[FACE]
     form = EditorForm(face, await face.read_form(request))

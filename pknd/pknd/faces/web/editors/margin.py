@@ -24,7 +24,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/items/{item}/threads", _render_threads),
         web.post("/items/{item}/passages", _locate_passages),
-        web.post("/items/{item}/quotable", _check_quotable),
+        web.post("/items/{item}/quotable", _check_quote_is_published),
     ]
 
 
@@ -33,7 +33,7 @@ async def _load_item(request: web.Request) -> ItemDetail:
     return await items.show(request.match_info["item"], fetch=False, timeout_s=0, page=1)
 
 
-def _has_changed_readers(request: web.Request, item: ItemDetail) -> bool:
+def _has_page_audience_changed(request: web.Request, item: ItemDetail) -> bool:
     """Tell whether a page's audience has changed since the editor was opened.
 
     Such a change gives the page a new id. The editor's forms still have the old id, so they are refused.
@@ -45,7 +45,7 @@ async def _render_threads(request: web.Request) -> web.StreamResponse:
     """Render the open threads. Suggestions are left out, since accepting one changes the text."""
     face = request.app[FACE]
     item = await _load_item(request)
-    if _has_changed_readers(request, item):
+    if _has_page_audience_changed(request, item):
         return web.Response(content_type="text/html")
     known_people = await face.known_people_for(item)
     comments_by_thread = dict[str, list[ThreadedComment]]()
@@ -57,7 +57,7 @@ async def _render_threads(request: web.Request) -> web.StreamResponse:
         ):
             comments_by_thread.setdefault(thread_comment.thread_id, []).append(thread_comment)
     # The script compares the cards, so their token must stay the same.
-    cards = face.render_text(
+    thread_cards_html = face.render_text(
         request,
         "editor/threads.html",
         here=f"/items/{item.item}",
@@ -68,7 +68,7 @@ async def _render_threads(request: web.Request) -> web.StreamResponse:
         with_links=await CommentLinks.load(face, item),
         stages=await face.network.deliveries.stages_of_page(item),
     )
-    return web.Response(text=cards, content_type="text/html")
+    return web.Response(text=thread_cards_html, content_type="text/html")
 
 
 async def _locate_passages(request: web.Request) -> web.StreamResponse:
@@ -89,7 +89,7 @@ async def _locate_passages(request: web.Request) -> web.StreamResponse:
     return web.json_response(await asyncio.to_thread(find_spans))
 
 
-async def _check_quotable(request: web.Request) -> web.StreamResponse:
+async def _check_quote_is_published(request: web.Request) -> web.StreamResponse:
     """Check whether the selected words are published, since a comment can quote only published words.
 
     The reply's field `base` has the ids of the published versions if they contain the words. If they do not,
@@ -107,5 +107,5 @@ async def _check_quotable(request: web.Request) -> web.StreamResponse:
         if error.code not in (ErrorCode.CONFLICT, ErrorCode.BAD_REQUEST):
             raise
         return web.json_response({"base": ""})
-    base = request.match_info["item"] if _has_changed_readers(request, item) else " ".join(item.shown)
+    base = request.match_info["item"] if _has_page_audience_changed(request, item) else " ".join(item.shown)
     return web.json_response({"base": base})

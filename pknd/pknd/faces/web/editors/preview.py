@@ -26,9 +26,9 @@ from pknd.library.links.embeds import RenderedText, assemble_html
 from pknd.library.links.resolved import IMG_TAG, PICTURE_TYPES, Links
 from pknd.library.links.titles import name_in_link
 
-_CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
+_CONFLICT_MARKER_PATTERN = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
 """Matches the marker lines of a merge conflict, which Markdown would render as headings or quotations."""
-_MAX_PARTS = 20
+_MAX_RENDERED_FRAGMENTS = 20
 """The most text fragments, such as diagrams, that one request renders for the visual editor.
 
 The editor asks for the remaining fragments in another request.
@@ -57,7 +57,7 @@ async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[
     media_type = (item and item.media_type) or "text/markdown"
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
     has_named_conflicts = media_type == "text/markdown" and values.get("merged") and NAMED_MARKER.search(text)
-    escaped_text = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if has_named_conflicts else text
+    escaped_text = _CONFLICT_MARKER_PATTERN.sub(r"\n`\g<0>`\n", text) if has_named_conflicts else text
     markup = await face.renderer.render_text(escaped_text, media_type, values.get("title", ""))
     audience, folder = (
         (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
@@ -72,11 +72,11 @@ async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[
     )
     warnings: list[str] = []
     warnings += await face.library.items.mentions.check_unsaved(text, values.get("to", ""), item=ref or "")
-    pending_keys = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
-    pending_keys |= {file.name: file.key for file in files}
+    upload_key_by_name = {name: quote(name, safe="") for name in values.get("attached", "").splitlines()}
+    upload_key_by_name |= {file.name: file.key for file in files}
 
     def resolve_link(href: str) -> str | None:
-        key = pending_keys.get(unquote(href.strip("[]").partition("|")[0]))
+        key = upload_key_by_name.get(unquote(href.strip("[]").partition("|")[0]))
         return links.find_url(href) if key is None else f"/pending/{key}"
 
     def clean_part(part: str, part_links: Links) -> str:
@@ -94,10 +94,10 @@ async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[
 
 def _warn_of_missing_pictures(markup: str, links: Links, resolve_link: LinkResolver) -> list[str]:
     """Warn of pictures that the text refers to, but that are neither attached nor in the folder tree."""
-    sources = (unescape(match[1]) for match in IMG_TAG.finditer(links.rewrite_html(markup)))
+    picture_sources = (unescape(match[1]) for match in IMG_TAG.finditer(links.rewrite_html(markup)))
     missing = (
         source
-        for source in sources
+        for source in picture_sources
         if not source.startswith(DIAGRAM_URL_PREFIX) and name_in_link(source) and not resolve_link(source)
     )
     names = [f'"{unquote(source.strip("[]").partition("|")[0])}"' for source in dict.fromkeys(missing)]
@@ -116,7 +116,7 @@ async def _show_preview(request: web.Request) -> web.StreamResponse:
     files = [*filter(None, kept_files)]
     if "part" in fields:
         # The visual editor asks for the parts that it cannot draw, such as diagrams and embedded pages.
-        parts = [str(part).replace("\r\n", "\n") for part in fields.getall("part")[:_MAX_PARTS]]
+        parts = [str(part).replace("\r\n", "\n") for part in fields.getall("part")[:_MAX_RENDERED_FRAGMENTS]]
         previews = [await render_preview(face, values | {"text": part, "title": ""}, files) for part in parts]
         return web.json_response([str(part_preview.text) for part_preview in previews])
     preview = await render_preview(face, values, files)

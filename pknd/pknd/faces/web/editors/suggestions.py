@@ -69,5 +69,5 @@ async def _decline_suggestion(request: web.Request) -> web.StreamResponse:
 async def _set_friends_can_edit(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     kind = Kind.PAGE if form_field(await face.read_form(request), "friends") == "yes" else Kind.NOTE
-    changed = await face.library.items.edit(request.match_info["item"], EditRequest(kind=kind))
-    return redirect_to(f"/items/{changed.item}")
+    edited_item = await face.library.items.edit(request.match_info["item"], EditRequest(kind=kind))
+    return redirect_to(f"/items/{edited_item.item}")

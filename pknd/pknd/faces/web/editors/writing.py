@@ -25,8 +25,8 @@ from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
 from pknd.library.publishing.uploads import hidden_names
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
-_KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
-_ONWARD_TO_TEAMS = "teams"
+_ITEM_KIND_BY_NAME = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
+_FORWARD_TO_TEAMS_CHOICE = "teams"
 """The value of the form field `onward` that lets a question be forwarded to friends and within teams.
 
 A tab opened under an earlier release sends "yes" instead, which allows forwarding to friends only.
@@ -37,7 +37,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/write", _open_new_editor),
         web.post("/write", _publish_new_item),
-        web.get("/complete/folders", _complete_folders),
+        web.get("/complete/folders", _list_folder_completions),
     ]
 
 
@@ -47,28 +47,28 @@ async def _open_new_editor(request: web.Request) -> web.StreamResponse:
     values = BLANK_VALUES | {
         name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")
     }
-    values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
+    values["kind"] = _ITEM_KIND_BY_NAME.get(request.query.get("kind", ""), "")
     values["to"] = await choose_default_readers(request, request.query.get("to", ""))
     if values["kind"] == Kind.QUESTION and "onward" in request.query:
-        values["onward"] = _ONWARD_TO_TEAMS
+        values["onward"] = _FORWARD_TO_TEAMS_CHOICE
         if request.query.get("to") == TRUSTED:
             # "Ask my friends" must not choose the usual readers, who may be the public.
             values["to"] = TRUSTED
     return face.render(
-        request, "write.html", **await editor_context(request, values), **await _write_context(face)
+        request, "write.html", **await editor_context(request, values), **await _build_new_item_context(face)
     )
 
 
-async def _complete_folders(request: web.Request) -> web.StreamResponse:
+async def _list_folder_completions(request: web.Request) -> web.StreamResponse:
     """List the paths and labels of the folders for a new text, as completions for the editor.
 
     The query parameter `to` names the text's audience.
     """
-    collections = request.app[FACE].library.collections
+    collection_service = request.app[FACE].library.collections
     audience = request.query.get("to", "")
-    tree_request = TreeRequest(audience if audience in collections.circle_names() else None, limit=1)
-    tree = await collections.tree(tree_request, include_circles=False)
-    labels = await collections.folder_labels([(audience, folder.path) for folder in tree.folders])
+    tree_request = TreeRequest(audience if audience in collection_service.circle_names() else None, limit=1)
+    tree = await collection_service.tree(tree_request, include_circles=False)
+    labels = await collection_service.folder_labels([(audience, folder.path) for folder in tree.folders])
     return web.json_response([(path[1:], label) for (_, path), label in labels.items()])
 
 
@@ -92,11 +92,11 @@ async def _publish_new_item(request: web.Request) -> web.StreamResponse:
             title=form.title or await asyncio.to_thread(_title_from_files, form),
             tags=form.tags,
             folder=folder or None,
-            kind=_KINDS.get(form.values["kind"], Kind.PAGE if is_for_circle else None),
+            kind=_ITEM_KIND_BY_NAME.get(form.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
             secret=form.values.get("secret") == "yes",
             onward=form.values["kind"] == "question" and form.values["onward"] == "yes",
-            relays=form.values["kind"] == "question" and form.values["onward"] == _ONWARD_TO_TEAMS,
+            relays=form.values["kind"] == "question" and form.values["onward"] == _FORWARD_TO_TEAMS_CHOICE,
         )
         published = await face.library.items.publish(publish_request)
         parsed_note = await asyncio.to_thread(capture_markdown, form.text, fallback_title="")
@@ -108,7 +108,7 @@ async def _publish_new_item(request: web.Request) -> web.StreamResponse:
         field_warnings = await asyncio.to_thread(unsaved_field_warnings, form.text, overridden=overruled)
         return f"/items/{published.item}", (*published.warnings, *field_warnings)
 
-    return await handle_editor_form(request, save, "write.html", **await _write_context(face))
+    return await handle_editor_form(request, save, "write.html", **await _build_new_item_context(face))
 
 
 async def offer_as_new_item(request: web.Request, reason: str) -> web.StreamResponse:
@@ -122,11 +122,11 @@ async def offer_as_new_item(request: web.Request, reason: str) -> web.StreamResp
     async def refuse(_: EditorForm) -> tuple[str, Sequence[str]]:
         raise DomainError(ErrorCode.CONFLICT, reason)
 
-    context = await _write_context(request.app[FACE])
+    context = await _build_new_item_context(request.app[FACE])
     return await handle_editor_form(request, refuse, "write.html", overrides, action="/write", **context)
 
 
-async def _write_context(face: Face) -> dict[str, Any]:
+async def _build_new_item_context(face: Face) -> dict[str, Any]:
     circles = await face.writable_circles()
     return {"near": await face.known_people(), "circles": circles, "has_visual": await has_visual_editor()}
 
@@ -137,8 +137,8 @@ def _title_from_files(form: EditorForm) -> str | None:
     if note.title or first_prose_line(note.excerpt or note.text or ""):
         return None
     # The text has the names of its files only until they are signed.
-    hidden_files = hidden_names(form.text)
-    return summarise_names([file.name for file in form.files if file.name not in hidden_files]) or None
+    hidden_file_names = hidden_names(form.text)
+    return summarise_names([file.name for file in form.files if file.name not in hidden_file_names]) or None
 
 
 def _check_same_readers(text: str, form_audience: str) -> None:

@@ -22,7 +22,7 @@ from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.social.trust.own_circles import PRIVATE
 
-_WAIT_SECONDS = 1.0
+_WAIT_FOR_IMPORT_SECONDS = 1.0
 """How long a view waits for a running import. A small import ends in time, and needs no progress view."""
 
 
@@ -31,7 +31,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/import", _show_file_chooser),
         web.post("/import", _receive_upload),
         web.get("/import/{key}", _show_upload),
-        web.post("/import/{key}", _handle_decision),
+        web.post("/import/{key}", _handle_upload_button),
     ]
 
 
@@ -42,7 +42,7 @@ async def _load_tree(face: Face, circle: str | None, path: str) -> TreeView:
     return TreeView(await face.library.collections.branch(tree_request), known_people)
 
 
-async def _find_target(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
+async def _find_upload_destination(request: web.Request) -> tuple[TreeView, ItemDetail | None]:
     """Find the destination of an upload from the URL's query.
 
     Return the destination folder, and the existing file that the upload is to replace, if any.
@@ -62,7 +62,7 @@ async def _find_target(request: web.Request) -> tuple[TreeView, ItemDetail | Non
 
 
 async def _show_file_chooser(request: web.Request) -> web.StreamResponse:
-    tree, item = await _find_target(request)
+    tree, item = await _find_upload_destination(request)
     return request.app[FACE].render(
         request, "import/choose.html", tree=tree, item=item, most_files=MAX_FILES, most_bytes=MAX_BYTES
     )
@@ -71,11 +71,11 @@ async def _show_file_chooser(request: web.Request) -> web.StreamResponse:
 async def _receive_upload(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     uploads = request.app[UPLOADS]
-    tree, item = await _find_target(request)
-    folder, top_paths = await receive_upload(request)
-    top_folders = await asyncio.to_thread(lambda: [path for path in top_paths if path.is_dir()])
+    tree, item = await _find_upload_destination(request)
+    folder, top_level_paths = await receive_upload(request)
+    top_level_folders = await asyncio.to_thread(lambda: [path for path in top_level_paths if path.is_dir()])
     # Files are named one by one, since only then is an export recognised.
-    paths = [folder] if top_folders and len(top_paths) > 1 else top_paths
+    paths = [folder] if top_level_folders and len(top_level_paths) > 1 else top_level_paths
     import_request = ImportRequest(
         tuple(map(str, paths)),
         tree.circle or PRIVATE,
@@ -86,14 +86,14 @@ async def _receive_upload(request: web.Request) -> web.StreamResponse:
         folder_names=True,
     )
     key = await uploads.add(upload := Upload(folder, import_request, tree.circle))
-    upload.lacks_hidden_files = bool(top_folders) and _is_webkit(request.headers.get("User-Agent", ""))
-    if item is not None and not top_folders and len(top_paths) == 1:
+    upload.lacks_hidden_files = bool(top_level_folders) and _is_webkit(request.headers.get("User-Agent", ""))
+    if item is not None and not top_level_folders and len(top_level_paths) == 1:
         upload.item = item.item
         return redirect_to(f"/import/{key}")
     # The first folder of an empty tree is the wiki itself.
-    if paths == top_folders and tree.levels[0].children:
+    if paths == top_level_folders and tree.levels[0].children:
         target_folder = await face.transfer.work.uploads.choose_destination(
-            top_folders[0], tree.circle or PRIVATE, tree.folder.path
+            top_level_folders[0], tree.circle or PRIVATE, tree.folder.path
         )
         import_request = replace(import_request, folder=target_folder[1:] or None)
     uploads.start_import(key, import_request, request)
@@ -118,7 +118,7 @@ async def _show_upload(
     face = request.app[FACE]
     upload = request.app[UPLOADS][request.match_info["key"]]
     if upload.task is not None:
-        await asyncio.wait([upload.task], timeout=_WAIT_SECONDS)
+        await asyncio.wait([upload.task], timeout=_WAIT_FOR_IMPORT_SECONDS)
     import_request = upload.request
     item = None
     name = PurePath(upload.request.paths[0]).name
@@ -133,12 +133,12 @@ async def _show_upload(
         upload=upload,
         refusal=refusal or upload.error,
         name=name if len(import_request.paths) == 1 and name != upload.folder.name else "",
-        obstacle=item and _replacement_problem(item, name),
+        obstacle=item and _explain_why_not_replaceable(item, name),
         hidden_path=f"{upload.folder}{os.sep}",
     )
 
 
-async def _handle_decision(request: web.Request) -> web.StreamResponse:
+async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
     """Act on the button pressed for an upload: cancel, replace a file, plan again, or import."""
     face = request.app[FACE]
     uploads = request.app[UPLOADS]
@@ -199,7 +199,7 @@ async def _publish_new_version(request: web.Request, key: str, ref: str) -> web.
     uploads = request.app[UPLOADS]
     item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
     [path] = uploads[key].request.paths
-    if _replacement_problem(item, Path(path).name):
+    if _explain_why_not_replaceable(item, Path(path).name):
         return await _show_upload(request, 422)
     published = await face.library.items.edit(ref, EditRequest(path=path, title=item.title, tags=item.tags))
     await uploads.discard(key)
@@ -208,7 +208,7 @@ async def _publish_new_version(request: web.Request, key: str, ref: str) -> web.
     )
 
 
-def _replacement_problem(item: ItemDetail, name: str) -> str | None:
+def _explain_why_not_replaceable(item: ItemDetail, name: str) -> str | None:
     """Say why an uploaded file cannot be an item's next version, or return None if it can."""
     if item.kind != "file" or item.trashed:
         return "Only a file outside of the trash can be replaced."

@@ -36,8 +36,8 @@ _Fields = Mapping[str, Any]
 _View = Callable[..., Awaitable[web.Response]]
 _FormAction = Callable[[Face, _Fields], Awaitable[dict[str, object]]]
 _AUDIENCE_LABELS = {"private": "Only me", "trusted": "People I trust", "public": "Everyone"}
-_PAGE_LENGTH = 30
-_MAX_DIGITS = 9
+_ENTRIES_PER_PAGE = 30
+_MAX_NUMBER_DIGITS = 9
 
 
 def routes() -> list[web.RouteDef]:
@@ -60,7 +60,7 @@ def routes() -> list[web.RouteDef]:
                 _show_folders,
                 plan=_plan_folder,
                 follow=_follow_folder,
-                share=_share_kept_back,
+                share=_share_withheld_files,
                 unfollow=_unfollow_folder,
             ),
         ),
@@ -93,11 +93,11 @@ async def _show_bookmarks(request: web.Request, **context: Any) -> web.Response:
     face = request.app[FACE]
     query = request.query
     tag = query.get("tag", "")
-    offset = query.get("from", "")[:_MAX_DIGITS]
+    offset = query.get("from", "")[:_MAX_NUMBER_DIGITS]
     bookmark_filter = BookmarkFilter(
         tags=(tag,) if tag else (),
         popular=bool(query.get("popular")),
-        limit=_PAGE_LENGTH,
+        limit=_ENTRIES_PER_PAGE,
         offset=int(offset) if offset.isdecimal() else 0,
     )
     context |= await _audience_context(request)
@@ -142,7 +142,7 @@ async def _show_feed_entries(request: web.Request) -> web.Response:
     face = request.app[FACE]
     query = request.query
     entry_filter = EntryFilter(
-        query.get("feed") or None, bool(query.get("unread")), _PAGE_LENGTH, query_number(query, "from")
+        query.get("feed") or None, bool(query.get("unread")), _ENTRIES_PER_PAGE, query_number(query, "from")
     )
     entries = await face.transfer.feeds.list_entries(entry_filter)
     feeds = (await face.transfer.feeds.list_feeds()).feeds
@@ -191,9 +191,9 @@ async def _remove_feed(face: Face, fields: _Fields) -> dict[str, object]:
 
 
 async def _export_opml(request: web.Request) -> web.Response:
-    exported = await request.app[FACE].transfer.feeds.export_opml()
+    opml_export = await request.app[FACE].transfer.feeds.export_opml()
     return web.Response(
-        text=exported.opml, content_type="text/x-opml", headers={"Content-Disposition": "attachment"}
+        text=opml_export.opml, content_type="text/x-opml", headers={"Content-Disposition": "attachment"}
     )
 
 
@@ -201,16 +201,16 @@ async def _download_media(request: web.Request) -> web.Response:
     face = request.app[FACE]
     fields = await face.read_form(request)
     entry = request.match_info["item"]
-    number = form_field(fields, "number")[:_MAX_DIGITS]
+    number = form_field(fields, "number")[:_MAX_NUMBER_DIGITS]
     download_request = DownloadRequest(
         entry, int(number) if number.isdecimal() else 1, "transcript" in fields
     )
-    downloaded = await _await_summary(face.transfer.feeds.download(download_request))
+    download_summary = await _await_summary(face.transfer.feeds.download(download_request))
     # A recording or transcript leads on to its episode.
-    address = f"/items/{downloaded.item}"
+    address = f"/items/{download_summary.item}"
     return (
-        face.redirect_with_warnings(request, f"/items/{quote(entry, safe='')}", downloaded.warnings)
-        if downloaded.warnings
+        face.redirect_with_warnings(request, f"/items/{quote(entry, safe='')}", download_summary.warnings)
+        if download_summary.warnings
         else redirect_to(address)
     )
 
@@ -229,8 +229,8 @@ async def _show_folders(request: web.Request, **context: Any) -> web.Response:
 async def _plan_folder(face: Face, fields: _Fields) -> dict[str, object]:
     """Show who would get which file, before anything is shared."""
     path = await asyncio.to_thread(_read_folder_path, fields)
-    followed = await _find_followed_folder(face, path)
-    if not form_field(fields, "to") and followed is not None:
+    followed_folder = await _find_followed_folder(face, path)
+    if not form_field(fields, "to") and followed_folder is not None:
         raise DomainError(
             ErrorCode.CONFLICT, "this folder is followed already", "choose its readers to change them"
         )
@@ -239,7 +239,7 @@ async def _plan_folder(face: Face, fields: _Fields) -> dict[str, object]:
         form_field(fields, "to") or None,
         dry_run=True,
         widen=True,
-        pages=await _is_for_circle(face, fields) if followed is None else followed.pages,
+        pages=await _is_for_circle(face, fields) if followed_folder is None else followed_folder.pages,
         folder=form_field(fields, "into") or None,
         as_followed=True,
     )
@@ -264,7 +264,7 @@ async def _follow_folder(face: Face, fields: _Fields) -> dict[str, object]:
     return {"followed": await _await_summary(face.transfer.folders.follow(follow_request))}
 
 
-async def _share_kept_back(face: Face, fields: _Fields) -> dict[str, object]:
+async def _share_withheld_files(face: Face, fields: _Fields) -> dict[str, object]:
     """Share the ticked files of a followed folder, which pkn had held back until the user agrees."""
     # As JSON, since a form changes the line ends in a name.
     try:
@@ -314,12 +314,12 @@ async def _writable_circle_names(face: Face) -> list[str]:
 async def _audience_context(request: web.Request) -> dict[str, object]:
     face = request.app[FACE]
     default_audience = (await face.social.settings.setting("default_audience")).value
-    preselected = await choose_default_readers(request)
+    preselected_audience = await choose_default_readers(request)
     return {
         "audiences": _AUDIENCE_LABELS
         | {name: f"The team {name}" for name in await _writable_circle_names(face)},
         "usual": default_audience,
-        "preselected": "" if preselected == default_audience else preselected,
+        "preselected": "" if preselected_audience == default_audience else preselected_audience,
     }
 
 

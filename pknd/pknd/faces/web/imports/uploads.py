@@ -30,10 +30,10 @@ MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
 """The limits of one upload. For more, the user should run `pkn import`, which reads the files in place."""
 _MAX_FOLDER_DEPTH = 40
 _MAX_IDLE_UPLOADS = 8
-_EXPIRY_SECONDS = 3600.0
-_CHUNK_BYTES, _SPACE_CHECK_BYTES = 256 * 1024, 16 * 1024 * 1024
+_UPLOAD_EXPIRY_SECONDS = 3600.0
+_CHUNK_BYTES, _DISK_CHECK_INTERVAL_BYTES = 256 * 1024, 16 * 1024 * 1024
 """The size of one read, and the number of bytes after which the free disk space is checked again."""
-_FILE_NAME = re.compile(r'form-data; name="[^"]*"; filename="([^"]*)"')
+_CONTENT_DISPOSITION_PATTERN = re.compile(r'form-data; name="[^"]*"; filename="([^"]*)"')
 """Matches the Content-Disposition header of a file in a form, as browsers write it (HTML, 4.10.21.8).
 
 aiohttp's own parser finds no file name if the name has two semicolons.
@@ -132,18 +132,18 @@ class Uploads:
                     else:
                         upload.summary = step
             if upload.has_new_folder_name and import_request.folder and not import_request.dry_run:
-                await self._title_folder_by_name(upload.circle, import_request.folder)
+                await self._use_name_as_title(upload.circle, import_request.folder)
         except Exception as error:
             upload.error = explain_error(error, request)
         finally:
             if not import_request.dry_run:
-                await _run_uncancelled(
+                await _run_shielded_from_cancel(
                     transfer_service.uploads.remove(
                         upload.folder, [Path(path) for path in import_request.paths]
                     )
                 )
 
-    async def _title_folder_by_name(self, circle: str | None, path: str) -> None:
+    async def _use_name_as_title(self, circle: str | None, path: str) -> None:
         """Set a folder's title to the folder's name, if the folder shows its front page's title instead."""
         collections = self._face.library.collections
         name = path.rpartition("/")[2]
@@ -164,7 +164,7 @@ class Uploads:
 
         if (upload := self._uploads[key]).expiry is not None:
             upload.expiry.cancel()
-        upload.expiry = asyncio.get_running_loop().call_later(_EXPIRY_SECONDS, expire)
+        upload.expiry = asyncio.get_running_loop().call_later(_UPLOAD_EXPIRY_SECONDS, expire)
 
 
 UPLOADS = web.AppKey("uploads", Uploads)
@@ -193,22 +193,22 @@ async def receive_upload(request: web.Request) -> tuple[Path, list[Path]]:
         if not (top_paths := await asyncio.to_thread(lambda: sorted(folder.iterdir()))):
             raise DomainError(ErrorCode.BAD_REQUEST, "no file was chosen", "choose files or a folder")
     except BaseException:
-        await _run_uncancelled(folders.remove(folder))
+        await _run_shielded_from_cancel(folders.remove(folder))
         raise
     return folder, top_paths
 
 
 async def _write_parts(request: web.Request, folder: Path) -> None:
     face = request.app[FACE]
-    start = await read_form_start(request)
-    face.check_token(request, start.token)
-    count = size = next_check_at = 0
-    while (part := await start.parts.next() if count else start.first_part) is not None:
+    form_start = await read_form_start(request)
+    face.check_token(request, form_start.token)
+    count = size = next_disk_check_size = 0
+    while (part := await form_start.parts.next() if count else form_start.first_part) is not None:
         if (count := count + 1) > MAX_FILES:
             raise _too_large_error(f"{MAX_FILES:,} files")
         if not isinstance(part, BodyPartReader):
             raise ValueError("the form is nested")
-        name_match = _FILE_NAME.fullmatch(part.headers.get("Content-Disposition", ""))
+        name_match = _CONTENT_DISPOSITION_PATTERN.fullmatch(part.headers.get("Content-Disposition", ""))
         if not (name := name_match[1] if name_match and ";" in name_match[1] else part.filename):
             # A field in which no file was chosen is empty.
             if await part.read_chunk():
@@ -220,9 +220,9 @@ async def _write_parts(request: web.Request, folder: Path) -> None:
                 chunk = await part.read_chunk(_CHUNK_BYTES)
                 if (size := size + len(chunk)) > MAX_BYTES:
                     raise _too_large_error(amounts.size(MAX_BYTES))
-                if size > next_check_at:
-                    next_check_at = size + _SPACE_CHECK_BYTES
-                    await asyncio.to_thread(face.transfer.work.uploads.check_room, _SPACE_CHECK_BYTES)
+                if size > next_disk_check_size:
+                    next_disk_check_size = size + _DISK_CHECK_INTERVAL_BYTES
+                    await asyncio.to_thread(face.transfer.work.uploads.check_room, _DISK_CHECK_INTERVAL_BYTES)
                 await asyncio.to_thread(file.write, chunk)
         finally:
             await asyncio.to_thread(file.close)
@@ -236,14 +236,14 @@ def _create_file(folder: Path, name: str) -> IO[bytes]:
     ]
     if len(names) > _MAX_FOLDER_DEPTH:
         raise _too_large_error(f"{_MAX_FOLDER_DEPTH} levels of folders")
-    path = original = folder.joinpath(*names)
+    path = original_path = folder.joinpath(*names)
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
     except (FileExistsError, NotADirectoryError) as error:
         raise DomainError(ErrorCode.BAD_REQUEST, f'a folder of "{name}" has the name of a file') from error
     number = 1
     while path.exists():
-        path = original.with_stem(f"{original.stem}-{(number := number + 1)}")
+        path = original_path.with_stem(f"{original_path.stem}-{(number := number + 1)}")
     return path.open("xb")
 
 
@@ -253,5 +253,5 @@ def _too_large_error(limit: str) -> DomainError:
     )
 
 
-async def _run_uncancelled(coroutine: Coroutine[Any, Any, None]) -> None:
+async def _run_shielded_from_cancel(coroutine: Coroutine[Any, Any, None]) -> None:
     await wait_for_thread(asyncio.ensure_future(coroutine))

@@ -37,10 +37,10 @@ async def _send_feed(request: web.Request) -> web.StreamResponse:
 
 
 async def _send_item_content(request: web.Request) -> web.StreamResponse:
-    first, last = read_byte_range(request)
+    first_byte, last_byte = read_byte_range(request)
     try:
         content = await request.app[FACE].transfer.own_feeds.read_content(
-            _read_secret(request), request.match_info["item"], first=first, last=last
+            _read_secret(request), request.match_info["item"], first=first_byte, last=last_byte
         )
     except DomainError as error:
         raise web.HTTPNotFound from error

@@ -18,8 +18,8 @@ from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, form_field, redirect_to
 from pknd.faces.web.questions.listing import questions_digest, urgent_questions
 
-_NEWS_LINES = 12
-_RECENT_ITEMS = 5
+_MAX_NEWS_LINES = 12
+_MAX_RECENT_ITEMS = 5
 _MAX_NUMBER_CHARS = 16
 
 
@@ -39,13 +39,13 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         return redirect_to("/welcome")
     questions_hash = await questions_digest(face)
     news, own_items, questions = await asyncio.gather(
-        services.finding.news.news(limit=_NEWS_LINES, bundled=True),
-        services.library.items.list_items(ListFilter(mine=True, limit=_RECENT_ITEMS, attachments=False)),
+        services.finding.news.news(limit=_MAX_NEWS_LINES, bundled=True),
+        services.library.items.list_items(ListFilter(mine=True, limit=_MAX_RECENT_ITEMS, attachments=False)),
         urgent_questions(face),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
     known_people = await face.known_people_with_counts()
-    undelivered = await services.network.deliveries.undelivered()
+    undelivered_groups = await services.network.deliveries.undelivered()
     return face.render(
         request,
         "home.html",
@@ -56,12 +56,12 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         left=news.left,
         unseen=news,
         questions=questions,
-        digest=_home_digest(news, questions_hash, undelivered),
-        undelivered=undelivered,
+        digest=_hash_home_page_state(news, questions_hash, undelivered_groups),
+        undelivered=undelivered_groups,
         circles=[
             team for team in await face.joined_circles(counted=True) if team.name not in face.teams_of_two()
         ],
-        viewed=await services.library.shelf.recently_viewed(_RECENT_ITEMS),
+        viewed=await services.library.shelf.recently_viewed(_MAX_RECENT_ITEMS),
         mine=own_items.items,
         notes=sum(person.items for person in known_people.people),
         **await alerts_context(request),
@@ -71,11 +71,11 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
             if person.distance is None and person.online and not person.circles
         ],
         colleagues_online=any(person.online and person.circles for person in known_people.people),
-        within_reach=_search_recipients(face),
+        within_reach=_list_query_recipient_names(face),
     )
 
 
-def _search_recipients(face: Face) -> list[str]:
+def _list_query_recipient_names(face: Face) -> list[str]:
     """List the names of all people to whom a search query may be sent right now."""
     view = face.social.people.view
     peers = face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
@@ -108,11 +108,11 @@ async def alerts_context(request: web.Request) -> dict[str, Any]:
         for alert in await services.status.alerts()
         if with_advice(alert.next) or alert.code == NEWER_RELEASE
     ]
-    defaults = await services.status.undismissed_defaults()
+    undismissed_defaults = await services.status.undismissed_defaults()
     return {
         "problems": services.problems(),
         "alerts": alerts,
-        "open_defaults": defaults,
+        "open_defaults": undismissed_defaults,
         "leads": await services.status.undismissed_leads(),
         "partners_learn": GIVE_LEADS_WARNING,
     }
@@ -128,7 +128,7 @@ async def _mark_news_seen(request: web.Request) -> web.StreamResponse:
     return redirect_to("/inbox" if "inbox" in fields else "/")
 
 
-def _home_digest(news: News, questions_hash: str, undelivered: object) -> str:
+def _hash_home_page_state(news: News, questions_hash: str, undelivered: object) -> str:
     return digest(
         (
             news.upto,
@@ -148,7 +148,9 @@ async def _stream_home_changes(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
     async def read_digest() -> str:
-        news = await face.finding.news.news(limit=_NEWS_LINES, bundled=True)
-        return _home_digest(news, await questions_digest(face), await face.network.deliveries.undelivered())
+        news = await face.finding.news.news(limit=_MAX_NEWS_LINES, bundled=True)
+        return _hash_home_page_state(
+            news, await questions_digest(face), await face.network.deliveries.undelivered()
+        )
 
     return await send_changes(request, read_digest)

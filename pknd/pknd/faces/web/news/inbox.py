@@ -11,7 +11,7 @@ from pkn_protocol.control.news import MAX_LINES, News
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.face import COOKIE, FACE, IN_PLACE_HEADER, UNREAD_COUNT, digest, query_number
 
-_PAGE_LENGTH = 50
+_ENTRIES_PER_PAGE = 50
 
 
 def routes() -> list[web.RouteDef]:
@@ -60,8 +60,8 @@ async def _show_inbox(request: web.Request) -> web.StreamResponse:
     feed = face.finding.news
     news = await feed.news(limit=MAX_LINES, bundled=True)
     skip = query_number(request.query, "skip")
-    personal = await feed.list_inbox(limit=_PAGE_LENGTH, bundled=not show_all, skip=skip)
-    earlier_limit = min(max(query_number(request.query, "earlier"), _PAGE_LENGTH), MAX_LINES)
+    personal = await feed.list_inbox(limit=_ENTRIES_PER_PAGE, bundled=not show_all, skip=skip)
+    earlier_lines_limit = min(max(query_number(request.query, "earlier"), _ENTRIES_PER_PAGE), MAX_LINES)
     return face.render(
         request,
         "inbox.html",
@@ -69,11 +69,11 @@ async def _show_inbox(request: web.Request) -> web.StreamResponse:
         personal=personal,
         skip=skip,
         total=await feed.count_unread(bundled=not show_all),
-        more_earlier=min(2 * earlier_limit, MAX_LINES) if earlier_limit < MAX_LINES else None,
+        more_earlier=min(2 * earlier_lines_limit, MAX_LINES) if earlier_lines_limit < MAX_LINES else None,
         others=[line for line in news.lines if not line.personal],
         upto=news.upto,
         unseen=news,
-        earlier=await feed.news(limit=earlier_limit, bundled=not show_all, seen=True),
+        earlier=await feed.news(limit=earlier_lines_limit, bundled=not show_all, seen=True),
         every=show_all,
         to_read=news.to_read,
         digest=_inbox_digest(news),

@@ -27,7 +27,7 @@ class WatchButton(NamedTuple):
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/watched", _list_watched), web.post("/watched", _change_watch)]
+    return [web.get("/watched", _show_watch_list), web.post("/watched", _change_watch)]
 
 
 async def page_watch_button(face: Face, item: str) -> WatchButton:
@@ -43,37 +43,37 @@ async def folder_watch_button(face: Face, root: TreeRoot, path: str) -> WatchBut
     return WatchButton(fields, *await face.finding.watch_list.folder_status(watch_request))
 
 
-async def _list_watched(request: web.Request) -> web.StreamResponse:
+async def _show_watch_list(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    watched = await face.finding.watch_list.list_watches()
+    watched_targets = await face.finding.watch_list.list_watches()
     addresses = [
         f"/items/{target.item}"
         if target.item
         else TreeRoot(target.circle, target.author).address(target.folder)
-        for target in watched
+        for target in watched_targets
     ]
-    searches = await face.finding.news.list_watches(with_pages=False)
-    rows = list(zip(watched, addresses, strict=True))
-    return face.render(request, "watched.html", watched=rows, watches=searches.watches)
+    saved_searches = await face.finding.news.list_watches(with_pages=False)
+    rows = list(zip(watched_targets, addresses, strict=True))
+    return face.render(request, "watched.html", watched=rows, watches=saved_searches.watches)
 
 
 async def _change_watch(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
-    watching = face.finding.watch_list
+    watch_list = face.finding.watch_list
     watch_request = WatchedRequest(
         *(form_field(fields, name) or None for name in ("item", "folder", "circle", "author"))
     )
     return_address = local_address(form_field(fields, "back")) or "/watched"
     messages = []
     if form_field(fields, "wanted") == "yes":
-        await watching.start_watching(watch_request)
+        await watch_list.start_watching(watch_request)
         messages.append(
             f"changes {'of this page' if watch_request.item else 'in this folder'} now come to your inbox"
         )
     else:
         try:
-            await watching.stop_watching(watch_request)
+            await watch_list.stop_watching(watch_request)
         except DomainError as error:
             # Another tab or machine was first.
             if error.code != ErrorCode.NO_SUCH_WATCH:

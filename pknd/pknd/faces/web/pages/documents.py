@@ -23,9 +23,9 @@ from pknd.formats.html.outline import table_of_contents
 from pknd.formats.html.sanitizer import WIDE_CLASS, sanitize_html
 from pknd.library.editing.document_pages import CONVERTIBLE_SUFFIXES
 
-_PICTURE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
+_PICTURE_SECURITY_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
 _HEADING = re.compile(r"<h([1-6])>((?:(?!</?h[1-6]>).){0,2000})</h\1>", re.DOTALL)
-_TAG = re.compile("<[^<>]*>")
+_HTML_TAG_PATTERN = re.compile("<[^<>]*>")
 
 
 @value_class
@@ -55,16 +55,16 @@ async def render_document(face: Face, item: ItemDetail) -> Document:
         table = await asyncio.to_thread(csv_table, item.text, is_complete=item.text_state is TextState.WHOLE)
         return Document(await asyncio.to_thread(_format_document, table, item) if table else None)
     layout = await items.documents.layout(item.id) if item.document_text or item.missing_text else None
-    may_become_page = (
+    is_convertible_to_page = (
         name.endswith(CONVERTIBLE_SUFFIXES)
         and (bool(layout.html) and layout.problem is None if layout else item.media_type == "text/html")
         and not (item.reader or item.trashed)
         and (is_own or item.in_circle)
     )
     if layout is None or not layout.html:
-        return Document(may_become_page=may_become_page)
+        return Document(may_become_page=is_convertible_to_page)
     text = await asyncio.to_thread(_format_document, layout.html, item)
-    return Document(text, layout.warnings if is_own else (), may_become_page)
+    return Document(text, layout.warnings if is_own else (), is_convertible_to_page)
 
 
 def _format_document(markup: str, item: ItemDetail) -> FormattedText:
@@ -86,7 +86,7 @@ def _add_heading_anchors(markup: str, title: str) -> str:
     anchors = list[str]()
 
     def rewrite_heading(match: re.Match[str]) -> str:
-        heading_text = " ".join(unescape(_TAG.sub("", match[2])).split())
+        heading_text = " ".join(unescape(_HTML_TAG_PATTERN.sub("", match[2])).split())
         anchors.append(name := normalise_anchor(heading_text))
         if len(anchors) == 1 and heading_text == title:
             return ""
@@ -104,7 +104,9 @@ async def _send_picture(request: web.Request) -> web.StreamResponse:
     if picture is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "The file has no such picture.")
     return web.Response(
-        body=picture[1], content_type=picture[0], headers={"Content-Security-Policy": _PICTURE_POLICY}
+        body=picture[1],
+        content_type=picture[0],
+        headers={"Content-Security-Policy": _PICTURE_SECURITY_POLICY},
     )
 
 

@@ -40,7 +40,7 @@ from pknd.library.reading.renderings import Rendering
 from pknd.library.versions.incomplete_text import incomplete_item_warning
 
 _FIRST_CONFLICT = Markup('<div class="callout-wordings" id="conflict">')
-_CHARS_PER_LINK = 500
+_CACHE_CHARS_PER_LINK = 500
 """The estimated size of one link in a cache key, in characters."""
 
 
@@ -66,30 +66,30 @@ async def format_item_text(
         return FormattedText()
     items = face.library.items
     task_mark = face.task_mark if with_controls and can_edit_by_click(item) else ""
-    unshown_warning = "" if has_byline else incomplete_item_warning(item)
+    incomplete_text_warning = "" if has_byline else incomplete_item_warning(item)
     versions = await _load_merged_versions(face, item) if task_mark and item.conflicts else ()
     inputs = (
         _rendering_inputs(item),
         bool(task_mark),
         with_controls,
-        unshown_warning,
+        incomplete_text_warning,
         versions,
         item.mentions,
     )
-    slot: Slot[Rendering] = items.memo.slot(("formatted", inputs))
-    should_store = with_controls and item.id in item.heads
-    rendering = slot.value
+    cache_slot: Slot[Rendering] = items.memo.slot(("formatted", inputs))
+    should_store_rendering = with_controls and item.id in item.heads
+    rendering = cache_slot.value
     digest = b""
-    if rendering is None and should_store:
+    if rendering is None and should_store_rendering:
         rendering = await items.renderings.find(item.item, digest := _hash_inputs(inputs))
-    if rendering is None or not await _has_same_embeds(face, rendering):
+    if rendering is None or not await _are_embedded_notes_unchanged(face, rendering):
         markup = await render_raw_html(face, item, item.media_type, task_mark=task_mark)
-        loaded_notes = list[ItemDetail | None]()
+        embedded_notes = list[ItemDetail | None]()
         text = RenderedText(
-            item.item, item.title, prepend_notice(markup, unshown_warning), links_of_item(item)
+            item.item, item.title, prepend_notice(markup, incomplete_text_warning), links_of_item(item)
         )
-        text = await load_embeds(face, text, item.audience, notes=loaded_notes)
-        notes = [note for note in loaded_notes if note is not None]
+        text = await load_embeds(face, text, item.audience, notes=embedded_notes)
+        notes = [note for note in embedded_notes if note is not None]
         quoted = set[Linked]()
 
         def clean_part(part: str, links: Links) -> str:
@@ -111,16 +111,20 @@ async def format_item_text(
                 # The byline leads to the first one.
                 html = mark_wording_differences(html).replace(Markup(FRAME_START), _FIRST_CONFLICT, 1)  # noqa: S704
             html = link_mentions(html, item.mentions)
-            embedded = {note.item: _hash_inputs(_rendering_inputs(note)) for note in notes}
-            return Rendering(str(html), str(table_of_contents(html) or ""), embedded)
+            hash_by_embedded_note = {note.item: _hash_inputs(_rendering_inputs(note)) for note in notes}
+            return Rendering(str(html), str(table_of_contents(html) or ""), hash_by_embedded_note)
 
         rendering = await asyncio.to_thread(build_rendering)
-        if isinstance(markup, FallbackHtml) or len(notes) < len(loaded_notes):
+        if isinstance(markup, FallbackHtml) or len(notes) < len(embedded_notes):
             return _as_formatted_text(rendering)
-        if should_store:
+        if should_store_rendering:
             await items.renderings.put(digest or _hash_inputs(inputs), rendering, item, notes, quoted)
-    size = len(source_text) + len(rendering.html) + _CHARS_PER_LINK * (len(item.linked) + len(item.targets))
-    return _as_formatted_text(slot.store(rendering, size))
+    size = (
+        len(source_text)
+        + len(rendering.html)
+        + _CACHE_CHARS_PER_LINK * (len(item.linked) + len(item.targets))
+    )
+    return _as_formatted_text(cache_slot.store(rendering, size))
 
 
 async def format_web_page(face: Face, item: ItemDetail) -> Markup | None:
@@ -152,7 +156,7 @@ def _hash_inputs(inputs: Hashable) -> bytes:
     return blake2b(ascii((renderer_fingerprint(), inputs)).encode(), digest_size=16).digest()
 
 
-async def _has_same_embeds(face: Face, rendering: Rendering) -> bool:
+async def _are_embedded_notes_unchanged(face: Face, rendering: Rendering) -> bool:
     """Tell whether the notes that a cached rendering embeds are unchanged."""
     for note, digest in rendering.embedded.items():
         try:

@@ -27,12 +27,12 @@ from pknd.library.links.titles import name_in_link
 from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
-_FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
+_FETCH_SECONDS, _EMBED_RENDER_TIMEOUT_SECONDS = 3.0, 10.0
 """The time limits for fetching and for rendering all the notes that one text embeds.
 
 A note that is not loaded in time is shown as a link.
 """
-_COMMENT_LINK = re.compile(
+_LINK_IN_COMMENT_PATTERN = re.compile(
     r"!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
     r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
     rf'|<a href="(?P<address>{ITEM_LINK.pattern})"[^<>]*>[^<>]*</a>|<[^<>]*>'
@@ -41,8 +41,8 @@ _COMMENT_LINK = re.compile(
 
 It also matches any other HTML tag, so that text inside a tag is not mistaken for a link.
 """
-_WITHIN_LINK = re.compile(r"(?<=\[)(?=\[)|(?=bafyrei)")
-_LINK_BREAKER = "\ufdd0"
+_LINK_BREAK_POINT_PATTERN = re.compile(r"(?<=\[)(?=\[)|(?=bafyrei)")
+_LINK_SUPPRESSING_CHAR = "\ufdd0"
 """A Unicode noncharacter that keeps link syntax in a comment's code from becoming a link.
 
 It is inserted before the links are rendered, and removed afterwards.
@@ -53,17 +53,17 @@ _IMG_WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
 The pattern relies on the sanitiser escaping quotation marks in attribute values.
 """
 _ALT_ATTRIBUTE = re.compile(r' alt="([^"]*)"')
-_TEXT_STATE_NOTES = {
+_NOTICE_BY_TEXT_STATE = {
     TextState.UNREACHABLE: "Its text has not arrived yet.",
     TextState.CUT: "This is its beginning.",
 }
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/complete/titles", _complete_titles)]
+    return [web.get("/complete/titles", _list_title_completions)]
 
 
-async def _complete_titles(request: web.Request) -> web.StreamResponse:
+async def _list_title_completions(request: web.Request) -> web.StreamResponse:
     scope = {name: request.query.get(name, "") for name in ("to", "folder", "item")}
     completions = await request.app[FACE].library.items.links.complete(request.query.get("q", ""), **scope)
     return web.json_response(
@@ -89,17 +89,17 @@ def new_page_addresses(missing: Iterable[str], audience: str, folder: str) -> di
 
 
 def links_of_item(item: ItemDetail) -> Links:
-    return Links(item.linked, item.targets, _offer_missing_pages(item, item.missing_links), item.item)
+    return Links(item.linked, item.targets, _build_page_creation_urls(item, item.missing_links), item.item)
 
 
 def links_cache_key(item: ItemDetail) -> Hashable:
     """Return a cache key of everything that `links_of_item` depends on."""
-    missing = _offer_missing_pages(item, item.missing_links)
-    linked = tuple((target.id, target.title, target.media_type) for target in item.linked)
-    return item.item, linked, tuple(item.targets.items()), tuple(missing.items())
+    missing_page_addresses = _build_page_creation_urls(item, item.missing_links)
+    linked_item_keys = tuple((target.id, target.title, target.media_type) for target in item.linked)
+    return item.item, linked_item_keys, tuple(item.targets.items()), tuple(missing_page_addresses.items())
 
 
-def _offer_missing_pages(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
+def _build_page_creation_urls(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
     """Map each of an item's links to a missing page to the URL of an editor that creates the page.
 
     All URLs are "" if a page that this user creates would not become the link's target.
@@ -126,9 +126,9 @@ async def render_raw_html(
 ) -> str:
     """Render an item's text as HTML that is not sanitised yet, and cache the result."""
     text = item.text or ""
-    memo = face.library.items.memo
-    slot = memo.slot(("markup", text, item.title, task_mark))
-    return await face.renderer.render_text(text, media_type, item.title, task_mark=task_mark, slot=slot)
+    render_cache = face.library.items.memo
+    cache_slot = render_cache.slot(("markup", text, item.title, task_mark))
+    return await face.renderer.render_text(text, media_type, item.title, task_mark=task_mark, slot=cache_slot)
 
 
 async def load_embeds(
@@ -149,7 +149,7 @@ async def load_embeds(
     async def load_note(ref: str) -> RenderedText | None:
         loaded_notes.append(None)
         seconds_left = deadline - loop.time()
-        if seconds_left < -_RENDER_SECONDS:
+        if seconds_left < -_EMBED_RENDER_TIMEOUT_SECONDS:
             return None
         try:
             note = await face.library.items.show(ref, fetch=seconds_left > 0, timeout_s=max(seconds_left, 0))
@@ -164,20 +164,22 @@ async def load_embeds(
             or incomplete_item_warning(note)
         ):
             loaded_notes[-1] = note
-        remark = _TEXT_STATE_NOTES.get(note.text_state) or incomplete_item_warning(note)
+        embed_notice = _NOTICE_BY_TEXT_STATE.get(note.text_state) or incomplete_item_warning(note)
         if audience != PRIVATE and note.audience not in (PUBLIC, audience):
             readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(
                 note.audience, note.audience
             )
-            remark = f"Only for {readers}. {remark}"
-        return RenderedText(note.item, note.title, markup, links_of_item(note), remark)
+            embed_notice = f"Only for {readers}. {embed_notice}"
+        return RenderedText(note.item, note.title, markup, links_of_item(note), embed_notice)
 
     return await EmbedLoader(load_note).load_embeds(text)
 
 
 def _break_links_in_code(text: str) -> str:
     prose = without_code(text, keep_html_code=True)
-    return _WITHIN_LINK.sub(lambda match: _LINK_BREAKER if prose[match.start()] == "`" else "", text)
+    return _LINK_BREAK_POINT_PATTERN.sub(
+        lambda match: _LINK_SUPPRESSING_CHAR if prose[match.start()] == "`" else "", text
+    )
 
 
 class CommentLinks:
@@ -195,7 +197,9 @@ class CommentLinks:
         links_by_comment = await face.library.items.links.resolve_comments(item)
         links = {
             comment: Links(
-                comment_links.linked, comment_links.targets, _offer_missing_pages(item, comment_links.missing)
+                comment_links.linked,
+                comment_links.targets,
+                _build_page_creation_urls(item, comment_links.missing),
             )
             for comment, comment_links in links_by_comment.items()
         }
@@ -233,5 +237,5 @@ class CommentLinks:
                 return match[0]
             return clean_html(f'<a href="{html.escape(href)}">{html.escape(label)}</a>', links)
 
-        markup = _COMMENT_LINK.sub(to_link, str(paragraph)).replace(_LINK_BREAKER, "")
+        markup = _LINK_IN_COMMENT_PATTERN.sub(to_link, str(paragraph)).replace(_LINK_SUPPRESSING_CHAR, "")
         return Markup(markup)  # noqa: S704 - the new parts are clean

@@ -33,7 +33,7 @@ from pknd.library.links.targets import item_id_in_link
 from pknd.library.live.service import Writer
 
 _FETCH_SECONDS = 5.0
-_CONTENT_SECONDS = 30.0
+_CONTENT_FETCH_TIMEOUT_SECONDS = 30.0
 _INLINE_MEDIA_TYPES = ("audio/", "video/", "application/pdf", "application/ogg")
 """The media types, besides pictures, that open in the browser. Everything else is downloaded."""
 _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
@@ -41,7 +41,7 @@ _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-s
 
 It keeps a script in an SVG picture from running when the picture is opened by itself.
 """
-_PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
+_PDF_SECURITY_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
 """The Content-Security-Policy for PDFs.
 
 It allows inline styles, because WebKit applies the policy to its own PDF viewer too. Without its styles, that
@@ -53,7 +53,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/items/{item}", _show_item),
         web.get("/items/{item}/links", _show_backlinks),
-        web.get("/items/{item}/similar", _show_similar),
+        web.get("/items/{item}/similar", _show_similar_pages),
         web.get("/items/{item}/events", _stream_item_changes),
         web.get("/items/{item}/content", _send_item_content),
         web.get("/items/{item}/small", _send_thumbnail),
@@ -88,15 +88,15 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         claimed=detail.author_claimed,
         own=detail.trust is Trust.SELF,
     )
-    has_changed = await mark_as_read(request, detail)
+    has_changed_since_read = await mark_as_read(request, detail)
     document = await documents.render_document(face, detail)
     if detail.spoken and detail.media_type == "text/plain":
         text = FormattedText()
     else:
         text = document.text or await format_item_text(face, detail, has_byline=True)
         text = FormattedText(await enhance_players(face, detail, text.html), text.outline)
-    digests = _view_digests(detail)
-    stages = await face.network.deliveries.stages_of_page(detail)
+    view_hashes = _hash_item_view_parts(detail)
+    delivery_stages = await face.network.deliveries.stages_of_page(detail)
     writers = _other_writers(face, detail)
     has_suggestions = any(comment.suggestion for comment in detail.comments)
     return face.render(
@@ -110,7 +110,7 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         text=text.html,
         web_page=await format_web_page(face, detail),
         contents=text.outline,
-        has_changed=has_changed and detail.versions > 1 and not (author.own or detail.moved_to),
+        has_changed=has_changed_since_read and detail.versions > 1 and not (author.own or detail.moved_to),
         readers=await face.describe_readers(detail, known_people),
         is_tagging="tagging" in request.query,
         marks=await face.library.shelf.marks(detail.item),
@@ -133,11 +133,11 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         rating=next((rating.value for rating in detail.ratings.by if rating.own), None),
         is_picture=detail.media_type in PICTURE_TYPES,
         players=[(recording, player_tag_of(recording.media_type)) for recording in detail.recordings],
-        stages=stages,
+        stages=delivery_stages,
         writers=writers,
-        digest=digest((digests, stages, writers)),
-        links_digest=digests[0],
-        comments_digest=digests[1],
+        digest=digest((view_hashes, delivery_stages, writers)),
+        links_digest=view_hashes[0],
+        comments_digest=view_hashes[1],
         may_edit=may_edit(detail),
         may_recognise=detail.recognition is not None
         and await face.library.recognition.can_recognise_again(
@@ -175,7 +175,7 @@ async def _show_backlinks(request: web.Request) -> web.StreamResponse:
     return await render_item_view(request, "linked.html", item, references=item.backlinks, paging=paging)
 
 
-async def _show_similar(request: web.Request) -> web.StreamResponse:
+async def _show_similar_pages(request: web.Request) -> web.StreamResponse:
     """List the pages that are similar to an item.
 
     This search takes longer than all the rest of the item's view. So that view fetches the list afterwards,
@@ -190,9 +190,9 @@ async def _show_similar(request: web.Request) -> web.StreamResponse:
     listed_titles |= {comment.note.title for comment in item.comments if comment.note}
     referrals = item.conversation.referrals if item.conversation else ()
     similar_items = [
-        related
-        for related in item.related
-        if related.title not in listed_titles and related.id not in referrals
+        related_item
+        for related_item in item.related
+        if related_item.title not in listed_titles and related_item.id not in referrals
     ]
     return face.render(request, "item/similar.html", references=similar_items)
 
@@ -206,7 +206,7 @@ def _other_writers(face: Face, item: ItemDetail) -> list[Writer]:
     )
 
 
-def _view_digests(item: ItemDetail) -> tuple[str, str, str]:
+def _hash_item_view_parts(item: ItemDetail) -> tuple[str, str, str]:
     """Return three hashes of an item's data: of its links, of its comments, and of the rest.
 
     An open view compares them to detect changes.
@@ -227,26 +227,26 @@ async def _stream_item_changes(request: web.Request) -> web.StreamResponse:
     async def read_digest() -> str:
         detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
         face = request.app[FACE]
-        stages = await face.network.deliveries.stages_of_page(detail)
-        return digest((_view_digests(detail), stages, _other_writers(face, detail)))
+        delivery_stages = await face.network.deliveries.stages_of_page(detail)
+        return digest((_hash_item_view_parts(detail), delivery_stages, _other_writers(face, detail)))
 
     return await send_changes(request, read_digest)
 
 
 async def _send_item_content(request: web.Request) -> web.StreamResponse:
     """Send an item's content. Types that a browser could run are downloaded instead of shown."""
-    first, last = read_byte_range(request)
+    first_byte, last_byte = read_byte_range(request)
     content = await request.app[FACE].library.items.payload(
         request.match_info["item"],
-        timeout_s=_CONTENT_SECONDS,
-        first=first,
-        last=last,
+        timeout_s=_CONTENT_FETCH_TIMEOUT_SECONDS,
+        first=first_byte,
+        last=last_byte,
         saves="save" in request.query,
     )
     is_inline = content.media_type in PICTURE_TYPES or content.media_type.startswith(_INLINE_MEDIA_TYPES)
-    policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_POLICY
+    security_policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_SECURITY_POLICY
     return await send_content(
-        request, content, inline=is_inline and "save" not in request.query, policy=policy
+        request, content, inline=is_inline and "save" not in request.query, policy=security_policy
     )
 
 

@@ -36,7 +36,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/items/{item}/correct", _item_form_handler(_correct_words)),
         web.post("/items/{item}/share", _share_item),
         web.post("/items/{item}/verdict", _post_verdict),
-        web.get("/unconfirmed", _list_unconfirmed),
+        web.get("/unconfirmed", _list_texts_needing_review),
     ]
 
 
@@ -126,9 +126,9 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
             after=form_field(fields, "after"),
             onward=form_field(fields, "onward") == "yes",
         )
-        written = await face.library.remarks.comment(ref, comment_request)
-        comment_id = written.id
-        warnings = written.warnings
+        new_comment = await face.library.remarks.comment(ref, comment_request)
+        comment_id = new_comment.id
+        warnings = new_comment.warnings
     # The form has said who reads the comment.
     return comment_id, tuple(warning for warning in warnings if not NoticeCode.PASSED_ON.matches(warning))
 
@@ -210,7 +210,7 @@ async def _post_verdict(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _list_unconfirmed(request: web.Request) -> web.StreamResponse:
+async def _list_texts_needing_review(request: web.Request) -> web.StreamResponse:
     """List a circle's texts that are due for a review.
 
     These are marked as out of date, or nobody has changed or confirmed them for a year.

@@ -96,16 +96,16 @@ async def _show_folder_readers(
     request: web.Request, fields: Mapping[str, Any], **context: Any
 ) -> web.StreamResponse:
     face = request.app[FACE]
-    typed_values = {
+    form_values = {
         name: form_field(fields, name) for name in ("circle", "path", "to", "folder", "keep", "move", "plan")
     }
-    circles = [circle for circle in await face.writable_circles() if circle.name != typed_values["circle"]]
+    circles = [circle for circle in await face.writable_circles() if circle.name != form_values["circle"]]
     tree_request = TreeRequest(
-        typed_values["circle"] or None, folder=typed_values["path"] or TOP, limit=SIDEBAR_ROWS
+        form_values["circle"] or None, folder=form_values["path"] or TOP, limit=SIDEBAR_ROWS
     )
     tree = TreeView(await face.library.collections.branch(tree_request), await face.known_people())
     return face.render(
-        request, "folder_readers.html", tree=tree, circles=circles, typed=typed_values, **context
+        request, "folder_readers.html", tree=tree, circles=circles, typed=form_values, **context
     )
 
 
@@ -145,13 +145,13 @@ async def _apply_if_confirmed(
     Return the result and True if the change was applied. If it was not, return the plan and False.
     """
     change_readers = face.library.audience_changer.change
-    planned = await change_readers(ref, replace(readers_request, dry_run=True, others=True))
+    dry_run_result = await change_readers(ref, replace(readers_request, dry_run=True, others=True))
     # The yes is for the plan that was shown. A comment or a member may have come since.
-    if form_field(fields, "plan") != digest(planned.plan):
-        return planned, False
+    if form_field(fields, "plan") != digest(dry_run_result.plan):
+        return dry_run_result, False
     readers_request = replace(readers_request, signatures="signatures" in fields)
     return await change_readers(
-        ref, replace(readers_request, confirmed=True, others=planned.erases or readers_request.keep)
+        ref, replace(readers_request, confirmed=True, others=dry_run_result.erases or readers_request.keep)
     ), True
 
 

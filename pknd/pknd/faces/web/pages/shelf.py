@@ -13,22 +13,22 @@ from pknd.library.reading.shelf import TEMPLATES_FOLDER
 def routes() -> list[web.RouteDef]:
     return [
         web.get("/viewed", _show_recently_viewed),
-        web.post("/items/{item}/favourite", _set_mark),
-        web.post("/items/{item}/pin", _set_mark),
-        web.post("/items/{item}/template", _set_mark),
+        web.post("/items/{item}/favourite", _set_item_marker),
+        web.post("/items/{item}/pin", _set_item_marker),
+        web.post("/items/{item}/template", _set_item_marker),
     ]
 
 
 async def _show_recently_viewed(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    viewed = await face.library.shelf.recently_viewed()
+    viewed_pages = await face.library.shelf.recently_viewed()
     folder_labels = await face.library.collections.folder_labels(
-        {(page.audience, page.folder) for page in viewed}
+        {(page.audience, page.folder) for page in viewed_pages}
     )
-    return face.render(request, "viewed.html", viewed=viewed, places=folder_labels)
+    return face.render(request, "viewed.html", viewed=viewed_pages, places=folder_labels)
 
 
-async def _set_mark(request: web.Request) -> web.StreamResponse:
+async def _set_item_marker(request: web.Request) -> web.StreamResponse:
     """Set or remove an item's pin, template mark or favourite star.
 
     The URL's path says which of the three is meant.

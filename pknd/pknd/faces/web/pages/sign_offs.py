@@ -34,7 +34,9 @@ from pknd.faces.web.pages.formatted import format_changes
 from pknd.faces.web.pages.versions import render_item_view
 
 _FETCH_SECONDS = 10.0
-_CHANGED_WARNING = "it changed while you were reading, so nothing is signed yet; read it again, then sign"
+_CHANGED_WHILE_READING_WARNING = (
+    "it changed while you were reading, so nothing is signed yet; read it again, then sign"
+)
 
 
 def routes() -> list[web.RouteDef]:
@@ -58,7 +60,7 @@ async def _load_item(request: web.Request, *, fetch: bool = False) -> ItemDetail
     return await items.show(ref, fetch=fetch, timeout_s=_FETCH_SECONDS if fetch else 0)
 
 
-def _read_request_choice(request: web.Request) -> RequestChoice:
+def _parse_chosen_read_request(request: web.Request) -> RequestChoice:
     return RequestChoice(request.query.get("request") or None)
 
 
@@ -69,22 +71,22 @@ def _today(request: web.Request) -> date:
 async def _show_signature_report(request: web.Request) -> web.StreamResponse:
     """Show who has signed an item, and who still has to."""
     record = await request.app[FACE].library.sign_offs.report(
-        request.match_info["item"], _read_request_choice(request)
+        request.match_info["item"], _parse_chosen_read_request(request)
     )
-    due = record.request and record.request.due
+    due_date = record.request and record.request.due
     return await render_item_view(
         request,
         "sign_offs/record.html",
         await _load_item(request),
         record=record,
-        days_left=(date.fromisoformat(due) - _today(request)).days if due else None,
+        days_left=(date.fromisoformat(due_date) - _today(request)).days if due_date else None,
         said={"times": CLAIMED_TIMES, "table": TABLE_REVEALS, "file": FILE_REVEALS},
     )
 
 
 async def _export_table(request: web.Request) -> web.StreamResponse:
     table = await request.app[FACE].library.sign_offs.export_table(
-        request.match_info["item"], _read_request_choice(request)
+        request.match_info["item"], _parse_chosen_read_request(request)
     )
     return _download_response(table, "text/csv")
 
@@ -120,8 +122,8 @@ async def _show_changes_since(request: web.Request) -> web.StreamResponse:
     )
     if (baseline := signatures.get(baseline_name) or requests.get(baseline_name)) is None:
         raise DomainError(ErrorCode.CONFLICT, "there is no signed version to compare it with")
-    before = await face.library.items.show_versions(baseline.text.versions, timeout_s=_FETCH_SECONDS)
-    return await _render_changes(request, before, item, baseline)
+    baseline_item = await face.library.items.show_versions(baseline.text.versions, timeout_s=_FETCH_SECONDS)
+    return await _render_changes(request, baseline_item, item, baseline)
 
 
 async def _render_changes(
@@ -151,12 +153,12 @@ async def _show_ask_form(request: web.Request, **context: Any) -> web.StreamResp
     item = await _load_item(request, fetch=True)
     if item.sign_offs is None or not item.sign_offs.may_ask:
         raise DomainError(ErrorCode.NOT_YOURS, "only a team's writers and admins can ask others to read")
-    repeated_id = request.query.get("again")
+    request_id_to_repeat = request.query.get("again")
     sign_off_state = item.sign_offs
     earlier_requests = (
         read_request
         for read_request in sign_off_state.requests
-        if (read_request.id == repeated_id if repeated_id else read_request.asker.own)
+        if (read_request.id == request_id_to_repeat if request_id_to_repeat else read_request.asker.own)
     )
     return await render_item_view(
         request,
@@ -164,7 +166,7 @@ async def _show_ask_form(request: web.Request, **context: Any) -> web.StreamResp
         item,
         members=await face.library.sign_offs.members(item.item),
         earlier=next(earlier_requests, None),
-        again=bool(repeated_id),
+        again=bool(request_id_to_repeat),
         today=_today(request).isoformat(),
         **context,
     )
@@ -181,10 +183,10 @@ async def _ask_to_read(request: web.Request) -> web.StreamResponse:
         shown=tuple(form_field(fields, "base").split()),
     )
     try:
-        written = await face.library.sign_offs.ask_to_read(request.match_info["item"], ask_request)
+        write_result = await face.library.sign_offs.ask_to_read(request.match_info["item"], ask_request)
     except DomainError as error:
         return await _show_ask_form(request, status=422, refusal=error, typed=ask_request)
-    return _redirect_to_signature_report(request, written)
+    return _redirect_to_signature_report(request, write_result)
 
 
 async def _sign_or_approve(request: web.Request, *, is_approval: bool = False) -> web.StreamResponse:
@@ -202,7 +204,9 @@ async def _sign_or_approve(request: web.Request, *, is_approval: bool = False) -
         except DomainError:
             before = None
         if before is None or before.text is None or item.text is None:
-            return face.redirect_with_warnings(request, f"/items/{item.item}", [_CHANGED_WARNING])
+            return face.redirect_with_warnings(
+                request, f"/items/{item.item}", [_CHANGED_WHILE_READING_WARNING]
+            )
         if (before.title, before.text, before.url) != (item.title, item.text, item.url) or set(
             shown_versions
         ) != set(item.shown or [item.id]):
@@ -210,8 +214,8 @@ async def _sign_or_approve(request: web.Request, *, is_approval: bool = False) -
                 request, before, item, {"mark": APPROVED if is_approval else READ}, changed_while_reading=True
             )
     sign = face.library.sign_offs.approve if is_approval else face.library.sign_offs.sign
-    written = await sign(request.match_info["item"], SignRequest(shown_versions))
-    return face.redirect_with_warnings(request, f"/items/{written.item}", written.warnings)
+    write_result = await sign(request.match_info["item"], SignRequest(shown_versions))
+    return face.redirect_with_warnings(request, f"/items/{write_result.item}", write_result.warnings)
 
 
 async def _remind_readers(request: web.Request) -> web.StreamResponse:
@@ -219,15 +223,15 @@ async def _remind_readers(request: web.Request) -> web.StreamResponse:
     fields = await face.read_form(request)
     people = tuple(map(str, fields.getall("person", ())))
     remind_request = RemindRequest(form_field(fields, "request") or None, people, share="share" in fields)
-    written = await face.library.sign_offs.remind(request.match_info["item"], remind_request)
-    return _redirect_to_signature_report(request, written, remind_request.request)
+    write_result = await face.library.sign_offs.remind(request.match_info["item"], remind_request)
+    return _redirect_to_signature_report(request, write_result, remind_request.request)
 
 
 async def _end_request(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     choice = RequestChoice(form_field(await face.read_form(request), "request") or None)
-    written = await face.library.sign_offs.end_request(request.match_info["item"], choice)
-    return _redirect_to_signature_report(request, written, choice.request)
+    write_result = await face.library.sign_offs.end_request(request.match_info["item"], choice)
+    return _redirect_to_signature_report(request, write_result, choice.request)
 
 
 def _redirect_to_signature_report(

@@ -53,8 +53,8 @@ async def _check_upload(request: web.Request) -> CheckedProof:
             raise DomainError("bad-signatures", "the file is larger than any file of signatures")
     data = await asyncio.to_thread(b"".join, chunks)
     if not is_proof_file(start := data[:HEADER_BYTES]):
-        table_message = "this is the table of who has read it, and has no signatures to check"
-        message = table_message if is_readers_table(start) else "this is no file of signatures"
+        readers_table_message = "this is the table of who has read it, and has no signatures to check"
+        message = readers_table_message if is_readers_table(start) else "this is no file of signatures"
         raise DomainError("bad-signatures", message, "ask for the file whose name ends in .jsonl")
     try:
         return await asyncio.to_thread(check_proof, data)
@@ -81,11 +81,11 @@ async def _describe_known_person(face: Face, key: str) -> str | None:
 
 
 def _result_context(proof: CheckedProof) -> dict[str, object]:
-    marks = [signed.mark for signed in proof.file.marks]
+    signature_marks = [signature.mark for signature in proof.file.marks]
     showable = [len(content) <= _MAX_SHOWN_BYTES and b"\0" not in content for content in proof.contents]
     return {
         "file": proof.file,
-        "tally": tally(marks.count(READ), marks.count(APPROVED)),
+        "tally": tally(signature_marks.count(READ), signature_marks.count(APPROVED)),
         "acts": {READ: "Read it", APPROVED: "Approved"},
         "texts": [
             content.decode(errors="replace") if is_shown else None

@@ -117,8 +117,8 @@ def _order_comments(item: ItemDetail, known_people: KnownPeople) -> list[Threade
 
 async def _highlight_passages(face: Face, html: Markup, comments: Sequence[Comment]) -> HighlightedHtml:
     quotes = {comment.id: to_record_quote(comment.quote) for comment in comments if comment.quote}
-    slot: Slot[HighlightedHtml] = face.library.items.memo.slot(
+    cache_slot: Slot[HighlightedHtml] = face.library.items.memo.slot(
         ("highlighted", html), stamp=tuple(quotes.items())
     )
     size = 2 * len(html) + 3 * sum(len(quote.exact) for quote in quotes.values())
-    return slot.value or slot.store(await asyncio.to_thread(highlight_quotes, html, quotes), size)
+    return cache_slot.value or cache_slot.store(await asyncio.to_thread(highlight_quotes, html, quotes), size)

@@ -22,15 +22,15 @@ from pknd.library.drafts.rebasing import copied_from
 from pknd.library.drafts.service import DraftForm
 from pknd.storage.store.private_drafts import DraftCause, PrivateDraft, decode_base, encode_base
 
-_MAX_CACHED_ORIGINS = 32
-_ORIGIN_TTL_SECONDS = 24 * 3600
+_MAX_CACHED_PAGE_BASES = 32
+_PAGE_BASE_TTL_SECONDS = 24 * 3600
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.post("/items/{item}/unsent", partial(_apply_erasures, LRUCache(_MAX_CACHED_ORIGINS)))]
+    return [web.post("/items/{item}/unsent", partial(_apply_erasures, LRUCache(_MAX_CACHED_PAGE_BASES)))]
 
 
-async def _current_origin(face: Face, ref: str, start: str) -> str:
+async def _choose_page_base(face: Face, ref: str, start: str) -> str:
     """Return the encoded base (the page's versions and text) against which an unsent comment is checked.
 
     `start` is the base that the tab has sent. It is returned unchanged if the page has since had words
@@ -61,7 +61,7 @@ async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> 
     fields = await face.read_form(request)
     text = form_field(fields, "text")
     start = form_field(fields, "start")
-    origin = origins.get(start) or await _current_origin(face, ref, start)
+    origin = origins.get(start) or await _choose_page_base(face, ref, start)
     now = face.now()
     since = form_field(fields, "since")
     with suppress(ValueError):
@@ -78,19 +78,19 @@ async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> 
         stamp=f"{draft_id}.0",
     )
     outcome = await drafts.rebase_form(DraftForm(draft))
-    fate = outcome.status.name.lower()
+    draft_status = outcome.status.name.lower()
     if base := copied_from(outcome.draft):
         start = encode_base(replace(base, content=None))
         if base.content is not None and start not in origins:
             origins[start] = outcome.draft.fields["origin"]
-            asyncio.get_running_loop().call_later(_ORIGIN_TTL_SECONDS, origins.pop, start, None)
+            asyncio.get_running_loop().call_later(_PAGE_BASE_TTL_SECONDS, origins.pop, start, None)
     elif form_field(fields, "shown"):
-        fate = "stands"
+        draft_status = "stands"
     else:
         # The page is gone, and its field with it.
-        fate = "ended"
+        draft_status = "ended"
         draft = replace(draft, cause=DraftCause.MIXED) if origin == start else draft
         await drafts.save(DraftForm(replace(draft, content=outcome.draft.content, fields={"to": "private"})))
     return web.json_response(
-        {"text": outcome.draft.content.text, "start": start, "since": str(now), "fate": fate}
+        {"text": outcome.draft.content.text, "start": start, "since": str(now), "fate": draft_status}
     )

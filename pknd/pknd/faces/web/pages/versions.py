@@ -71,20 +71,20 @@ async def _show_history(request: web.Request) -> web.StreamResponse:
     item = await items.show(ref, fetch=False, timeout_s=0)
     history = await items.history(ref, page)
     paging = Paging(page, history.total)
-    has_old = await items.has_old_versions(item)
-    lost_notes: tuple[str, ...] = ()
-    if has_old and item.conversation:
+    has_old_versions = await items.has_old_versions(item)
+    lost_note_warnings: tuple[str, ...] = ()
+    if has_old_versions and item.conversation:
         # The user may have no right to drop them, which the form then says.
         with contextlib.suppress(DomainError):
-            lost_notes = (await items.old_versions.preview_drop(item.item)).warnings
+            lost_note_warnings = (await items.old_versions.preview_drop(item.item)).warnings
     return await render_item_view(
         request,
         "history.html",
         item,
         versions=history.versions,
         paging=paging,
-        has_old_versions=has_old,
-        lost_notes=lost_notes,
+        has_old_versions=has_old_versions,
+        lost_notes=lost_note_warnings,
     )
 
 
@@ -97,7 +97,7 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     ref = request.match_info["item"]
     items = face.library.items
-    editing = face.library.editing
+    editing_service = face.library.editing
     from_ref = request.query.get("from") or None
     to_ref = request.query.get("to") or None
     if from_ref and to_ref and from_ref.isdecimal() and to_ref.isdecimal():
@@ -112,7 +112,7 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
                 read_version = await items.show(f"{item.item}@{since}", fetch=True, timeout_s=_FETCH_SECONDS)
             read_version = read_version or await items.show_versions(last_read, timeout_s=_FETCH_SECONDS)
             from_ref = read_version.id + FIRST_VERSION * (read_version.id == item.item)
-    changes = await editing.compare_versions(ref, from_ref, to_ref, timeout_s=_FETCH_SECONDS)
+    changes = await editing_service.compare_versions(ref, from_ref, to_ref, timeout_s=_FETCH_SECONDS)
     before = read_version or await items.show_versions([changes.before.id], timeout_s=_FETCH_SECONDS)
     after = item if read_version else await items.show_versions([changes.after.id], timeout_s=_FETCH_SECONDS)
     if read_version or "since" in request.query:
@@ -148,16 +148,16 @@ async def _restore_version(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     ref = request.match_info["item"]
     await face.read_form(request)
-    published = await face.library.items.edit(ref, EditRequest(restore=True))
-    return redirect_to(f"/items/{published.item}")
+    publish_result = await face.library.items.edit(ref, EditRequest(restore=True))
+    return redirect_to(f"/items/{publish_result.item}")
 
 
 async def _drop_old_versions(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if form_field(await face.read_form(request), "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    dropped = await face.library.items.old_versions.drop(request.match_info["item"])
-    return redirect_to(f"/items/{dropped.item}")
+    drop_result = await face.library.items.old_versions.drop(request.match_info["item"])
+    return redirect_to(f"/items/{drop_result.item}")
 
 
 async def _go_to_conflicts(request: web.Request) -> web.StreamResponse:

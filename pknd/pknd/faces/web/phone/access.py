@@ -43,9 +43,9 @@ class PhoneAccess:
         self.paired = PairedBrowsers(env)
         self._host = _choose_listen_host(config.config.listen.host)
         self._runner: web.AppRunner | None = None
-        self._tls: ssl.SSLContext | None = None
+        self._tls_context: ssl.SSLContext | None = None
         self._pairing: Pairing | None = None
-        self._problem = ""
+        self._error_message = ""
         self._tasks = Tasks()
         self._expiry_timer: asyncio.TimerHandle | None = None
         self._lock = asyncio.Lock()
@@ -66,12 +66,14 @@ class PhoneAccess:
                 try:
                     await self._serve([], [self.paired.port])
                 except (DomainError, OSError) as error:
-                    self._problem = error.message if isinstance(error, DomainError) else str(error)
+                    self._error_message = error.message if isinstance(error, DomainError) else str(error)
 
     async def alerts(self) -> list[Alert]:
-        if not (self._problem and self.paired.phones):
+        if not (self._error_message and self.paired.phones):
             return []
-        return [Alert("phones", f"your phones are cut off: {self._problem}", "pair them again in Settings")]
+        return [
+            Alert("phones", f"your phones are cut off: {self._error_message}", "pair them again in Settings")
+        ]
 
     async def pair(self) -> Pairing:
         """Make a pairing code for one browser, in place of any earlier code.
@@ -94,12 +96,12 @@ class PhoneAccess:
                 f"{site}/pair/{code}"
                 for site in ([outer_address] if outer_address else map(self._site_url, hosts))
             )
-            proxy_to = (
+            proxy_target_url = (
                 self._site_url(HOST if self._host == _ALL_INTERFACES else self._host)
                 if outer_address
                 else None
             )
-            self._pairing = Pairing(url, expires, fingerprint, tuple(other_urls), proxy_to)
+            self._pairing = Pairing(url, expires, fingerprint, tuple(other_urls), proxy_target_url)
             if self._expiry_timer is not None:
                 self._expiry_timer.cancel()
             self._expiry_timer = asyncio.get_running_loop().call_later(
@@ -121,9 +123,9 @@ class PhoneAccess:
         )
 
     async def unpair(self, number: int) -> Phone:
-        removed = await self.paired.remove(number)
+        removed_phone = await self.paired.remove(number)
         await self._close_if_unused()
-        return replace(removed, reachable=False)
+        return replace(removed_phone, reachable=False)
 
     async def unpair_all(self) -> None:
         await self.cancel_pairing()
@@ -142,13 +144,13 @@ class PhoneAccess:
         """Start the HTTPS listener with a certificate for `hosts`. Return the certificate's fingerprint."""
         path = self._env.home / "keys" / "phones.pem"
         fingerprint = await asyncio.to_thread(ensure_certificate, path, [*hosts, HOST], self._env.now())
-        self._tls = self._tls or ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self._tls_context = self._tls_context or ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         # On the loop, so that no handshake meets the new certificate with the old key.
-        self._tls.load_cert_chain(path)
+        self._tls_context.load_cert_chain(path)
         if self._runner is None:
-            self._runner, port = await listen(await self._make_app(), self._host, ports, self._tls)
+            self._runner, port = await listen(await self._make_app(), self._host, ports, self._tls_context)
             await self.paired.save_port(port)
-            self._problem = ""
+            self._error_message = ""
             log.event("phone.listening", address=f"{self._host}:{port}")
         return fingerprint
 

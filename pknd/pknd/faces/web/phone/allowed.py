@@ -24,7 +24,7 @@ _GET_PATHS = (
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
     *("/items/{item}/" + part for part in ("history", "links", "similar", "signed", "since")),
 )
-_FORM_PATHS = (
+_GET_AND_POST_PATHS = (
     "/write",
     "/watched",
     *("/move", "/folder/new", "/folder/trash"),
@@ -41,12 +41,14 @@ _POST_PATHS = (
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),
 )
 ALLOWED_ROUTES = frozenset(
-    {("GET", path) for path in _GET_PATHS + _FORM_PATHS}
-    | {("POST", path) for path in _FORM_PATHS + _POST_PATHS}
+    {("GET", path) for path in _GET_PATHS + _GET_AND_POST_PATHS}
+    | {("POST", path) for path in _GET_AND_POST_PATHS + _POST_PATHS}
 )
 
 
 def is_open_to_phones(address: str) -> bool:
     """Tell whether a link leads to a view that a phone can open."""
     path = urlsplit(address).path
-    return any(re.fullmatch(re.sub(r"\{.*?\}", "[^/]+", route), path) for route in _GET_PATHS + _FORM_PATHS)
+    return any(
+        re.fullmatch(re.sub(r"\{.*?\}", "[^/]+", route), path) for route in _GET_PATHS + _GET_AND_POST_PATHS
+    )

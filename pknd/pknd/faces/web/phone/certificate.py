@@ -23,12 +23,12 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from pknd.base.disk import replace_file
 
-_LIFETIME = timedelta(days=800)
+_CERTIFICATE_LIFETIME = timedelta(days=800)
 """The certificate's period of validity. iOS refuses a certificate that is valid for more than 825 days."""
-_BACKDATING = timedelta(days=2)
+_CLOCK_SKEW_ALLOWANCE = timedelta(days=2)
 """Time by which the validity starts early, for a phone whose clock is behind."""
 _RENEWAL_MARGIN = timedelta(days=30)
-_MAX_NAMES = 32
+_MAX_ALTERNATIVE_NAMES = 32
 
 
 def ensure_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
@@ -56,9 +56,11 @@ def ensure_certificate(path: Path, hosts: Sequence[str], now_ms: int) -> str:
         .public_key(key.public_key())
         # Firefox refuses a second certificate with the same issuer and number.
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - _BACKDATING)
-        .not_valid_after(now + _LIFETIME)
-        .add_extension(x509.SubjectAlternativeName(list(dict.fromkeys(names))[:_MAX_NAMES]), critical=False)
+        .not_valid_before(now - _CLOCK_SKEW_ALLOWANCE)
+        .not_valid_after(now + _CERTIFICATE_LIFETIME)
+        .add_extension(
+            x509.SubjectAlternativeName(list(dict.fromkeys(names))[:_MAX_ALTERNATIVE_NAMES]), critical=False
+        )
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .sign(key, SHA256())

@@ -24,9 +24,9 @@ from pknd.storage.environment import Environment
 
 PAIRING_CODE_SECONDS = 300
 """The lifetime of a pairing code: time to find the phone, and to pass its browser's certificate warning."""
-_CODE_BYTES = 12
+_PAIRING_CODE_BYTES = 12
 _COOKIE_BYTES = 32
-_LAST_SEEN_STEP_MS = 3600 * 1000
+_LAST_SEEN_RESOLUTION_MS = 3600 * 1000
 _MAX_NAME_CHARS = 40
 
 
@@ -40,7 +40,7 @@ class PairedBrowsers:
         """The port on which the paired browsers were last served, or 0 if there is none yet."""
         self._phones: dict[str, Phone] = {}
         self._code = ""
-        self._expires = 0
+        self._code_expires_at = 0
         self._open_requests: list[tuple[str, Callable[[], None]]] = []
         self._lock = asyncio.Lock()
         self._load()
@@ -63,16 +63,16 @@ class PairedBrowsers:
 
     @property
     def has_code(self) -> bool:
-        return self._env.now() < self._expires
+        return self._env.now() < self._code_expires_at
 
     def new_code(self) -> tuple[str, int]:
         """Replace the pairing code. Return the new code and its expiry time."""
-        self._code = self._env.random_bytes(_CODE_BYTES).hex()
-        self._expires = self._env.now() + PAIRING_CODE_SECONDS * 1000
-        return self._code, self._expires
+        self._code = self._env.random_bytes(_PAIRING_CODE_BYTES).hex()
+        self._code_expires_at = self._env.now() + PAIRING_CODE_SECONDS * 1000
+        return self._code, self._code_expires_at
 
     def invalidate_code(self) -> None:
-        self._expires = 0
+        self._code_expires_at = 0
 
     def is_valid_code(self, code: str) -> bool:
         return self.has_code and hmac.compare_digest(_digest(code), _digest(self._code))
@@ -97,7 +97,7 @@ class PairedBrowsers:
         now = self._env.now()
         async with self._lock:
             phone = self._phones.get(key)
-            if phone is not None and abs(now - phone.last_seen) > _LAST_SEEN_STEP_MS:
+            if phone is not None and abs(now - phone.last_seen) > _LAST_SEEN_RESOLUTION_MS:
                 self._phones[key] = replace(phone, last_seen=now)
                 with suppress(OSError):  # a full disk must not keep the user from reading
                     await self._save(self._phones)

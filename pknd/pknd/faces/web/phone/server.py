@@ -24,7 +24,7 @@ def phone_application(face: Face, acts: Mutations) -> web.Application:
     routes = [
         route
         if (route.method, route.path) in ALLOWED_ROUTES
-        else web.route(route.method, route.path, _refuse_closed_route)
+        else web.route(route.method, route.path, _refuse_computer_only_route)
         for route in all_routes()
     ]
     app = build_guarded_app(
@@ -54,9 +54,9 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
         return refuse_request(request, "network")
     # The address that was dialled stays right when the machine gets another one.
     own_origins = {"https://{}:{}".format(*transport.get_extra_info("sockname")), outer_address}
-    if (site := f"https://{request.host.lower().removesuffix(':443')}") not in own_origins:
+    if (requested_origin := f"https://{request.host.lower().removesuffix(':443')}") not in own_origins:
         return refuse_request(request, "host")
-    if request.headers.get("Origin", site) not in own_origins:
+    if request.headers.get("Origin", requested_origin) not in own_origins:
         return refuse_request(request, "origin")
     resource = request.match_info.route.resource
     if resource is not None and resource.canonical in _UNGUARDED_ROUTES:
@@ -72,7 +72,7 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
         )
     cookie = request.cookies.get(_cookie_name(face), "")
     if not await face.phones.paired.authenticate(cookie):
-        return _render_unpaired(request)
+        return _render_not_paired_page(request)
     request[COOKIE] = cookie
     with face.phones.paired.track_request(cookie, transport.abort):
         return await handler(request)
@@ -95,12 +95,12 @@ async def _show_pairing_form(request: web.Request) -> web.StreamResponse:
 async def _pair_browser(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     code = request.match_info["code"]
-    paired = face.phones.paired
+    paired_browsers = face.phones.paired
     cookie = None
     # Before the form is read: a stranger may send a large one.
-    if paired.is_valid_code(code):
+    if paired_browsers.is_valid_code(code):
         address = request.headers.get("Origin", f"https://{request.host}")
-        cookie = await paired.pair(code, form_field(await request.post(), "name"), address)
+        cookie = await paired_browsers.pair(code, form_field(await request.post(), "name"), address)
     if cookie is None:
         return await _answer_invalid_code(request)
     response = redirect_to("/")
@@ -118,14 +118,14 @@ async def _answer_invalid_code(request: web.Request) -> web.Response:
     """
     face = request.app[FACE]
     is_paired = await face.phones.paired.authenticate(request.cookies.get(_cookie_name(face), ""))
-    return redirect_to("/") if is_paired else _render_unpaired(request)
+    return redirect_to("/") if is_paired else _render_not_paired_page(request)
 
 
-async def _refuse_closed_route(request: web.Request) -> web.StreamResponse:
+async def _refuse_computer_only_route(request: web.Request) -> web.StreamResponse:
     return request.app[FACE].render_error(request, 403, "This works only on your computer.")
 
 
-def _render_unpaired(request: web.Request) -> web.Response:
+def _render_not_paired_page(request: web.Request) -> web.Response:
     return request.app[FACE].render(request, "phone/unpaired.html", status=403)
 
 

@@ -36,8 +36,8 @@ async def _ask_question(request: web.Request) -> web.StreamResponse:
     publish_request = PublishRequest(
         text=title, title=title, kind=Kind.QUESTION, audience=form_field(fields, "to"), relays=may_pass_on
     )
-    published = await face.library.items.publish(publish_request)
-    return face.redirect_with_warnings(request, f"/items/{published.item}", published.warnings)
+    publish_result = await face.library.items.publish(publish_request)
+    return face.redirect_with_warnings(request, f"/items/{publish_result.item}", publish_result.warnings)
 
 
 def _editor_address(face: Face, title: str, audience: str, *, may_pass_on: bool) -> str:
@@ -53,5 +53,5 @@ def _editor_address(face: Face, title: str, audience: str, *, may_pass_on: bool)
 async def _allow_passing_on(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.read_form(request)
-    edited = await face.library.items.edit(request.match_info["item"], EditRequest(onward=True))
-    return face.redirect_with_warnings(request, f"/items/{edited.item}", edited.warnings)
+    edit_result = await face.library.items.edit(request.match_info["item"], EditRequest(onward=True))
+    return face.redirect_with_warnings(request, f"/items/{edit_result.item}", edit_result.warnings)

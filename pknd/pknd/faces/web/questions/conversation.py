@@ -15,7 +15,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import Face
 from pknd.faces.web.pages.formatted import format_item_text
 
-_MAX_NOTES = 10
+_MAX_NOTES_SHOWN_INLINE = 10
 """The most answer notes whose text one view shows. Further notes are shown as links."""
 _FETCH_SECONDS = 2.0
 _LONG_NOTE_CHARS = 1_500
@@ -49,7 +49,7 @@ async def load_question_context(face: Face, item: ItemDetail) -> QuestionContext
     if conversation is None:
         return QuestionContext({})
     note_ids = [comment.note.id for comment in item.comments if comment.note and comment.note.id]
-    notes = await _load_details(face, note_ids[:_MAX_NOTES], fetch=True)
+    notes = await _load_details(face, note_ids[:_MAX_NOTES_SHOWN_INLINE], fetch=True)
     solved: tuple[ItemSummary, ...] = ()
     if conversation.waits:
         solved = (await face.finding.expert_search.find_similar_solved(SolvedRequest(item.title))).items

@@ -25,7 +25,7 @@ from pknd.finding.search.unquoted_retry import final_result
 from pknd.library.publishing.uploads import replace_names_with_ids
 from pknd.social.trust.own_circles import PRIVATE
 
-_MAX_CANDIDATES, _MAX_OFFERED_NOTES = 100, 6
+_MAX_EXAMINED_HITS, _MAX_OFFERED_NOTES = 100, 6
 """The most search hits that are examined, and the most notes that are then offered for sending.
 
 The first limit is much higher, because many hits may be a team's pages, which cannot be sent.
@@ -36,7 +36,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/items/{item}/enclose", _choose_note),
         web.post("/items/{item}/enclose", _send_enclosure),
-        web.post("/items/{item}/introduce", _introduce),
+        web.post("/items/{item}/introduce", _send_introduction),
     ]
 
 
@@ -62,11 +62,13 @@ async def _find_sendable_notes(face: Face, typed: str) -> Sequence[ItemSummary |
     if words := plain_query(typed):
         query = f"{words}*" if may_end_mid_word(words) else words
         query_request = QueryRequest(
-            query, author="me", limit=_MAX_CANDIDATES, scope=Scope.LOCAL, words_only=True
+            query, author="me", limit=_MAX_EXAMINED_HITS, scope=Scope.LOCAL, words_only=True
         )
         candidates = (await final_result(face.finding.queries.query(query_request))).hits
     else:
-        candidates = (await face.library.items.list_items(ListFilter(mine=True, limit=_MAX_CANDIDATES))).items
+        candidates = (
+            await face.library.items.list_items(ListFilter(mine=True, limit=_MAX_EXAMINED_HITS))
+        ).items
     return (await face.finding.expert_search.filter_sendable(candidates))[:_MAX_OFFERED_NOTES]
 
 
@@ -83,8 +85,8 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
             enclose_request = EncloseRequest(
                 text, answer_text, for_readers=form_field(fields, "send") == "readers"
             )
-            sent = await face.finding.note_answers.send(request.match_info["item"], enclose_request)
-            return face.redirect_with_warnings(request, f"/items/{sent.item}", sent.warnings)
+            send_result = await face.finding.note_answers.send(request.match_info["item"], enclose_request)
+            return face.redirect_with_warnings(request, f"/items/{send_result.item}", send_result.warnings)
         except DomainError as error:
             problem = error.line()
     try:
@@ -112,19 +114,19 @@ async def _show_preview(
     text = await asyncio.to_thread(
         replace_names_with_ids, preview.text, {f"pkn:{file.id}": file.item for file in preview.pictures}
     )
-    rendered = await render_preview(face, {"text": text, "to": PRIVATE})
+    rendered_preview = await render_preview(face, {"text": text, "to": PRIVATE})
     return face.render(
         request,
         "questions/enclose.html",
         preview=preview,
-        rendered=rendered.text,
+        rendered=rendered_preview.text,
         text=preview.text,
         words=answer_text,
         problem=problem,
     )
 
 
-async def _introduce(request: web.Request) -> web.StreamResponse:
+async def _send_introduction(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     introduce_request = IntroduceRequest(

@@ -14,7 +14,7 @@ from pknd.faces.web.face import FACE, Face, digest, form_field, local_address, q
 _DEFAULT_ROWS = 100
 _MAX_ROWS = 1_000
 _ROWS_ON_HOME = 5
-_NOTICES = {
+_NOTICE_BY_ACTION = {
     "close": "it is closed, and its readers see that it needs no more answers",
     "skip": "it is off your list, and nobody is told",
 }
@@ -49,7 +49,7 @@ async def _show_questions(request: web.Request) -> web.StreamResponse:
     limit = min(max(query_number(request.query, "limit"), _DEFAULT_ROWS), _MAX_ROWS)
     question_filter = QuestionFilter(all="all" in request.query, limit=limit)
     # The digest comes first, so that no change slips between the two.
-    shown_digest = await questions_digest(face)
+    question_list_digest = await questions_digest(face)
     return face.render(
         request,
         "questions/list.html",
@@ -58,7 +58,7 @@ async def _show_questions(request: web.Request) -> web.StreamResponse:
         groups=GROUP_TITLES,
         next_limit=min(2 * limit, _MAX_ROWS),
         back=request.path_qs,
-        digest=shown_digest,
+        digest=question_list_digest,
     )
 
 
@@ -79,6 +79,8 @@ async def _apply_action(request: web.Request) -> web.StreamResponse:
     }
     question = await actions[action](request.match_info["item"])
     back_url = local_address(form_field(fields, "back"))
-    if back_url and action in _NOTICES:
-        return face.redirect_with_warnings(request, back_url, [f"“{question.title}”: {_NOTICES[action]}"])
+    if back_url and action in _NOTICE_BY_ACTION:
+        return face.redirect_with_warnings(
+            request, back_url, [f"“{question.title}”: {_NOTICE_BY_ACTION[action]}"]
+        )
     return redirect_to(back_url or f"/items/{question.item}")

@@ -10,7 +10,7 @@ from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.meaning import MODEL_BYTES, ModelOfferRequest
 from pknd.faces.web.face import FACE, ON_PHONE, form_field, redirect_to
 
-_MODEL = "english"
+_OFFERED_MODEL_NAME = "english"
 
 
 def routes() -> list[web.RouteDef]:
@@ -22,11 +22,11 @@ async def offered_model_bytes(request: web.Request, detail: ItemDetail) -> int |
 
     Return None if the page makes no such offer.
     """
-    is_waiting = detail.conversation is not None and detail.conversation.waits and not detail.trashed
-    if not is_waiting or ON_PHONE in request.app:
+    is_awaiting_answer = detail.conversation is not None and detail.conversation.waits and not detail.trashed
+    if not is_awaiting_answer or ON_PHONE in request.app:
         return None
     offer = await request.app[FACE].finding.model_offers.take_offer(ModelOfferRequest(detail.id, stays=True))
-    return MODEL_BYTES[_MODEL] if offer.due else None
+    return MODEL_BYTES[_OFFERED_MODEL_NAME] if offer.due else None
 
 
 async def _answer_offer(request: web.Request) -> web.StreamResponse:
@@ -36,5 +36,5 @@ async def _answer_offer(request: web.Request) -> web.StreamResponse:
     await face.finding.model_offers.dismiss()
     if form_field(fields, "on") != "yes":
         return redirect_to(f"/items/{item}")
-    await face.social.settings.set("meaning", _MODEL)
+    await face.social.settings.set("meaning", _OFFERED_MODEL_NAME)
     return redirect_to(f"/meaning?{urlencode({'question': item})}")

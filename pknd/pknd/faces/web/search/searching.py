@@ -40,9 +40,9 @@ from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.records.places import name_sort_key
 from pknd.storage.store.records.trees import Folder
 
-_DEFAULT_HITS = 20
-_EXTENDED_HITS = 100
-_LIVE_HITS = 8
+_DEFAULT_HIT_LIMIT = 20
+_SHOW_MORE_HIT_LIMIT = 100
+_LIVE_SEARCH_HIT_LIMIT = 8
 _MAX_PICTURES = 3
 """The most pictures that may take the place of other hits on the first page of results.
 
@@ -105,7 +105,7 @@ class _SearchParams:
         return None if self.kind in (None, _ANY_TEXT_KIND) else Kind(self.kind)
 
     def since_ms(self, now: int) -> int | None:
-        return None if self.since is None else now - _PERIOD_DAYS[self.since] * _DAY_MS
+        return None if self.since is None else now - _DAYS_BY_PERIOD_NAME[self.since] * _DAY_MS
 
     def address(self, **changes: str | None) -> str:
         """Return the URL of this search with some parameters changed. None removes a parameter."""
@@ -136,7 +136,7 @@ class _SearchParams:
 
 
 _ANY_TEXT_KIND = "text"
-_PERIOD_DAYS = {"week": 7, "month": 31, "year": 366}
+_DAYS_BY_PERIOD_NAME = {"week": 7, "month": 31, "year": 366}
 
 
 def _parse_params(query: Mapping[str, str]) -> _SearchParams:
@@ -147,11 +147,11 @@ def _parse_params(query: Mapping[str, str]) -> _SearchParams:
         query.get("by") or None,
         query.get("tag") or None,
         kind if kind in {*Kind, _ANY_TEXT_KIND} else None,
-        since if since in _PERIOD_DAYS else None,
+        since if since in _DAYS_BY_PERIOD_NAME else None,
         query.get("only") == "here",
         query.get("scope") == "everyone",
         bool(query.get("unanswered")),
-        _EXTENDED_HITS if query.get("more") else _DEFAULT_HITS,
+        _SHOW_MORE_HIT_LIMIT if query.get("more") else _DEFAULT_HIT_LIMIT,
         bool(query.get("as_typed")),
         query.get("team") or None,
         query.get("folder") or None,
@@ -194,7 +194,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             since=since,
             dated_from=params.dated_from,
             dated_until=params.dated_until,
-            limit=_LIVE_HITS if is_live else params.limit,
+            limit=_LIVE_SEARCH_HIT_LIMIT if is_live else params.limit,
             scope=Scope.LOCAL if is_live or asks_peers_later else scope,
             explain=params.explains,
             words_only=is_live,
@@ -212,7 +212,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             if params.kind == _ANY_TEXT_KIND
             else search(query_request)
         )
-        if params.kind is None and params.limit == _DEFAULT_HITS:
+        if params.kind is None and params.limit == _DEFAULT_HIT_LIMIT:
             result, has_more = await _limit_pictures(search, query_request, result)
         has_more = has_more or len(result.hits) == params.limit
     else:
@@ -237,7 +237,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         result.hits if result is not None else () if listing is None else listing.items
     )
     items = [item for item in items if params.kind != _ANY_TEXT_KIND or item.kind in TEXT_KINDS]
-    items = _without_episode_files(items)
+    items = _drop_duplicate_podcast_files(items)
     hit_folders = {(hit.audience, hit.folder) for hit in result.hits} if result else set()
     return face.render(
         request,
@@ -361,14 +361,14 @@ async def _search_with_prefix(
     mistyped = {correction.word for correction in result.corrected}
     may_be_unfinished = mistyped == {last_word} if mistyped else all(hit.by_meaning for hit in result.hits)
     if may_be_unfinished and await face.finding.queries.is_word_prefix(last_word):
-        completed = await run_query(prefix_request)
-        if completed.hits and not completed.corrected:
+        prefix_result = await run_query(prefix_request)
+        if prefix_result.hits and not prefix_result.corrected:
             return replace(
                 result,
-                hits=completed.hits,
+                hits=prefix_result.hits,
                 corrected=(),
-                did_you_mean=completed.did_you_mean,
-                hint=completed.hint,
+                did_you_mean=prefix_result.did_you_mean,
+                hint=prefix_result.hint,
                 meaning_may_help=False,
                 ordering=False,
             )
@@ -377,12 +377,12 @@ async def _search_with_prefix(
 
 async def _search_text_kinds(search: _SearchFunction, query_request: QueryRequest) -> QueryResult:
     results = await asyncio.gather(*(search(replace(query_request, kind=kind)) for kind in TEXT_KINDS))
-    best = max(results, key=lambda result: (bool(result.hits), not result.corrected))
-    hits = [hit for result in results if result.corrected == best.corrected for hit in result.hits]
+    best_result = max(results, key=lambda result: (bool(result.hits), not result.corrected))
+    hits = [hit for result in results if result.corrected == best_result.corrected for hit in result.hits]
     asked_peers = tuple(sorted({name for result in results for name in result.asked}))
     hits = sorted(hits, key=lambda hit: -hit.score)[: query_request.limit]
     return replace(
-        best, asked=asked_peers, hits=tuple(hits), ordering=any(result.ordering for result in results)
+        best_result, asked=asked_peers, hits=tuple(hits), ordering=any(result.ordering for result in results)
     )
 
 
@@ -397,7 +397,7 @@ async def _limit_pictures(
         return result, False
     hits = result.hits
     if len(hits) == query_request.limit:
-        wider_request = replace(query_request, limit=_EXTENDED_HITS, scope=Scope.LOCAL)
+        wider_request = replace(query_request, limit=_SHOW_MORE_HIT_LIMIT, scope=Scope.LOCAL)
         more_hits = (await search(wider_request)).hits
         hits = tuple({hit.item: hit for hit in (*hits, *more_hits)}.values())
     texts = [hit for hit in hits if not _is_picture(hit)]
@@ -408,7 +408,7 @@ async def _limit_pictures(
     return replace(result, hits=shown_hits), len(shown_hits) < len(hits)
 
 
-def _without_episode_files(items: Sequence[ItemSummary]) -> list[ItemSummary]:
+def _drop_duplicate_podcast_files(items: Sequence[ItemSummary]) -> list[ItemSummary]:
     """Leave out the files of a podcast episode if the episode's feed entry is listed too.
 
     The entry and its files all open the same page. A file stays if the search matched a passage in the file

@@ -17,7 +17,7 @@ _MAX_EXPERTS = 3
 _MAX_QUERY_WORDS = 24
 _WORD = re.compile(r"""[^\s"“”„*:()?!,#-]+""")
 """Matches a word without the punctuation marks that the query parser would read as operators."""
-_MENTION = re.compile(r"@\S+")
+_MENTION_PATTERN = re.compile(r"@\S+")
 _UNFINISHED_WORD = re.compile(r"(?:^|\s)[^\W_]{3,}$")
 """Matches a plain word of at least three characters at the very end of a query.
 
@@ -36,7 +36,7 @@ def routes() -> list[web.RouteDef]:
 
 def plain_query(typed: str) -> str:
     """Turn a typed sentence into a query without operators. Return "" if no letter or digit remains."""
-    words = " ".join(_WORD.findall(_MENTION.sub("", typed.lower()))[:_MAX_QUERY_WORDS])
+    words = " ".join(_WORD.findall(_MENTION_PATTERN.sub("", typed.lower()))[:_MAX_QUERY_WORDS])
     return words if any(map(str.isalnum, words)) else ""
 
 
@@ -46,8 +46,8 @@ def may_end_mid_word(typed: str) -> bool:
 
 
 async def _complete_people(request: web.Request) -> web.StreamResponse:
-    typed, audience, item = (request.query.get(name, "") for name in ("q", "to", "item"))
-    offers = await request.app[FACE].library.items.mentions.complete(typed, audience, item=item)
+    typed_text, audience, item = (request.query.get(name, "") for name in ("q", "to", "item"))
+    offers = await request.app[FACE].library.items.mentions.complete(typed_text, audience, item=item)
     return web.json_response(
         [{"label": offer.label, "detail": offer.detail, "insert": offer.insert} for offer in offers]
     )

@@ -17,7 +17,7 @@ from pknd.faces.web.face import FACE, form_field, redirect_to
 from pknd.social.people.devices import find_device
 
 _REMOVAL_FIELDS = ("fate", "since", "by_date", "force", "as_of", "words", "back")
-_WARNINGS = {
+_REMOVAL_WARNING_TEXTS = {
     NoticeCode.NO_TIME_OF_LOSS: (
         "Could somebody else have used it?",
         "Then go back and say when it was lost.",
@@ -110,12 +110,12 @@ async def _remove_device(request: web.Request) -> web.StreamResponse:
     form_values = {name: form_field(fields or {}, name) for name in _REMOVAL_FIELDS}
     device = find_device((await face.network.devices.devices()).devices, request.match_info["device"])
     if fields and not form_values["back"]:
-        remove = face.network.device_removal.remove_device
+        remove_device = face.network.device_removal.remove_device
         try:
             removal = _parse_removal(form_values)
-            plan = await remove(device.id, replace(removal, dry_run=True, as_of=None))
+            plan = await remove_device(device.id, replace(removal, dry_run=True, as_of=None))
             if removal.as_of is not None:
-                plan = await remove(device.id, removal)
+                plan = await remove_device(device.id, removal)
         except DomainError as error:
             failure = error
     return face.render(
@@ -149,4 +149,6 @@ def _parse_removal(form_values: Mapping[str, str]) -> RemoveDeviceRequest:
 
 
 def _reword_warning(warning: str) -> tuple[str, str]:
-    return next((wording for code, wording in _WARNINGS.items() if code.matches(warning)), (warning, ""))
+    return next(
+        (wording for code, wording in _REMOVAL_WARNING_TEXTS.items() if code.matches(warning)), (warning, "")
+    )

@@ -16,8 +16,12 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.programs import output_of
 
-_INSTALL_FAILED = "this computer does not let pkn start at login. After a restart, open pkn by its icon"
-_REMOVE_FAILED = "this computer did not let pkn turn off its start at login. The reason is in pkn's log"
+_INSTALL_FAILED_MESSAGE = (
+    "this computer does not let pkn start at login. After a restart, open pkn by its icon"
+)
+_REMOVE_FAILED_MESSAGE = (
+    "this computer did not let pkn turn off its start at login. The reason is in pkn's log"
+)
 
 
 async def run_service_command(home: Path, action: Literal["show", "install", "remove"]) -> bool:
@@ -35,7 +39,9 @@ async def run_service_command(home: Path, action: Literal["show", "install", "re
         reply = {"error": {"message": f"the command gave no answer: {error}"}}
     if "error" in reply:
         log.event("login.refused", act=action, reason=reply["error"]["message"])
-        raise DomainError(ErrorCode.CONFLICT, _REMOVE_FAILED if action == "remove" else _INSTALL_FAILED)
+        raise DomainError(
+            ErrorCode.CONFLICT, _REMOVE_FAILED_MESSAGE if action == "remove" else _INSTALL_FAILED_MESSAGE
+        )
     return bool(reply["installed"])
 
 

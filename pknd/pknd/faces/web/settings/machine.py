@@ -22,9 +22,9 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
 from pknd.faces.web.settings.login import run_service_command
 
-_VALUE_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port", GIVE_LEADS)
+_NON_CHECKBOX_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port", GIVE_LEADS)
 _CHECKBOX_SETTINGS = ("mdns", "hidden")
-_BLANK_IF_DEFAULT = ("max_disk", "backup_folder")
+_SETTINGS_BLANK_IF_DEFAULT = ("max_disk", "backup_folder")
 # The limits keep the address within the 8 KiB of a request line.
 _BOOKMARKLET = (
     "javascript:void(open('http://HOST/bookmarks?'+new URLSearchParams({url:location.href,"
@@ -44,7 +44,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/machine/leads", _answer_leads_notice),
         web.get("/meaning", _show_semantic_search),
         web.post("/meaning", _set_semantic_search),
-        web.get("/recognition", _show_recognition),
+        web.get("/recognition", _show_transcription_and_ocr),
         web.post("/recognition", _change_recognition),
     ]
 
@@ -68,7 +68,7 @@ async def _show_settings(
     # These defaults are described in prose, which the form could not send back as a value.
     values = {
         setting.key: ""
-        if setting.key in _BLANK_IF_DEFAULT and setting.source is SettingSource.DEFAULT
+        if setting.key in _SETTINGS_BLANK_IF_DEFAULT and setting.source is SettingSource.DEFAULT
         else setting.value
         for setting in settings.settings
     }
@@ -128,7 +128,7 @@ async def _save_settings(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     current = {setting.key: setting.value for setting in (await face.social.settings.settings()).settings}
-    submitted = {key: form_field(fields, key).strip() for key in _VALUE_SETTINGS if key in fields}
+    submitted = {key: form_field(fields, key).strip() for key in _NON_CHECKBOX_SETTINGS if key in fields}
     submitted |= {key: "true" if key in fields else "false" for key in _CHECKBOX_SETTINGS}
     try:
         for key, value in submitted.items():
@@ -207,7 +207,7 @@ async def _set_semantic_search(request: web.Request) -> web.StreamResponse:
     return redirect_to(f"/meaning?{urlencode({'search': search})}" if search else "/meaning")
 
 
-async def _show_recognition(request: web.Request, **context: Any) -> web.StreamResponse:
+async def _show_transcription_and_ocr(request: web.Request, **context: Any) -> web.StreamResponse:
     """Show the page that switches transcription and OCR ("recognition") on or off, with their progress."""
     face = request.app[FACE]
     state = await face.library.recognition.state()
@@ -225,9 +225,9 @@ async def _change_recognition(request: web.Request) -> web.StreamResponse:
     )
     item, warning_id = (form_field(fields, name) or None for name in ("item", "warning_id"))
     again_request = recognition.AgainRequest(item, everything, decline, confirmed, warning_id)
-    queued = await face.library.recognition.recognise_again(again_request)
+    queueing_result = await face.library.recognition.recognise_again(again_request)
     return (
         redirect_to("/recognition")
         if again_request.decline
-        else await _show_recognition(request, asked=again_request, queued=queued)
+        else await _show_transcription_and_ocr(request, asked=again_request, queued=queueing_result)
     )

@@ -36,9 +36,9 @@ from pknd.storage.keys.words import RECOVERY_WORD_COUNT, mark_words_shown_if_typ
 from pknd.storage.store.settings import WEB_PORT, WEB_RESTORE_REPORT, WEB_SECRET
 from pknd.storage.store.store import Store
 
-_UPLOAD_NAME = "backup"
-_CLOSE_SECONDS = 1.0
-_SPACE_HINT = "a restore needs free space of twice the backup's size"
+_UPLOAD_FILE_NAME = "backup"
+_CLOSE_TIMEOUT_SECONDS = 1.0
+_DISK_SPACE_HINT = "a restore needs free space of twice the backup's size"
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,7 @@ class NextHome:
         self._tasks = Tasks(on_error=None)
         self._upload_folder: Path | None = None
         self._is_closed = False
-        self._joining_seeds: dict[bytes, bytes | None] = {}
+        self._seed_by_invitation_secret: dict[bytes, bytes | None] = {}
         self.backup: Header | None = None
         self.progress: tuple[int, int, str] | None = None
         """The restore's state as (steps done, total steps, stage name), or None if no restore runs."""
@@ -77,10 +77,10 @@ class NextHome:
         """Store an uploaded backup, and read its header. Raises DomainError."""
         # A full disk would also stop the running home from saving.
         if (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free < 2 * size:
-            raise DomainError("system", "this computer's disk is too full", _SPACE_HINT)
-        folder = await asyncio.to_thread(self._make_scratch)
+            raise DomainError("system", "this computer's disk is too full", _DISK_SPACE_HINT)
+        folder = await asyncio.to_thread(self._make_scratch_folder)
         try:
-            with await asyncio.to_thread(lambda: (folder / _UPLOAD_NAME).open("w+b")) as file:
+            with await asyncio.to_thread(lambda: (folder / _UPLOAD_FILE_NAME).open("w+b")) as file:
                 async for chunk in chunks:
                     await asyncio.to_thread(file.write, chunk)
                 await asyncio.to_thread(file.seek, 0)
@@ -108,7 +108,7 @@ class NextHome:
 
     async def close(self) -> None:
         self._is_closed = True
-        await self._tasks.stop(grace=_CLOSE_SECONDS, timeout_s=_CLOSE_SECONDS)
+        await self._tasks.stop(grace=_CLOSE_TIMEOUT_SECONDS, timeout_s=_CLOSE_TIMEOUT_SECONDS)
         await self._drop_upload()
 
     async def report(self) -> dict[str, Any] | None:
@@ -129,7 +129,7 @@ class NextHome:
         self.failure = None
         await _delete_folder(folder)
 
-    def _make_scratch(self) -> Path:
+    def _make_scratch_folder(self) -> Path:
         return Path(tempfile.mkdtemp(None, SCRATCH_PREFIX, self._env.home))
 
     async def _replace_home(self, restore: RestoreRequest) -> None:
@@ -155,7 +155,7 @@ class NextHome:
         This blocks, and runs an event loop of its own.
         """
         env = self._env
-        scratch = self._make_scratch()
+        scratch = self._make_scratch_folder()
         home = Home(scratch / "home")
         report: dict[str, object] = {"way": restore.source, "replaces": restore.is_home_in_use}
 
@@ -177,7 +177,7 @@ class NextHome:
                     else:
                         runner.run(self._join_device(home, restore.secret))
                 self._set_progress(0, 0, "starting")
-                runner.run(_open_on_trial(home, admit_browser))
+                runner.run(_open_home_before_replacing(home, admit_browser))
             self._set_progress(0, 0, "starting")
             author = read_author_id(home.keys)
             stage_restored_home(env.home, home.folder, now=env.now())
@@ -192,9 +192,9 @@ class NextHome:
             raise DomainError(ErrorCode.BAD_REQUEST, "choose the backup again")
         env = self._env
         seed = _owner_seed(restore.secret, self.backup) if restore.new_key else None
-        unpacked = unpack_backup(
+        unpacked_backup = unpack_backup(
             Home(env.home),
-            self._upload_folder / _UPLOAD_NAME,
+            self._upload_folder / _UPLOAD_FILE_NAME,
             home.folder,
             secret=restore.secret,
             replace=True,
@@ -204,9 +204,9 @@ class NextHome:
         if seed is not None:
             recover_keys(home.keys, seed, random_bytes=env.random_bytes, in_use=True, new_key=True)
         return {
-            "made": unpacked.made,
-            "count": unpacked.items,
-            "dropped": unpacked.dropped,
+            "made": unpacked_backup.made,
+            "count": unpacked_backup.items,
+            "dropped": unpacked_backup.dropped,
             "new_key": restore.new_key,
         }
 
@@ -225,11 +225,11 @@ class NextHome:
             raise DomainError(ErrorCode.CONFLICT, "this computer is yours already", "paste it on the new one")
         self._set_progress(0, 0, "connecting")
         # After a lost answer, the other computer admits only the same guest again.
-        save_joining_seed(home.keys, self._joining_seeds.pop(invitation.secret, None))
+        save_joining_seed(home.keys, self._seed_by_invitation_secret.pop(invitation.secret, None))
         try:
             await DeviceJoin(home, invitation, env.now(), env.monotonic, env.random_bytes).run()
         finally:
-            self._joining_seeds = {invitation.secret: read_joining_seed(home.keys)}
+            self._seed_by_invitation_secret = {invitation.secret: read_joining_seed(home.keys)}
 
     def _set_progress(self, done: int, total: int, stage: str) -> None:
         if self._is_closed:
@@ -254,7 +254,7 @@ def _owner_seed(secret: str, backup: Header) -> bytes:
     return seed
 
 
-async def _open_on_trial(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
+async def _open_home_before_replacing(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
     """Open a new data folder's settings and database as the daemon would, and run `write` there.
 
     So data from a newer release of pkn is refused before it replaces the current data.
@@ -277,6 +277,6 @@ def _to_domain_error(error: Exception) -> DomainError:
         return error
     if isinstance(error, OSError):
         message = f"pkn could not write to this computer: {error.strerror or error}"
-        return DomainError("system", message, _SPACE_HINT)
+        return DomainError("system", message, _DISK_SPACE_HINT)
     log.debug_traceback(error)
     return DomainError("internal", f"unexpected error: {type(error).__name__}: {error}")

@@ -62,11 +62,11 @@ async def _download_backup(request: web.Request) -> web.StreamResponse:
 async def _download_export(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
-    everybody = bool(form_field(fields, "everybody"))
+    includes_all_authors = bool(form_field(fields, "everybody"))
     team = form_field(fields, "team") or None
     async with _scratch_folder(face) as folder:
         export_folder = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
-        export_request = ExportRequest(str(export_folder), everybody, circle=team)
+        export_request = ExportRequest(str(export_folder), includes_all_authors, circle=team)
         async with aclosing(face.transfer.exports.export_markdown(export_request)) as steps:
             [summary] = [step async for step in steps if isinstance(step, ExportSummary)]
         if team:

@@ -19,12 +19,12 @@ _MAX_SECRET_CHARS = 4096
 
 def routes() -> list[web.RouteDef]:
     return [
-        web.get("/restore", _show_sources),
+        web.get("/restore", _show_restore_sources),
         web.get(_FORM_ROUTE, _show_form),
         web.post(_FORM_ROUTE, _begin_restore),
         web.post("/restore/file", _receive_backup),
         web.post("/restore/cancel", _cancel_restore),
-        web.get("/restore/state", _show_state),
+        web.get("/restore/state", _show_restore_state),
         web.post("/restore/state", _finish_restore),
     ]
 
@@ -34,7 +34,7 @@ async def _is_home_in_use(face: Face) -> bool:
     return bool(me and me.items) or not await face.library.identity.needs_name()
 
 
-async def _show_sources(request: web.Request) -> web.StreamResponse:
+async def _show_restore_sources(request: web.Request) -> web.StreamResponse:
     return request.app[FACE].render(request, "welcome/returning.html", is_cut_off=False)
 
 
@@ -96,10 +96,10 @@ async def _begin_restore(request: web.Request) -> web.StreamResponse:
         return await _render_form(request, source, restore, question)
     request.app[NEXT_HOME].begin(restore)
     # A redirect could arrive while the daemon starts again.
-    return await _show_state(request)
+    return await _show_restore_state(request)
 
 
-async def _show_state(request: web.Request) -> web.StreamResponse:
+async def _show_restore_state(request: web.Request) -> web.StreamResponse:
     """Show a restore's progress, its failure, or its final report.
 
     A successful restore restarts the daemon, so it is the restarted daemon that shows the report.

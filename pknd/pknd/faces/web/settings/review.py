@@ -14,7 +14,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/review", _show_review),
         web.post("/review", _resume_sharing),
-        web.post("/review/private", _keep_private),
+        web.post("/review/private", _import_file_as_private),
         web.post("/review/{kind:person|folder|feed|invitation|join}", _remove_from_review),
     ]
 
@@ -36,7 +36,7 @@ async def _resume_sharing(request: web.Request) -> web.StreamResponse:
     return redirect_to("/review")
 
 
-async def _keep_private(request: web.Request) -> web.StreamResponse:
+async def _import_file_as_private(request: web.Request) -> web.StreamResponse:
     """Import a file as a private item. If the file is in a followed folder, it stays private there too."""
     face = request.app[FACE]
     import_request = ImportRequest((form_field(await face.read_form(request), "file"),), "private")

@@ -40,8 +40,10 @@ _FRONT_PAGE_SECONDS = 6.0
 If the team has no front page, the wait always takes this long.
 """
 _DEBOUNCE_SECONDS = 0.1
-_UNREACHED_WARNING = "Nobody who can let you in was reached. pkn goes on trying until the invitation expires."
-_FIELDS = ("name", "link", "team", "login", "sure")
+_NOBODY_REACHED_WARNING = (
+    "Nobody who can let you in was reached. pkn goes on trying until the invitation expires."
+)
+_FORM_FIELD_NAMES = ("name", "link", "team", "login", "sure")
 
 
 def routes() -> list[web.RouteDef]:
@@ -102,7 +104,7 @@ def _render_form(
         status=422 if failure else 200,
         way=choice,
         is_new="name" in form_values,
-        typed={**dict.fromkeys(_FIELDS, ""), **form_values},
+        typed={**dict.fromkeys(_FORM_FIELD_NAMES, ""), **form_values},
         trouble=failure,
         offer=offer,
         login_risk=system.login_risk,
@@ -112,7 +114,7 @@ def _render_form(
 async def _submit_form(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
-    form_values = {name: form_field(fields, name).strip() for name in _FIELDS if name in fields}
+    form_values = {name: form_field(fields, name).strip() for name in _FORM_FIELD_NAMES if name in fields}
     if await face.library.identity.needs_name():
         form_values.setdefault("name", "")
     if isinstance(upload := fields.get("file"), web.FileField):
@@ -126,7 +128,7 @@ async def _submit_form(request: web.Request) -> web.StreamResponse:
         else None
     )
     try:
-        address, warnings = await _apply_choice(
+        address, warnings = await _apply_welcome_choice(
             face, choice if preview_page is None else "notes", form_values
         )
     except DomainError as error:
@@ -139,7 +141,9 @@ async def _submit_form(request: web.Request) -> web.StreamResponse:
     return await mailbox_form(request, {"link": link}) if has_mailbox(link) else redirect
 
 
-async def _apply_choice(face: Face, choice: str, form_values: Mapping[str, str]) -> tuple[str, list[str]]:
+async def _apply_welcome_choice(
+    face: Face, choice: str, form_values: Mapping[str, str]
+) -> tuple[str, list[str]]:
     """Set the user's name, and carry out their choice. Return the next URL, and warnings to show there."""
     link = form_values.get("link", "")
     if form_values.get("name") == "":
@@ -166,16 +170,16 @@ async def _apply_choice(face: Face, choice: str, form_values: Mapping[str, str])
 
 
 async def _accept_invitation(face: Face, join_request: JoinRequest) -> tuple[str, list[str]]:
-    joining = await face.network.joins.join(join_request)
-    if joining.person is not None and joining.circle is None:
-        return f"/people/{joining.person.id}", []
-    if joining.circle is None:
-        return ("/circles", []) if joining.kind == "circle" else ("/people", [_UNREACHED_WARNING])
-    has_front_page = partial(_has_front_page, face, joining.circle.name)
+    join_result = await face.network.joins.join(join_request)
+    if join_result.person is not None and join_result.circle is None:
+        return f"/people/{join_result.person.id}", []
+    if join_result.circle is None:
+        return ("/circles", []) if join_result.kind == "circle" else ("/people", [_NOBODY_REACHED_WARNING])
+    has_front_page = partial(_has_front_page, face, join_result.circle.name)
     await face.changes.wait_until(
         has_front_page, Topic.COMMITS, seconds=_FRONT_PAGE_SECONDS, gather=_DEBOUNCE_SECONDS
     )
-    return _team_address(joining.circle.name), []
+    return _team_address(join_result.circle.name), []
 
 
 def _team_address(name: str) -> str:

@@ -32,7 +32,7 @@ from pknd.social.trust.audiences import audience_label, match_circles
 _MAX_RECENT_CHANGES = 8
 _MAX_NEWS = 200
 """The most page changes that are loaded for the list "Since your last visit"."""
-_ACTION_PATTERN = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
+_ACTION_ROUTE_PATTERN = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
 _PendingNotices = dict[str, list[str]]
 """The warnings from the user's last action in each circle, by the circle's name.
 
@@ -48,7 +48,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/", partial(_show_start_page, notices)),
         web.get("/circle", partial(_show_circle_home, notices)),
         web.get("/circle/people", partial(_show_circle_people, notices)),
-        web.post(f"/circles/{{act:{_ACTION_PATTERN}}}", partial(_handle_action, notices)),
+        web.post(f"/circles/{{act:{_ACTION_ROUTE_PATTERN}}}", partial(_handle_action, notices)),
     ]
 
 
@@ -78,13 +78,13 @@ async def _show_circle_home(
     notices: _PendingNotices, request: web.Request, name: str = ""
 ) -> web.StreamResponse:
     face = request.app[FACE]
-    if not name and (response := await _render_if_departed(request)) is not None:
+    if not name and (response := await _render_circle_departure_page(request)) is not None:
         return response
     circle = await face.social.circles.circle(name or request.query.get("name", ""), count_copies=False)
     if other_person := face.teams_of_two().get(circle.name):
         return redirect_to(f"/people/{other_person}")
     known_people = await face.known_people()
-    context = await _shared_context(face, notices, circle, known_people)
+    context = await _common_template_context(face, notices, circle, known_people)
     if not circle.joined:
         return face.render(request, "circle_outside.html", **context)
     is_start_page = face.only_team() == circle.name
@@ -117,7 +117,7 @@ async def _show_circle_home(
 
 async def _show_circle_people(notices: _PendingNotices, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    if (response := await _render_if_departed(request)) is not None:
+    if (response := await _render_circle_departure_page(request)) is not None:
         return response
     known_people = await face.known_people()
     circle = await face.social.circles.circle(request.query.get("name", ""))
@@ -141,11 +141,11 @@ async def _show_circle_people(notices: _PendingNotices, request: web.Request) ->
         ],
         team_others=[member for member in (_members(team) if team else ()) if member.id not in member_ids],
         sections=[(circles[name], _members(circles[name])) for name in circle.sections if name in circles],
-        **await _shared_context(face, notices, circle, known_people),
+        **await _common_template_context(face, notices, circle, known_people),
     )
 
 
-async def _render_if_departed(request: web.Request) -> web.StreamResponse | None:
+async def _render_circle_departure_page(request: web.Request) -> web.StreamResponse | None:
     """Render the page that explains the user's departure from a circle.
 
     Return None unless the user was in the circle and has no offer to come back.
@@ -176,7 +176,7 @@ async def _render_if_departed(request: web.Request) -> web.StreamResponse | None
     )
 
 
-async def _shared_context(
+async def _common_template_context(
     face: Face, notices: _PendingNotices, circle: Circle, known_people: KnownPeople
 ) -> dict[str, Any]:
     people = _members(circle)
@@ -252,8 +252,8 @@ async def _run_action(face: Face, action: str, name: str, circle_request: Circle
         return circle
     if action in ("admin", "delete") and not circle_request.yes:
         await _require_confirmation(face, action, name, circle_request)
-    plain_actions = {"delete": circles.delete, "unlink": circles.revoke_links}
-    request_actions: dict[str, Callable[[str, CircleRequest], Awaitable[Circle]]] = {
+    actions_without_request = {"delete": circles.delete, "unlink": circles.revoke_links}
+    actions_with_request: dict[str, Callable[[str, CircleRequest], Awaitable[Circle]]] = {
         "new": circles.create,
         "add": circles.add,
         "remove": circles.remove,
@@ -264,9 +264,9 @@ async def _run_action(face: Face, action: str, name: str, circle_request: Circle
         "continue": circles.continue_circle,
     }
     return await (
-        plain_actions[action](name)
-        if action in plain_actions
-        else request_actions[action](name, circle_request)
+        actions_without_request[action](name)
+        if action in actions_without_request
+        else actions_with_request[action](name, circle_request)
     )
 
 

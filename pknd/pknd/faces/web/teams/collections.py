@@ -32,7 +32,7 @@ from pknd.storage.store.records.trees import Folder
 
 _MAX_LISTED_ENTRIES = 100
 _CHANGES_PER_PAGE = 50
-_MAX_NAMED_UNMOVED = 10
+_MAX_UNMOVED_ITEM_WARNINGS = 10
 _MAX_POSITIONS = 500
 """The most entries of a folder that the move form lists, for placing the moved entry among them."""
 _FETCH_SECONDS = 2.0
@@ -104,13 +104,13 @@ async def _show_recent_changes(request: web.Request) -> web.StreamResponse:
     tree_request = folder_request(request.query, known_people)
     tree = TreeView(await face.library.collections.branch(tree_request), known_people)
     skip = query_number(request.query, "skip")
-    recent = await recent_change_lines(face, tree_request, limit=_CHANGES_PER_PAGE, skip=skip)
+    change_lines = await recent_change_lines(face, tree_request, limit=_CHANGES_PER_PAGE, skip=skip)
     return face.render(
         request,
         "collection/recent.html",
         near=known_people,
         tree=tree,
-        recent=recent,
+        recent=change_lines,
         later=skip + _CHANGES_PER_PAGE,
     )
 
@@ -127,8 +127,8 @@ async def _show_move_form(request: web.Request, **context: Any) -> web.StreamRes
     tree = TreeView(
         item_branch or await collections.branch(replace(tree_request, limit=_MAX_POSITIONS)), known_people
     )
-    places = await _target_circles(face, tree.circle, item)
-    names = [] if ON_PHONE in request.app else [place.name for place in places]
+    target_circles = await _target_circles(face, tree.circle, item)
+    names = [] if ON_PHONE in request.app else [target_circle.name for target_circle in target_circles]
     return face.render(
         request,
         "collection/move.html",
@@ -136,7 +136,7 @@ async def _show_move_form(request: web.Request, **context: Any) -> web.StreamRes
         tree=tree,
         trees={name: await _subfolders(face, name) for name in names or [tree.circle or ""]},
         title="" if item else await collections.folder_title(tree_request),
-        places=places,
+        places=target_circles,
         **context,
     )
 
@@ -159,12 +159,12 @@ async def _target_circles(face: Face, circle: str | None, item: ItemDetail | Non
     current = next((candidate for candidate in circles if candidate.name == circle), None)
     if current is None or not (current.admin or (item and item.decides and not item.joint)):
         return []
-    family = (
+    circles_of_same_team = (
         candidate
         for candidate in circles
         if (candidate.team or candidate.name) == (current.team or current.name)
     )
-    return sorted(family, key=lambda relative: (bool(relative.team), relative.name))
+    return sorted(circles_of_same_team, key=lambda relative: (bool(relative.team), relative.name))
 
 
 async def _handle_move(request: web.Request) -> web.StreamResponse:
@@ -182,15 +182,15 @@ async def _handle_move(request: web.Request) -> web.StreamResponse:
     known_people = await face.known_people()
     tree_request = folder_request(request.query, known_people)
     collections = face.library.collections
-    side, _, neighbour = form_field(form, "position").partition(":")
+    before_or_after, _, neighbour = form_field(form, "position").partition(":")
     move = MoveRequest(
         None,
         item,
         request.query.get("path"),
         tree_request.circle,
-        before=neighbour if side == "before" else None,
-        after=neighbour if side == "after" else None,
-        first=side == "first",
+        before=neighbour if before_or_after == "before" else None,
+        after=neighbour if before_or_after == "after" else None,
+        first=before_or_after == "first",
         # An untouched field must not undo a colleague's new title.
         title=form_field(form, "title")
         if form_field(form, "title") != form_field(form, "old_title")
@@ -246,19 +246,19 @@ async def _read_destination(
     folder = form_field(form, "folder") if "folder" in form else None
     # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
     if item and folder and "viewed" not in form:
-        moved = await face.library.items.show(item, fetch=False, timeout_s=0, related=False)
-        return await resolve_typed_folder(face, moved.audience, folder)
+        item_to_move = await face.library.items.show(item, fetch=False, timeout_s=0, related=False)
+        return await resolve_typed_folder(face, item_to_move.audience, folder)
     return folder
 
 
 def unmoved_warnings(unmoved: Sequence[UnmovedItem]) -> list[str]:
     warnings = [
         f"“{unmoved_item.title}” stays where it was: {unmoved_item.reason}"
-        for unmoved_item in unmoved[:_MAX_NAMED_UNMOVED]
+        for unmoved_item in unmoved[:_MAX_UNMOVED_ITEM_WARNINGS]
     ]
     return (
-        [*warnings, f"{len(unmoved) - _MAX_NAMED_UNMOVED} more stay there too"]
-        if unmoved[_MAX_NAMED_UNMOVED:]
+        [*warnings, f"{len(unmoved) - _MAX_UNMOVED_ITEM_WARNINGS} more stay there too"]
+        if unmoved[_MAX_UNMOVED_ITEM_WARNINGS:]
         else warnings
     )
 

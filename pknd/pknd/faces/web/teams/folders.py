@@ -27,7 +27,7 @@ _PROGRESS_DELAY_SECONDS = 0.5
 
 The job for a small folder ends in time, and needs no progress view.
 """
-_MAX_RUNS = 16
+_MAX_REMEMBERED_BULK_RUNS = 16
 FinishHandler = Callable[[web.Request, Sequence[UnmovedItem]], Awaitable[web.StreamResponse]]
 
 
@@ -54,15 +54,15 @@ class BulkRun:
                     self.unmoved.append(step)
 
 
-_TASKS = web.AppKey("folder tasks", Tasks)
-_RUNS: web.AppKey[LRUCache[str, tuple[BulkRun, asyncio.Task[None]]]] = web.AppKey("folder runs")
+_BULK_TASKS_APP_KEY = web.AppKey("folder tasks", Tasks)
+_BULK_RUNS_APP_KEY: web.AppKey[LRUCache[str, tuple[BulkRun, asyncio.Task[None]]]] = web.AppKey("folder runs")
 
 
 async def bulk_run_context(app: web.Application) -> AsyncIterator[None]:
     """Give an application its registry of `BulkRun` jobs, and stop the jobs when the application closes."""
-    app[_TASKS], app[_RUNS] = Tasks(), LRUCache(_MAX_RUNS)
+    app[_BULK_TASKS_APP_KEY], app[_BULK_RUNS_APP_KEY] = Tasks(), LRUCache(_MAX_REMEMBERED_BULK_RUNS)
     yield
-    await app[_TASKS].stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)
+    await app[_BULK_TASKS_APP_KEY].stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)
 
 
 def routes() -> list[web.RouteDef]:
@@ -164,13 +164,13 @@ async def _restore_folder(request: web.Request) -> web.StreamResponse:
 def begin_bulk_run(request: web.Request, run: BulkRun, steps: AsyncGenerator[object, None]) -> web.Response:
     """Start a bulk run in the background, and redirect to its progress."""
     key = request.app[FACE].random_bytes(8).hex()
-    request.app[_RUNS][key] = run, request.app[_TASKS].begin(run.track_steps(steps))
+    request.app[_BULK_RUNS_APP_KEY][key] = run, request.app[_BULK_TASKS_APP_KEY].begin(run.track_steps(steps))
     return redirect_to(f"/folder/progress?key={key}")
 
 
 async def _show_progress(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    runs = request.app[_RUNS]
+    runs = request.app[_BULK_RUNS_APP_KEY]
     key = request.query.get("key", "")
     if key not in runs:
         return redirect_to("/trash")

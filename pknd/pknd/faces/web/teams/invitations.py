@@ -22,9 +22,9 @@ from pknd.faces.web.teams.circles import confirm_or_raise
 from pknd.faces.web.teams.folders import BulkRun, begin_bulk_run
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 
-_DIAL_SECONDS = 15.0
+_DIAL_TIMEOUT_SECONDS = 15.0
 _QR_MODULE_PIXELS = 6
-_VALIDITY_MINUTES = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
+_VALIDITY_MINUTES_BY_PERIOD = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
 
 
 def routes() -> list[web.RouteDef]:
@@ -81,7 +81,7 @@ async def _invite_or_connect(request: web.Request) -> web.StreamResponse:
 async def _create_invitation(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
     face = request.app[FACE]
     name = " ".join(form_field(fields, "name").split()) or None
-    minutes = _VALIDITY_MINUTES.get(form_field(fields, "lasts"))
+    minutes = _VALIDITY_MINUTES_BY_PERIOD.get(form_field(fields, "lasts"))
     circle = form_field(fields, "circle") or None
     invitation = await face.network.invitations.invite(
         InviteRequest(minutes, name, circle=circle, reader=form_field(fields, "role") == "reader")
@@ -125,10 +125,10 @@ async def _download_invitation(request: web.Request) -> web.StreamResponse:
 async def _remove_invitation(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.read_form(request)
-    removed = await face.network.invitations.remove(int(request.match_info["number"]))
-    if removed.circle in face.library.collections.circle_names():
-        return redirect_to("/circle/people?" + urlencode({"name": removed.circle}))
-    return redirect_to({"device": "/devices", "circle": "/circles"}.get(removed.kind, "/people"))
+    removed_invitation = await face.network.invitations.remove(int(request.match_info["number"]))
+    if removed_invitation.circle in face.library.collections.circle_names():
+        return redirect_to("/circle/people?" + urlencode({"name": removed_invitation.circle}))
+    return redirect_to({"device": "/devices", "circle": "/circles"}.get(removed_invitation.kind, "/people"))
 
 
 async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.StreamResponse:
@@ -147,7 +147,7 @@ async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.Strea
         if joining.circle is not None:
             return redirect_to("/circle?" + urlencode({"name": joining.circle.name}))
         return redirect_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
-    async with asyncio.timeout(_DIAL_SECONDS):
+    async with asyncio.timeout(_DIAL_TIMEOUT_SECONDS):
         peer = await face.network.directory.connect(ConnectRequest(address))
     return redirect_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
 
@@ -156,8 +156,8 @@ async def _give_up_join(request: web.Request) -> web.StreamResponse:
     """Stop trying to reach the inviter of an invitation that the user has accepted."""
     face = request.app[FACE]
     await face.read_form(request)
-    joining = await face.network.joins.give_up(int(request.match_info["number"]))
-    return redirect_to("/circles" if joining.kind == "circle" else "/people#invite")
+    abandoned_join = await face.network.joins.give_up(int(request.match_info["number"]))
+    return redirect_to("/circles" if abandoned_join.kind == "circle" else "/people#invite")
 
 
 def _is_invitation(text: str) -> bool:

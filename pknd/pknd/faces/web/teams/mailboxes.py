@@ -18,7 +18,7 @@ from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
 
-_REPEATED_FIELDS = ("name", "link", "restores", "place", "user", "hint")
+_FIELDS_REFILLED_ON_ERROR = ("name", "link", "restores", "place", "user", "hint")
 """The fields that a refused form shows again. The password is not among them."""
 _URL_CREDENTIALS = re.compile(r"://[^/]*:.*@")
 
@@ -38,7 +38,7 @@ async def mailbox_form(
     request: web.Request, values: Mapping[str, str], failure: DomainError | None = None
 ) -> web.StreamResponse:
     face = request.app[FACE]
-    form_values = {name: values.get(name, "") for name in _REPEATED_FIELDS}
+    form_values = {name: values.get(name, "") for name in _FIELDS_REFILLED_ON_ERROR}
     form_values["place"] = _URL_CREDENTIALS.sub("://", form_values["place"])
     mailbox = circle = None
     if not (form_values["link"] or form_values["restores"]):
@@ -66,7 +66,7 @@ async def _handle_action(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     mailboxes = face.services.mailboxes
-    form_values = {name: form_field(fields, name).strip() for name in _REPEATED_FIELDS}
+    form_values = {name: form_field(fields, name).strip() for name in _FIELDS_REFILLED_ON_ERROR}
     action = form_field(fields, "act")
     place = MailboxPlace(form_values["place"], form_values["user"], form_field(fields, "password"))
     is_confirmed = form_field(fields, "sure") == "yes"
@@ -94,7 +94,7 @@ async def _handle_action(request: web.Request) -> web.StreamResponse:
 
 
 async def _join_by_mailbox(request: web.Request, join_request: JoinRequest) -> web.StreamResponse:
-    joining = await request.app[FACE].services.mailboxes.join(join_request)
+    join_result = await request.app[FACE].services.mailboxes.join(join_request)
     return redirect_to(
-        "/circle?" + urlencode({"name": joining.circle.name}) if joining.circle else "/circles"
+        "/circle?" + urlencode({"name": join_result.circle.name}) if join_result.circle else "/circles"
     )

@@ -62,8 +62,8 @@ async def _show_people(request: web.Request) -> web.StreamResponse:
     shown_people = [*acquaintances, *strangers[:_MAX_STRANGERS]]
     tags = await asyncio.gather(*(_top_tags(face, person) for person in shown_people))
     people = [
-        (person, _as_speaker(known_people, person), subjects)
-        for person, subjects in zip(shown_people, tags, strict=True)
+        (person, _as_speaker(known_people, person), top_tags)
+        for person, top_tags in zip(shown_people, tags, strict=True)
     ]
     omitted_count = max(len(strangers) - _MAX_STRANGERS, 0)
     friends = [person for person in acquaintances if person.trust is Trust.TRUSTED and person.items]
@@ -84,31 +84,31 @@ async def _show_person(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
     known_people = await face.known_people_with_counts()
-    subjects, folder = await asyncio.gather(
+    top_tags, folder = await asyncio.gather(
         _top_tags(face, person),
         folder_context(face, TreeRequest(author=person.id), known_people),
     )
-    recent = await recent_change_lines(face, TreeRequest(author=person.id), limit=_MAX_RECENT_CHANGES)
+    recent_changes = await recent_change_lines(face, TreeRequest(author=person.id), limit=_MAX_RECENT_CHANGES)
     vouchers = [
         known_people.display_name(voucher)
         for voucher_id in person.vouched_by
         if (voucher := known_people[voucher_id]) is not None
     ]
-    pair_team = next((team for team, other in face.teams_of_two().items() if other == person.id), None)
-    shared_filter = ListFilter(audience=pair_team, limit=_MAX_NEWEST_ITEMS, attachments=False)
+    two_person_team = next((team for team, other in face.teams_of_two().items() if other == person.id), None)
+    shared_filter = ListFilter(audience=two_person_team, limit=_MAX_NEWEST_ITEMS, attachments=False)
     return face.render(
         request,
         "person.html",
-        pair=pair_team,
-        shared=(await face.library.items.list_items(shared_filter)).items if pair_team else (),
+        pair=two_person_team,
+        shared=(await face.library.items.list_items(shared_filter)).items if two_person_team else (),
         is_contact=face.is_contact(person.id),
         person=person,
         by=_as_speaker(known_people, person),
         called=known_people.display_name(person),
-        subjects=subjects,
+        subjects=top_tags,
         near=known_people,
         vouchers=vouchers,
-        recent=recent,
+        recent=recent_changes,
         in_teams=await _newest_team_pages(face, person),
         **folder,
     )
@@ -121,7 +121,7 @@ async def _compare_fingerprints(request: web.Request) -> web.StreamResponse:
     """
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
-    me, readable = await asyncio.gather(
+    me, readable_items_summary = await asyncio.gather(
         face.library.identity.identity(), face.social.people.summarise_readable()
     )
     return face.render(
@@ -131,7 +131,7 @@ async def _compare_fingerprints(request: web.Request) -> web.StreamResponse:
         called=KnownPeople.display_name(person),
         theirs=person.fingerprint.split(),
         mine=me.fingerprint.split(),
-        readable=readable,
+        readable=readable_items_summary,
     )
 
 

@@ -38,30 +38,30 @@ async def recent_change_lines(
     changes = await collections.recent_changes(tree_request, since=since, skip=skip, limit=limit)
     groups: dict[object, list[Change]] = {}
     for change in changes.entries:
-        is_alone = since is None or change.action == EDITED or change.batch_size
+        gets_own_line = since is None or change.action == EDITED or change.batch_size
         group_key = (
             change.action,
             change.people,
             change.audience,
             change.action == MOVED and change.folder.split("/")[1],
         )
-        groups.setdefault(change.id if is_alone else group_key, []).append(change)
-    bundles: list[tuple[Change, int]] = []
+        groups.setdefault(change.id if gets_own_line else group_key, []).append(change)
+    changes_with_page_counts: list[tuple[Change, int]] = []
     for group in groups.values():
         if len(group) < _MIN_BUNDLED_PAGES:
-            bundles += ((change, 1) for change in group)
+            changes_with_page_counts += ((change, 1) for change in group)
         else:
             folder = posixpath.commonpath([change.folder for change in group])
-            bundles.append((group[0]._replace(folder=folder), len(group)))
+            changes_with_page_counts.append((group[0]._replace(folder=folder), len(group)))
     times = [change.time for change in changes.entries]
-    bundles.sort(key=lambda pair: times.index(pair[0].time))
+    changes_with_page_counts.sort(key=lambda pair: times.index(pair[0].time))
     folder_labels = await collections.folder_labels(
-        {(change.audience, change.folder) for change, _ in bundles}
+        {(change.audience, change.folder) for change, _ in changes_with_page_counts}
     )
     return ChangeLines(
         [
             ChangeLine(change, pages, folder_labels[change.audience, change.folder])
-            for change, pages in bundles
+            for change, pages in changes_with_page_counts
         ],
         changes.has_more,
     )

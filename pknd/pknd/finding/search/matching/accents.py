@@ -24,8 +24,8 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
     for term in (*query.terms, *query.excluded):
         if term.is_stop_word or term.stems == term.local:
             continue
-        plain = without_accents(term.word)
-        candidates = accented_spellings(plain, langs)
+        unaccented_word = without_accents(term.word)
+        candidates = accented_spellings(unaccented_word, langs)
         if index is not None:
             candidates = [
                 spelling
@@ -33,11 +33,11 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
                 if _is_indexed(spelling, index) and _is_plausible_spelling(spelling)
             ]
         variant_stems = {spelling.stem for spelling in candidates}
-        if plain != term.word:
-            variant_stems |= word_stems(plain, langs)
+        if unaccented_word != term.word:
+            variant_stems |= word_stems(unaccented_word, langs)
         if variant_stems - term.stems:
             stems[term.word] = frozenset(variant_stems)
-            spellings += [plain, *(spelling.word for spelling in candidates)]
+            spellings += [unaccented_word, *(spelling.word for spelling in candidates)]
     if not stems:
         return query
     excluded = Query("", query.excluded).also_matching(stems).terms
@@ -50,11 +50,11 @@ def accented_stems(words: Iterable[str], langs: Collection[str], index: IndexRea
     This is needed because the index stores its word lists without accents.
     """
     candidates = [spelling for word in words for spelling in accented_spellings(word, langs)]
-    indexed = index.indexed_stems(spelling.stem for spelling in candidates)
+    indexed_stems = index.indexed_stems(spelling.stem for spelling in candidates)
     return {
         spelling.stem
         for spelling in candidates
-        if spelling.stem in indexed and _is_plausible_spelling(spelling)
+        if spelling.stem in indexed_stems and _is_plausible_spelling(spelling)
     }
 
 

@@ -43,7 +43,7 @@ _MAX_MATCHES = 1_000
 
 Matches that rank lower share only common words with the question.
 """
-_MAX_COMPARED_BY_MEANING = 64
+_MAX_EMBEDDING_COMPARISONS = 64
 """Number of top keyword matches whose embeddings are compared with the question's embedding.
 
 The question's nearest neighbours in the vector index are compared as well.
@@ -52,7 +52,7 @@ _MAX_SOLVED_QUESTIONS = 3
 _QUESTION_LENGTHS_SQL = (
     "SELECT doc, length FROM record JOIN document ON doc = record.rowid WHERE kind = 'question'"
 )
-_OPERATORS_TO_SPACES = str.maketrans('"*-', "   ")
+_OPERATORS_TO_SPACES_TABLE = str.maketrans('"*-', "   ")
 
 
 class _ParsedQuestion(NamedTuple):
@@ -92,7 +92,9 @@ def find_answering_notes(
     relevances = {doc: score / total_weight for doc, score in relevant_matches}
     by_words = _scores_by_words(index, parsed, relevances)
     cosines = (
-        embedding.cosines(db, [*by_words, *islice(relevances, _MAX_COMPARED_BY_MEANING)]) if embedding else {}
+        embedding.cosines(db, [*by_words, *islice(relevances, _MAX_EMBEDDING_COMPARISONS)])
+        if embedding
+        else {}
     )
     by_meaning = {
         doc: score_by_meaning(cosines[doc], score / total_weight)
@@ -125,10 +127,10 @@ def find_similar_solved(
         np.intersect1d(index.documents_with_any(term.stems), parsed.question_docs)
         for term in parsed.query.terms
     ]
-    covering = find_covering_notes(parsed.statistics.weights(), docs_by_term)
-    if not covering:
+    covering_notes = find_covering_notes(parsed.statistics.weights(), docs_by_term)
+    if not covering_notes:
         return []
-    scores = RankedMatches(db, parsed.query, parsed.statistics, index).scores_of(covering)
+    scores = RankedMatches(db, parsed.query, parsed.statistics, index).scores_of(covering_notes)
     candidates = _items_with_min_score(db, scores, 0.0, ItemFilter(now=now, one_per_item=True))
     return list(
         islice(
@@ -143,7 +145,7 @@ def _parse_question(
     # The language of a short question is often guessed wrongly.
     langs = {lang, *index.languages()}
     try:
-        query = parse_query(straighten_quotes(title).translate(_OPERATORS_TO_SPACES), langs)
+        query = parse_query(straighten_quotes(title).translate(_OPERATORS_TO_SPACES_TABLE), langs)
     except BadQuery:
         return None
     query = with_accent_variants(query, langs, index)

@@ -40,9 +40,9 @@ from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
 
-BATCH_COMMENTS = 200
+COMMENTS_PER_BATCH = 200
 """Number of comments indexed in one batch. Most have a few dozen words."""
-_BATCH_CHARS = 256 * 1024
+_MAX_CHARS_PER_BATCH = 256 * 1024
 
 
 @value_class
@@ -59,7 +59,7 @@ def analyse_pending_comments(db: sqlite3.Connection) -> list[AnalysedComment]:
     Triggers list these comments in the table `unread_comment` (SPEC, On disk, Postings).
     """
     rows = db.execute(
-        "SELECT record FROM unread_comment ORDER BY record DESC LIMIT ?", (BATCH_COMMENTS,)
+        "SELECT record FROM unread_comment ORDER BY record DESC LIMIT ?", (COMMENTS_PER_BATCH,)
     ).fetchall()
     comments: list[AnalysedComment] = []
     chars_read = 0
@@ -74,7 +74,7 @@ def analyse_pending_comments(db: sqlite3.Connection) -> list[AnalysedComment]:
         public = stored.scope == PUBLIC_SCOPE
         comments.append(AnalysedComment(stored.record.id, IndexedTerms(rowid, classes, terms.length, public)))
         chars_read += len(text)
-        if chars_read >= _BATCH_CHARS:
+        if chars_read >= _MAX_CHARS_PER_BATCH:
             break
     return comments
 
@@ -110,7 +110,7 @@ class TextIndexer:
     ) -> None:
         self._on_false_sketch = on_false_sketch
         self._env = env
-        self._media = media
+        self._media_reader = media
         self._docs_to_extract: set[int] = set()
 
     async def run(self) -> None:
@@ -158,7 +158,9 @@ class TextIndexer:
         if payload is None or kind is None:
             return document
         try:
-            facts = self._media.read_document(kind, make_range_reader(self._env.store, payload), payload.size)
+            facts = self._media_reader.read_document(
+                kind, make_range_reader(self._env.store, payload), payload.size
+            )
         except (LookupError, OriginalChanged, BadManifest, BadChunk) as error:
             # `pkn show` and `pkn verify` tell the user of a file that is gone.
             log.event("index.file_not_read", LogLevel.INFO, why=type(error).__name__)

@@ -50,12 +50,12 @@ _MAX_COMMENT_LOOKUPS = 1000
 Strangers can write more matching comments than that. It is then quicker to scan all comments by the people
 within the horizon (the user's network of trust).
 """
-_MAX_TERMS = 64
+_MAX_QUERY_TERMS = 64
 """Maximum number of terms in a query for which comments are searched.
 
 No comment has all the terms of a longer query, and each term costs a lookup.
 """
-_MAX_ITEMS = 100
+_MAX_COMMENT_MATCHED_ITEMS = 100
 """Maximum number of items that are added to the results, or ranked higher, because of a comment.
 
 The items with the best comments are taken.
@@ -63,7 +63,7 @@ The items with the best comments are taken.
 _SELECT_VISIBLE_COMMENTS = (
     "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
 )
-_Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
+_CommentRow: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
 
 
 @value_class
@@ -108,7 +108,7 @@ def merge_comment_matches(
     Return the merged hits, and for each item the comments that have a query word. These comments are not
     checked for quoted phrases.
     """
-    scores = matching_comments(index, query, statistics) if len(query.terms) <= _MAX_TERMS else None
+    scores = matching_comments(index, query, statistics) if len(query.terms) <= _MAX_QUERY_TERMS else None
     if not scores:
         return list(hits), {}
     by_item = _group_by_item(db, scores, item_filter.now, view, rank_weights)
@@ -116,7 +116,7 @@ def merge_comment_matches(
     colleagues = view.colleagues
     collision_check = CollisionCheck(query)
     ratings = Ratings(db, view.distances, view.weights, item_filter.now, colleagues)
-    for item, best in islice(_best_comment_per_item(by_item, hits), _MAX_ITEMS):
+    for item, best in islice(_best_comment_per_item(by_item, hits), _MAX_COMMENT_MATCHED_ITEMS):
         version = _newest_visible_version(db, item, item_filter)
         if version is None or (comment := _load_if_matching(db, best, query)) is None:
             continue
@@ -200,11 +200,13 @@ def _best_comment_per_item(
 
 def _read_comment_rows(
     db: sqlite3.Connection, scores: Mapping[int, CommentScore], view: PeopleView
-) -> Iterator[_Row]:
+) -> Iterator[_CommentRow]:
     if len(scores) <= _MAX_COMMENT_LOOKUPS:
-        return cast(Iterator[_Row], select_in(db, f"{_SELECT_VISIBLE_COMMENTS} rowid IN", list(scores)))
+        return cast(
+            Iterator[_CommentRow], select_in(db, f"{_SELECT_VISIBLE_COMMENTS} rowid IN", list(scores))
+        )
     rows = cast(
-        Iterator[_Row],
+        Iterator[_CommentRow],
         select_in(db, f"{_SELECT_VISIBLE_COMMENTS} author IN", list(view.neighbours | view.former_contacts)),
     )
     return (row for row in rows if row[0] in scores)
@@ -255,15 +257,15 @@ def present_comments(
     view: PeopleView,
 ) -> tuple[FoundComment, ...]:
     """Return the best matching comments to show below a hit, each with its matching passage."""
-    matching = (
+    loaded_comments = (
         comment for scored in scored_comments if (comment := _load_if_matching(db, scored, query)) is not None
     )
-    best = list(islice(matching, MAX_FOUND_COMMENTS))
+    best = list(islice(loaded_comments, MAX_FOUND_COMMENTS))
     if not best:
         return ()
     item = stored.record.body
     lang = language_of_comments(item if isinstance(item, Item) else None)
-    presented = []
+    found_comments = []
     for comment in best:
         for described in describe_comments(
             db, [comment], view, versions=VersionIds(db, stored.record.item_id)
@@ -275,5 +277,5 @@ def present_comments(
             values = {field.name: getattr(described, field.name) for field in fields(described)}
             marks = () if passage is None else tuple(Mark(*mark) for mark in passage.marks)
             text = "" if passage is None else passage.text
-            presented.append(FoundComment(**values, passage=text, marks=marks))
-    return tuple(presented)
+            found_comments.append(FoundComment(**values, passage=text, marks=marks))
+    return tuple(found_comments)

@@ -31,10 +31,10 @@ Shorter stems occur inside words by chance, as `reis` does in "Einkaufspreis".
 _INFLECTION_ENDING = re.compile("[aeo]?[nrst]?")
 _MAX_COMPOUNDS = 40
 """Maximum number of compounds that one query word matches. The shortest are taken first."""
-_CHANGES_PER_RELOAD = 32
+_INDEX_CHANGES_PER_RELOAD = 32
 """Number of index changes after which the cached long words are reloaded, while texts await indexing."""
 _MAX_EXAMINED_WORDS = 2000
-_PART_SCORE_SHARE = 0.5
+_IN_COMPOUND_SCORE_FACTOR = 0.5
 """Score of a match inside a compound, as a share of the score of a match of the whole word."""
 
 
@@ -77,13 +77,13 @@ class CompoundFinder:
 
     def _long_words(self, db: sqlite3.Connection) -> str:
         # A backlog of texts changes the index all the time.
-        slot: Slot[str] = self._long_words_cache.slot(
+        cache_slot: Slot[str] = self._long_words_cache.slot(
             None,
-            stamp=-(index_change_count(db) // _CHANGES_PER_RELOAD)
+            stamp=-(index_change_count(db) // _INDEX_CHANGES_PER_RELOAD)
             if has_unindexed(db)
             else index_change_count(db),
         )
-        return slot.value or slot.store(long_words(db, 2 * _MIN_PART_CHARS))
+        return cache_slot.value or cache_slot.store(long_words(db, 2 * _MIN_PART_CHARS))
 
 
 def _find_compounds(word_list: str, word: str, langs: Collection[str], index: IndexReader) -> Iterator[str]:
@@ -141,17 +141,17 @@ def find_compound_hits(
     ).scores_of(compound_docs)
     scores = {hit.stored.rowid: hit.text_score for hit in hits}
     best_score = max(widened_scores.values(), default=1.0)
-    share = _PART_SCORE_SHARE * min(
+    score_factor = _IN_COMPOUND_SCORE_FACTOR * min(
         [1.0, *(scores[doc] / best_score for doc in whole_word_docs & scores.keys())]
     )
     min_score = min(hit.rank.score for hit in hits) if len(hits) >= limit else 0.0
-    boosted = [
-        (doc, share * score)
+    improved_doc_scores = [
+        (doc, score_factor * score)
         for doc, score in widened_scores.items()
-        if share * score > scores.get(doc, min_score)
+        if score_factor * score > scores.get(doc, min_score)
     ]
     collision_check = CollisionCheck(widened_query)
-    compound_hits = ranker(query, scored=boosted) if boosted else []
+    compound_hits = ranker(query, scored=improved_doc_scores) if improved_doc_scores else []
     return {
         hit.stored.rowid: hit
         for hit in compound_hits

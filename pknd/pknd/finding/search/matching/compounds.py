@@ -28,7 +28,7 @@ from pknd.storage.store.index.term_vectors import documents_with_stem_sequence, 
 from pknd.storage.store.index.vocabulary import stems_of_words
 from pknd.storage.store.records.lookup import get_by_rowid
 
-_MAX_PAIRED_WORDS = 32
+_MAX_JOINABLE_QUERY_WORDS = 32
 _MIN_PART_CHARS = 3
 _MAX_WORD_CHARS = 32
 _MAX_EXAMINED_TEXTS = 1000
@@ -36,7 +36,7 @@ _MAX_EXAMINED_TEXTS = 1000
 
 Of the texts that have both parts, the newest are checked.
 """
-_MAX_FOUND_TEXTS = 40
+_MAX_TEXTS_PER_SPLIT = 40
 _VERB_WITH_PARTICLE = re.compile("([a-z]{3,12})(in|on|up|out|off|down|over)s?")
 _MAX_READ_TEXTS, _MAX_READ_CHARS = 60, 300_000
 """Maximum number and total length of the texts that are read to find a phrasal verb such as "log in".
@@ -50,7 +50,7 @@ def add_joined_spellings(index: IndexReader, query: Query, langs: Collection[str
     unquoted_words = {term.word for term in query.unquoted}
     pairs = {
         (left, right): word_stems(left + right, langs)
-        for left, right in pairwise(plain_words(query.text)[:_MAX_PAIRED_WORDS])
+        for left, right in pairwise(plain_words(query.text)[:_MAX_JOINABLE_QUERY_WORDS])
         if len(left) + len(right) > _MIN_PART_CHARS
         and (left != "a" and len(right) > 1 and _is_alphabetic_word(left + right))
         and all(word in unquoted_words or stop_languages(word) for word in (left, right))
@@ -123,7 +123,7 @@ def find_split_compounds(
                 db,
                 docs_with_both[-_MAX_EXAMINED_TEXTS:].tolist(),
                 (first_stem, second_stem),
-                limit=_MAX_FOUND_TEXTS,
+                limit=_MAX_TEXTS_PER_SPLIT,
             )
             if docs:
                 compounds.append(SplitCompound(word, (first_stem, second_stem), tuple(docs)))
@@ -166,11 +166,11 @@ def add_split_compound_hits(
     """
     if not compounds:
         return hits
-    added = ranker(query, scored=_score_as_joined(db, compounds, query, statistics))
+    added = ranker(query, scored=_score_split_compounds(db, compounds, query, statistics))
     return sorted({hit.stored.rowid: hit for hit in hits + added}.values(), key=lambda hit: -hit.rank.score)
 
 
-def _score_as_joined(
+def _score_split_compounds(
     db: sqlite3.Connection, compounds: Sequence[SplitCompound], query: Query, statistics: Statistics
 ) -> Iterator[tuple[int, float]]:
     """Yield (document, score), scoring "wind tunnel" in a text as if it were the query's "windtunnel".

@@ -25,14 +25,14 @@ from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import StoredRecord
 
-_CODE = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
-_CODE_MARKER = re.compile(r"[\d.@/:_]")
+_IDENTIFIER_PATTERN = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
+_IDENTIFIER_CHAR_PATTERN = re.compile(r"[\d.@/:_]")
 """Characters that show that a word is a code, such as "v1.2".
 
 The hyphen is not among them, because it also joins ordinary words that some people write with a space.
 """
-_OPTION = re.compile(r"(?<!\S)--?\w+")
-_MAX_CODES = 3
+_COMMAND_OPTION_PATTERN = re.compile(r"(?<!\S)--?\w+")
+_MAX_IDENTIFIERS_PER_QUERY = 3
 _MAX_TERMS = 16
 """Maximum number of terms in a query for which codes, such as "v1.2", are matched exactly.
 
@@ -57,13 +57,15 @@ def phrase_pattern(words: tuple[str, ...]) -> ExactPattern:
 
 def code_patterns(query: Query) -> tuple[ExactPattern, ...]:
     """List a query's email addresses and identifiers, such as "v1.2", which the index splits into words."""
-    return _codes_in(query.text) if len(query.terms) <= _MAX_TERMS else ()
+    return _build_identifier_patterns(query.text) if len(query.terms) <= _MAX_TERMS else ()
 
 
 @word_cache(maxsize=1)
-def _codes_in(query_text: str) -> tuple[ExactPattern, ...]:
+def _build_identifier_patterns(query_text: str) -> tuple[ExactPattern, ...]:
     codes = [
-        code for code in dict.fromkeys(_CODE.findall(wanted_text(query_text))) if _CODE_MARKER.search(code)
+        code
+        for code in dict.fromkeys(_IDENTIFIER_PATTERN.findall(wanted_text(query_text)))
+        if _IDENTIFIER_CHAR_PATTERN.search(code)
     ]
     return tuple(
         ExactPattern(
@@ -71,7 +73,7 @@ def _codes_in(query_text: str) -> tuple[ExactPattern, ...]:
             phrase_hashes(words),
             re.compile(rf"(?i)(?<![^\W_])(?<!\w[-.+]){re.escape(code)}(?![-.@]?[^\W_])").search,
         )
-        for code in codes[:_MAX_CODES]
+        for code in codes[:_MAX_IDENTIFIERS_PER_QUERY]
         if len(words := tuple(plain_words(code))) > 1
     )
 
@@ -85,7 +87,7 @@ def as_typed_pattern(query: Query) -> ExactPattern:
     if "-" not in query.text:
         return phrase
     typed_options = {
-        *_OPTION.findall(query.text),
+        *_COMMAND_OPTION_PATTERN.findall(query.text),
         *(f"-{part.rstrip('*')}" for part in excluded_parts(query.text)),
     }
     options = [re.compile(rf"(?i)(?<![\w-]){re.escape(option)}") for option in typed_options]
@@ -120,8 +122,8 @@ def find_passages(
     occurrence.
     """
     for first, last in passages.find(pattern.hashes, starts) if pattern.hashes else ():
-        edges = pairwise(starts.chars[first : last + 2].tolist())
-        if is_in_passages(pattern, item, [text[start:end] for start, end in edges]):
+        passage_bounds = pairwise(starts.chars[first : last + 2].tolist())
+        if is_in_passages(pattern, item, [text[start:end] for start, end in passage_bounds]):
             return first, last
     return None
 

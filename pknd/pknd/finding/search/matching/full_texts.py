@@ -33,7 +33,7 @@ On two test collections, rescoring 40 or 100 matches gave the same top ten resul
 """
 MAX_TEXT_BYTES = 64 * 1024
 """Size of the largest text that is rescored. Reading it takes a few milliseconds."""
-MAX_TOTAL_BYTES = 512 * 1024
+MAX_TOTAL_RESCORED_BYTES = 512 * 1024
 """Maximum total size of the rescored texts. Reading them takes some tens of milliseconds."""
 
 
@@ -52,7 +52,7 @@ def rescore_by_full_texts(
     `hits` must be sorted, the best first. `doubted` are the authors who published a false sketch (list of a
     text's words). Their items are not rescored.
     """
-    bytes_left = MAX_TOTAL_BYTES
+    bytes_left = MAX_TOTAL_RESCORED_BYTES
     vectors = dict[int, TermVector]()
     for position, hit in enumerate(hits[:MAX_RESCORED_HITS]):
         record = hit.stored.record
@@ -66,14 +66,14 @@ def rescore_by_full_texts(
         ):
             bytes_left -= size
             vectors[position] = vector
-    rescored = list(hits)
+    rescored_hits = list(hits)
     names = (index or IndexReader(db)).name_roles(
         query.stems, [hits[position].stored.rowid for position in vectors]
     )
     texts = [(vector, names[hits[position].stored.rowid]) for position, vector in vectors.items()]
     for position, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
-        rescored[position] = hits[position].with_score(score)
-    return rescored
+        rescored_hits[position] = hits[position].with_score(score)
+    return rescored_hits
 
 
 def load_term_vector(

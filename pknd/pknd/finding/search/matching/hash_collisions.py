@@ -31,7 +31,7 @@ from pknd.storage.store.index.vocabulary import has_substring
 from pknd.storage.store.records.lookup import StoredRecord
 
 _MIN_ROOT_CHARS = 3
-_MAX_OTHER_ROOTS = 4
+_MAX_EXPANSION_WORDS = 4
 _MAX_FALSE_MATCHES = 200
 """Number of false matches (hash collisions) after which a query stops reading texts to check them.
 
@@ -50,7 +50,7 @@ class CollisionCheck:
         self._words = {term.word for term in query.content_terms or query.terms}
         self._roots: dict[str, set[str]] = {}
         self._stems: dict[str, set[str]] = {}
-        self._false_matches = 0
+        self._false_match_count = 0
 
     def is_real_match(self, db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> bool:
         """Tell whether an item really has a query word. An item whose text is missing may pass unchecked."""
@@ -62,7 +62,7 @@ class CollisionCheck:
         title = item.title.lower()
         if any(root in title for root in roots) or has_substring(db, stored.rowid, roots):
             return True
-        if self._false_matches >= _MAX_FALSE_MATCHES:
+        if self._false_match_count >= _MAX_FALSE_MATCHES:
             return False
         text = text_of(db, stored)
         if text is None and (
@@ -72,7 +72,7 @@ class CollisionCheck:
         if isinstance(text, ScannedPages) or (text and any(root in text for root in roots)):
             return True
         is_found = self._item_has_word(db, stored, load_full_text(db, text or ""))
-        self._false_matches += not is_found
+        self._false_match_count += not is_found
         return is_found
 
     def _item_has_word(self, db: sqlite3.Connection, stored: StoredRecord, text: str) -> bool:
@@ -121,7 +121,7 @@ class CollisionCheck:
         An example is `boundar`, for "boundary" and "boundaries".
         """
         if lang not in self._roots:
-            words = self._words.union(self._query.expansion_words[:_MAX_OTHER_ROOTS])
+            words = self._words.union(self._query.expansion_words[:_MAX_EXPANSION_WORDS])
             stems = (
                 stem.removesuffix("i")
                 for word in words

@@ -33,13 +33,13 @@ class HiddenLeadsCache:
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
-        self._cached: _CachedExclusion | None = None
+        self._cached_exclusion: _CachedExclusion | None = None
 
     def index_without_leads(self, db: sqlite3.Connection, view: PeopleView) -> IndexReader:
         """Return the index without hidden leads' documents, except for opened or shared items."""
         if not view.leads:
             return IndexReader(db)
-        exclusion = _readmit_visible(db, self._exclude_hidden_leads(db, view))
+        exclusion = _readmit_visible_lead_items(db, self._exclude_hidden_leads(db, view))
         if not exclusion.documents:
             return IndexReader(db)
         return ReducedIndex(db, exclusion)
@@ -48,22 +48,22 @@ class HiddenLeadsCache:
         """Return the exclusion of all public documents of hidden leads. Callers must not change it."""
         change_count = index_change_count(db)
         # Read once, since another thread may replace it.
-        cached = self._cached
+        cached = self._cached_exclusion
         if cached is not None and cached.view is view and cached.change_count == change_count:
             return cached.exclusion
-        hidden = hidden_leads(db)
+        hidden_lead_authors = hidden_leads(db)
 
         def is_hidden(group: DocumentGroup) -> bool:
-            return group.author in hidden and not group.scope
+            return group.author in hidden_lead_authors and not group.scope
 
         leads = self._catalogue.readable_subset(db, is_hidden)
         others = self._catalogue.readable_subset(db, lambda group: not is_hidden(group))
         exclusion = Exclusion(~leads.mask, int(leads.mask.sum()), leads.length, others.languages)
-        self._cached = _CachedExclusion(view, change_count, exclusion)
+        self._cached_exclusion = _CachedExclusion(view, change_count, exclusion)
         return exclusion
 
 
-def _readmit_visible(db: sqlite3.Connection, exclusion: Exclusion) -> Exclusion:
+def _readmit_visible_lead_items(db: sqlite3.Connection, exclusion: Exclusion) -> Exclusion:
     """Return `exclusion` without the leads' items that were opened or shared."""
     visible_docs = db.execute(_VISIBLE_LEAD_DOCS_SQL).fetchall()
     if not visible_docs:

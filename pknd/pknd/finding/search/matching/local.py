@@ -45,8 +45,8 @@ _ROW_BATCH_SIZE = 64
 """Number of scored documents whose rows are loaded in one batch. Filters drop some of them."""
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 """Empty default for the `withheld` arguments, which list the items whose authors did not supply the text."""
-_ROUNDING_MARGIN = 1e-9
-_EXTRA_STRANGER_HITS = 20
+_FLOAT_ROUNDING_MARGIN = 1e-9
+_EXTRA_STRANGER_HIT_COUNT = 20
 """Number of matches by unknown strangers ("passers-by") that are ranked in addition to the query's limit.
 
 Once there are that many, further matches are ranked only if the user knows their authors.
@@ -211,7 +211,7 @@ def search_index(
         else sorted(scored, key=lambda pair: -pair[1])
     )
     for hit in _filter_matches(db, query, matches, filters, text_of, top_hits):
-        text_withheld = is_withheld(db, hit.stored, withheld)
+        is_text_withheld = is_withheld(db, hit.stored, withheld)
         hit_rank = rank_hit(
             db,
             hit,
@@ -221,13 +221,13 @@ def search_index(
             colleagues,
             ratings,
             rank_weights,
-            text_withheld=text_withheld,
+            text_withheld=is_text_withheld,
         )
         hit_rank = outsiders.adjust_rank(hit_rank, hit.stored) if outsiders else hit_rank
         top_hits.add(ranked_hit := LocalHit(hit.stored, hit.text_score, hit.confirmed, hit_rank))
         if outsiders and hit_rank.is_passer_by:
             stranger_hits.append(ranked_hit)
-            if len(stranger_hits) == limit + _EXTRA_STRANGER_HITS:
+            if len(stranger_hits) == limit + _EXTRA_STRANGER_HIT_COUNT:
                 top_hits.narrowed_filter = replace(filters, strangers=outsiders.strangers())
     hits = top_hits.sorted_hits()
     exact_hit = next((hit for hit in stranger_hits if has_all_words(hit.stored.record, query)), None)
@@ -252,17 +252,17 @@ class _TopHits:
         self.ratings = ratings
         self.narrowed_filter: ItemFilter | None = None
         """Filter that replaces the query's filter once enough hits by strangers have been ranked."""
-        self._max_unrated_factor = weights.most(rated=False)
-        self._max_rated_factor = weights.most(rated=ratings.has_ratings)
+        self._max_unrated_rank_factor = weights.most(rated=False)
+        self._max_rated_rank_factor = weights.most(rated=ratings.has_ratings)
         self._heap: list[tuple[float, int, LocalHit]] = []
 
     def is_score_enough(self, score: float) -> bool:
         """Tell whether any document with this text score could still enter the best hits."""
-        return len(self._heap) < self._limit or score * self._max_rated_factor >= self._heap[0][0]
+        return len(self._heap) < self._limit or score * self._max_rated_rank_factor >= self._heap[0][0]
 
     def may_accept(self, doc: int, score: float) -> bool:
         """Tell whether a document with this text score could rank among the best hits, ratings included."""
-        if len(self._heap) < self._limit or score * self._max_unrated_factor >= self._heap[0][0]:
+        if len(self._heap) < self._limit or score * self._max_unrated_rank_factor >= self._heap[0][0]:
             return True
         return self.is_score_enough(score) and self.ratings.may_be_rated(doc)
 
@@ -271,10 +271,11 @@ class _TopHits:
 
         This check avoids decoding hundreds of old notes.
         """
-        if len(self._heap) < self._limit or not self._max_unrated_factor:
+        if len(self._heap) < self._limit or not self._max_unrated_rank_factor:
             return True
         return self.may_accept(row[0], score) and self.may_accept(
-            row[0], score * self._rank_factor(row) / self._max_unrated_factor * (1 + _ROUNDING_MARGIN)
+            row[0],
+            score * self._rank_factor(row) / self._max_unrated_rank_factor * (1 + _FLOAT_ROUNDING_MARGIN),
         )
 
     def add(self, hit: LocalHit) -> None:
@@ -371,8 +372,8 @@ def _filter_matches(
     while batch := list(islice(ordered, _ROW_BATCH_SIZE)):
         lowest_score = batch[-1][1]
         if hashes:
-            without_phrases = documents_missing_phrases(db, [doc for doc, _ in batch], hashes)
-            batch = [(doc, score) for doc, score in batch if doc not in without_phrases]
+            docs_missing_phrases = documents_missing_phrases(db, [doc for doc, _ in batch], hashes)
+            batch = [(doc, score) for doc, score in batch if doc not in docs_missing_phrases]
         top_hits.ratings.set_batch([doc for doc, _ in batch])
         batch = [(doc, score) for doc, score in batch if top_hits.may_accept(doc, score)]
         rows = filter_documents(db, [doc for doc, _ in batch], top_hits.narrowed_filter or filters)
@@ -385,7 +386,7 @@ def _filter_matches(
                 continue
             if collision_check is not None and not collision_check.is_real_match(db, stored, text_of):
                 continue
-            confirmed = True
+            are_phrases_confirmed = True
             if needs_text:
                 texts_read += 1
                 has_phrases = check_phrases(
@@ -393,8 +394,8 @@ def _filter_matches(
                 )
                 if has_phrases is False:
                     continue
-                confirmed = has_phrases is True
-            yield LocalHit(stored, score, confirmed, Rank(score, 1.0, 1.0, 1.0))
+                are_phrases_confirmed = has_phrases is True
+            yield LocalHit(stored, score, are_phrases_confirmed, Rank(score, 1.0, 1.0, 1.0))
         if not top_hits.is_score_enough(lowest_score):
             return
 

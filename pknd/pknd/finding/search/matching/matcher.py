@@ -42,7 +42,7 @@ MAX_MATCHES = 4000
 """Maximum number of matches to examine when most of them are duplicates."""
 SPARE_MATCHES = 10
 """Number of extra matches in the first pass, to replace those that rescoring pushes down."""
-_TEXT_ONLY = Weights({None: 1.0}, claim=1.0, ratings=0.0, age_share=0.0)
+_TEXT_ONLY_RANK_WEIGHTS = Weights({None: 1.0}, claim=1.0, ratings=0.0, age_share=0.0)
 
 
 @value_class
@@ -65,7 +65,7 @@ class Matcher:
     compound_finder: CompoundFinder
     withheld: Mapping[int, Cid]
     view: PeopleView | None = None
-    weights: Weights = _TEXT_ONLY
+    weights: Weights = _TEXT_ONLY_RANK_WEIGHTS
     default_lang: str = "en"
     excluded: ExcludedDocuments | None = None
     finds_leads: bool = False
@@ -109,11 +109,11 @@ class Matcher:
         result = self._match_by_words(parsed_query, filters, limit, rescore=rescore, in_comments=in_comments)
         if self.index_without_leads and not (self.excluded and self.excluded.all_totals):
             # A small home's statistics are those of its leads, which must not lower its own items.
-            own_matcher = replace(self, index=self.index_without_leads(), finds_leads=False)
-            own_result = own_matcher._match_by_words(
+            matcher_without_leads = replace(self, index=self.index_without_leads(), finds_leads=False)
+            result_without_leads = matcher_without_leads._match_by_words(
                 parsed_query, filters, limit, rescore=rescore, in_comments=in_comments
             )
-            result = _merge_best_scores(result, own_result)
+            result = _merge_best_scores(result, result_without_leads)
         hits = result.hits
         if embedding is not None:
             query = parsed_query.query
@@ -212,7 +212,7 @@ class Matcher:
 
     def _make_ranker(self, statistics: Statistics, filters: ItemFilter, limit: int) -> Ranker:
         view = self.view
-        outsiders = OutsiderRanker(self.db, view, self.weights, self.finds_leads) if view else None
+        outsider_ranker = OutsiderRanker(self.db, view, self.weights, self.finds_leads) if view else None
 
         def rank(
             query: Query,
@@ -234,7 +234,7 @@ class Matcher:
                 rank_weights=self.weights,
                 withheld=self.withheld,
                 scored=scored,
-                outsiders=outsiders,
+                outsiders=outsider_ranker,
             )
 
         return rank
@@ -247,11 +247,11 @@ class MatcherFactory:
     """Factory of matchers, with their shared caches. `withheld` lists items whose texts never arrived."""
 
     def __init__(self, withheld: Callable[[], Mapping[int, Cid]] = lambda: NONE_WITHHELD) -> None:
-        self._withheld = withheld
+        self._get_withheld_records = withheld
         self.catalogue = Catalogue()
         self.hidden_leads = HiddenLeadsCache(self.catalogue)
         self._compound_finder = CompoundFinder()
-        self._exclusions = ExclusionCache(self.catalogue)
+        self._exclusion_cache = ExclusionCache(self.catalogue)
 
     def for_user(
         self,
@@ -264,8 +264,8 @@ class MatcherFactory:
     ) -> Matcher:
         """Make a matcher for all the user's items, with or without `leads`. Trust and ratings count too."""
         index_without_leads = partial(self.hidden_leads.index_without_leads, db, view)
-        withheld = self._withheld()
-        excluded = self._exclusions.find_excluded(db, view.search_distances, withheld)
+        withheld = self._get_withheld_records()
+        excluded = self._exclusion_cache.find_excluded(db, view.search_distances, withheld)
         index = ExtendedIndex(db, index_without_leads) if leads else index_without_leads()
         return Matcher(
             db,
@@ -290,7 +290,7 @@ class MatcherFactory:
             RestrictedIndex(db, subset),
             text_of,
             self._compound_finder,
-            self._withheld(),
+            self._get_withheld_records(),
             finds_leads=leads,
         )
 
@@ -303,10 +303,10 @@ def _merge_best_scores(with_leads: MatchResult, without_leads: MatchResult) -> M
     scale = sum(with_leads.statistics.weights()) / (sum(without_leads.statistics.weights()) or 1.0)
     hits = {hit.stored.rowid: hit for hit in with_leads.hits}
     for hit in without_leads.hits:
-        scaled = hit.with_score(hit.rank.text * scale)
+        scaled_hit = hit.with_score(hit.rank.text * scale)
         other = hits.get(hit.stored.rowid)
-        if other is None or scaled.rank.score > other.rank.score:
-            hits[hit.stored.rowid] = scaled
+        if other is None or scaled_hit.rank.score > other.rank.score:
+            hits[hit.stored.rowid] = scaled_hit
     compound_docs = {*with_leads.compound_docs, *without_leads.compound_docs}
     return MatchResult(
         [*hits.values()],

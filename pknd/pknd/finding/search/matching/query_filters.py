@@ -39,13 +39,13 @@ def parse_request(
     matcher: Matcher, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
 ) -> tuple[ParsedQuery, ItemFilter]:
     """Read the words and the filters of the user's query. Raises DomainError."""
-    typed = TypedFilters()
+    typed_filters = TypedFilters()
     try:
-        query_text, typed = split_filters(request.query)
-        filters = build_filter(matcher.db, view, request, typed, now, names)
+        query_text, typed_filters = split_filters(request.query)
+        filters = build_filter(matcher.db, view, request, typed_filters, now, names)
         return matcher.parse_query(query_text, filters, request.limit, as_typed=request.as_typed), filters
     except BadQuery as error:
-        if isinstance(error, EmptyQuery) and (filter_values := _filters_as_typed(request, typed)):
+        if isinstance(error, EmptyQuery) and (filter_values := _filters_as_typed(request, typed_filters)):
             message = "there are filters but no words to search for"
             list_items_step = Step.FILTER_ITEMS
             raise DomainError(
@@ -100,7 +100,7 @@ def build_filter(
         DomainError: a filter has an unknown or invalid value, or two filters contradict each other.
     """
     for typed_text in (request.author, typed.author, *request.tags, *typed.tags):
-        if typed_text is not None and not _can_be_stored(typed_text):
+        if typed_text is not None and not _is_valid_filter_text(typed_text):
             raise DomainError(
                 ErrorCode.BAD_QUERY,
                 f"{typed_text[:80]!r} is neither a name nor a tag",
@@ -187,7 +187,7 @@ def find_obsolete_ids(db: sqlite3.Connection, records: Iterable[Record]) -> set[
     }
 
 
-def _can_be_stored(text: str) -> bool:
+def _is_valid_filter_text(text: str) -> bool:
     """Tell whether the value of a filter is text: no control characters, no halves of a surrogate pair."""
     return all(category(char) not in ("Cc", "Cs") for char in text)
 

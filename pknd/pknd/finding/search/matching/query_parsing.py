@@ -31,9 +31,9 @@ from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, stored_f
 
 MAX_CORRECTED_WORDS = 3
 """Maximum number of unknown words to find corrections for. Each costs a thousand index lookups."""
-_MAX_STEMS = 6
+_MAX_STEMS_PER_CORRECTION = 6
 """Number of candidate stems examined for one correction, the likeliest first."""
-_MAX_DOCUMENTS = 6
+_MAX_SPELLING_LOOKUP_DOCS = 6
 """Maximum number of documents that are read to find how a word with a given stem is spelt.
 
 The newest documents with the stem are read first.
@@ -135,7 +135,7 @@ def _suggest_spelling(
             dictionary.correctly_spelt_words(variants_by_stem[stem], lang)
         )
 
-    for stem in ordered[:_MAX_STEMS]:
+    for stem in ordered[:_MAX_STEMS_PER_CORRECTION]:
         for document in _newest_documents(db, docs[stem], filters):
             lang = primary(getattr(document.record.body, "lang", None) or "")
             spelling = written_with(
@@ -155,7 +155,7 @@ def _newest_documents(
     db: sqlite3.Connection, docs: Uint32Array, filters: ItemFilter
 ) -> Iterator[StoredRecord]:
     rows = filter_documents(db, docs[-_MAX_FILTERED_DOCUMENTS:].tolist(), filters)
-    return (stored_from_row(rows[doc]) for doc in sorted(rows, reverse=True)[:_MAX_DOCUMENTS])
+    return (stored_from_row(rows[doc]) for doc in sorted(rows, reverse=True)[:_MAX_SPELLING_LOOKUP_DOCS])
 
 
 def _searchable_texts(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> Iterator[str]:
@@ -263,7 +263,7 @@ def _pick_corrections(query: Query, candidates: Sequence[SpellingCandidate]) -> 
     if not candidates:
         return ()
     unquoted_words = {term.word for term in query.unquoted}
-    misspelt = {
+    misspelt_words = {
         typo.word
         for typo, lang, fits_context in candidates
         if typo.word in unquoted_words
@@ -278,6 +278,6 @@ def _pick_corrections(query: Query, candidates: Sequence[SpellingCandidate]) -> 
         guess_language(query.text, ""),
         *(candidate.lang for candidate in candidates),
     } & dictionary.LANGUAGES:
-        if misspelt:
-            misspelt -= dictionary.correctly_spelt_words(misspelt, lang)
-    return tuple(typo for typo, *_ in candidates if typo.word in misspelt)
+        if misspelt_words:
+            misspelt_words -= dictionary.correctly_spelt_words(misspelt_words, lang)
+    return tuple(typo for typo, *_ in candidates if typo.word in misspelt_words)

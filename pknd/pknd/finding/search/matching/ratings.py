@@ -60,12 +60,12 @@ class Ratings:
         self._raters = [author for (author,) in raters if author in self._known_people]
         self.has_ratings = bool(self._raters)
         """Whether anybody in the user's network of trust has rated anything."""
-        self._read_budget = len(self._known_people)
+        self._rating_read_budget = len(self._known_people)
         self._ratings_by_item: Mapping[bytes, list[_Rating]] | None = None
         self._rated_items: set[bytes] = set()
         self._is_scan_complete: bool | None = None
-        self._batch: Collection[int] = ()
-        self._rated_in_batch: Collection[int] | None = None
+        self._current_batch_docs: Collection[int] = ()
+        self._rated_docs_in_batch: Collection[int] | None = None
 
     def for_record(self, record: Record) -> list[tuple[float, int]]:
         """Return (weight, value) for each rating that affects the rank of a record's item.
@@ -84,17 +84,17 @@ class Ratings:
 
     def set_batch(self, docs: Collection[int]) -> None:
         """Set the documents that will be checked for ratings next, so that one lookup covers them all."""
-        self._batch = docs
-        self._rated_in_batch = None
+        self._current_batch_docs = docs
+        self._rated_docs_in_batch = None
 
     def may_be_rated(self, doc: int) -> bool:
         """Tell whether somebody in the user's network of trust may have rated the document `doc`.
 
         Always True if there are too many ratings to scan.
         """
-        if self._rated_in_batch is None:
-            self._rated_in_batch = self._find_rated_docs(self._batch)
-        return doc in self._rated_in_batch
+        if self._rated_docs_in_batch is None:
+            self._rated_docs_in_batch = self._find_rated_docs(self._current_batch_docs)
+        return doc in self._rated_docs_in_batch
 
     def _find_rated_docs(self, docs: Collection[int]) -> Collection[int]:
         if not self.has_ratings:
@@ -127,14 +127,14 @@ class Ratings:
     def _item_ratings(self, item: Cid) -> Iterable[_Rating]:
         if self._ratings_by_item is not None:
             return self._ratings_by_item.get(item, ())
-        limit = max(_MAX_RATINGS_PER_ITEM, self._read_budget)
+        limit = max(_MAX_RATINGS_PER_ITEM, self._rating_read_budget)
         [rating_count] = self._db.execute(
             "SELECT count(*) FROM (SELECT 1 FROM rating WHERE item = ? LIMIT ?)", (item, limit + 1)
         ).fetchone()
         if rating_count > limit:
             return self._load_all_ratings().get(item, ())
         if rating_count > _MAX_RATINGS_PER_ITEM:
-            self._read_budget -= rating_count
+            self._rating_read_budget -= rating_count
         return self._db.execute(
             f"SELECT author, value FROM rating WHERE item = :item AND {IS_RATING_CURRENT}",  # noqa: S608
             {"item": item, **self._time_bounds},

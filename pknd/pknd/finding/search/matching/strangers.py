@@ -78,9 +78,9 @@ class ExclusionCache:
 
     def __init__(self, catalogue: Catalogue | None = None) -> None:
         self._catalogue = catalogue or Catalogue()
-        self._cached: tuple[Collection[AuthorId], Collection[int], int, ExcludedDocuments | None] | None = (
-            None
-        )
+        self._cached_inputs_and_result: (
+            tuple[Collection[AuthorId], Collection[int], int, ExcludedDocuments | None] | None
+        ) = None
 
     def find_excluded(
         self, db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int] = frozenset()
@@ -94,15 +94,15 @@ class ExclusionCache:
         """
         # Compare the change counter, not the number of documents, which an edit need not change.
         change_count = index_change_count(db)
-        cached = self._cached
+        cached = self._cached_inputs_and_result
         if cached is not None and cached[0] is near and cached[1] is withheld and cached[2] == change_count:
             return cached[3]
-        excluded = _compute_excluded(db, self._catalogue, near, withheld)
-        self._cached = near, withheld, change_count, excluded
+        excluded = _compute_excluded_documents(db, self._catalogue, near, withheld)
+        self._cached_inputs_and_result = near, withheld, change_count, excluded
         return excluded
 
 
-def _compute_excluded(
+def _compute_excluded_documents(
     db: sqlite3.Connection, catalogue: Catalogue, near: Collection[AuthorId], withheld: Collection[int]
 ) -> ExcludedDocuments | None:
     authors = db.execute("SELECT author FROM author_total").fetchall()
@@ -132,10 +132,12 @@ def _compute_excluded(
     public_totals = _subtract_totals(index_totals(db, public_only=True), public_count, public_length)
     if max(all_totals.documents, public_totals.documents) < MIN_NEAR_ITEMS:
         return None
-    return ExcludedDocuments(mask, _totals_if_enough(all_totals), _totals_if_enough(public_totals))
+    return ExcludedDocuments(
+        mask, _totals_if_enough_documents(all_totals), _totals_if_enough_documents(public_totals)
+    )
 
 
-def _totals_if_enough(totals: IndexTotals) -> IndexTotals | None:
+def _totals_if_enough_documents(totals: IndexTotals) -> IndexTotals | None:
     return totals if totals.documents >= MIN_NEAR_ITEMS else None
 
 

@@ -96,22 +96,22 @@ class ItemTextReader:
     def _read(self, db: sqlite3.Connection, stored: StoredRecord, *, in_full: bool) -> str | None:
         item = stored.record.body
         max_bytes = MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
-        if (recognised := searchable_words(db, stored.record)).paragraphs:
-            return _recognised_text(db, stored, recognised)
-        extracted = document_of(stored.record) and document_text(
+        if (recognised_words := searchable_words(db, stored.record)).paragraphs:
+            return _recognised_text(db, stored, recognised_words)
+        extracted_text = document_of(stored.record) and document_text(
             db, stored.rowid, max_bytes=0 if in_full else max_bytes
         )
-        if extracted and extracted.text:
+        if extracted_text and extracted_text.text:
             # The cut may have taken a part of a character.
-            is_truncated = not in_full and len(extracted.text.encode()) > max_bytes - 4
-            return self._make_prefix(extracted.text, stored) if is_truncated else extracted.text
+            is_truncated = not in_full and len(extracted_text.text.encode()) > max_bytes - 4
+            return self._make_prefix(extracted_text.text, stored) if is_truncated else extracted_text.text
         text = read_text(db, self._files, stored, max_bytes=max_bytes)
         if isinstance(item, Item) and has_page(stored.record):
             web_page = None if self._for_peers else web_page_text(db, stored.record)
-            combined = (
+            text_with_web_page = (
                 f"{text or ''}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
             )
-            return PartialText(combined) if web_page is None else combined
+            return PartialText(text_with_web_page) if web_page is None else text_with_web_page
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
         text = searchable_text(text, item.payload.type)

@@ -55,12 +55,12 @@ class WordOrderBooster:
         self._query = query
         self._statistics = statistics
         self._pattern = as_typed_pattern(query)
-        self._weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
+        self._query_terms_weight = sum(statistics.weights()[at] for at in naming_terms(query.terms))
         self._only_stop_words = all(map(stop_languages, query.words))
         self._has_dashes = bool(query.excluded) or " -" in f" {query.text}"
         self._order_matters = len(self._pattern.hashes) > HASH_BYTES or self._has_dashes
         self._is_phrase = query.phrases == (query.words,)
-        self._hashes_suffice = not self._has_dashes and all(
+        self._are_phrase_hashes_enough = not self._has_dashes and all(
             word.isalnum() and word not in AMBIGUOUS_WORDS for word in query.words
         )
 
@@ -72,17 +72,17 @@ class WordOrderBooster:
             return 0.0
         if pattern.hashes in word_hashes(item.title) and pattern.occurs_in(item.title):
             if fold_words(plain_words(item.title)) == fold_words(pattern.words):
-                return _WHOLE_TITLE_BOOST * self._weight
+                return _WHOLE_TITLE_BOOST * self._query_terms_weight
             if self._order_matters or self._only_stop_words:
-                return _IN_TITLE_BOOST * self._weight
+                return _IN_TITLE_BOOST * self._query_terms_weight
         if self._is_phrase or not self._order_matters:
             return 0.0
-        if self._hashes_suffice:
+        if self._are_phrase_hashes_enough:
             passages = passages_of(db, stored)
             is_found = pattern.hashes in (passages.words if passages else word_hashes(item.excerpt))
         else:
             is_found = bool(item_has_pattern(db, stored, pattern, text_of))
-        return _IN_TEXT_BOOST * self._weight * is_found
+        return _IN_TEXT_BOOST * self._query_terms_weight * is_found
 
     def boost_hits(
         self,
@@ -106,7 +106,7 @@ class WordOrderBooster:
         known_docs = {hit.stored.rowid for hit in hits}
         candidate_sets = [*self._title_candidates(index), self._word_order_candidates(db, index, known_docs)]
         all_candidates = set[int]().union(*candidate_sets)
-        boosted = [
+        boosted_hits = [
             _with_boost(hit, self.boost_for(db, hit.stored, text_of))
             if hit.stored.rowid in all_candidates
             else hit
@@ -118,12 +118,12 @@ class WordOrderBooster:
             if docs := candidates - known_docs:
                 known_docs |= docs
                 extra_hits = ranker(pasted_query, scored=self._score_docs(db, index, pasted_query, docs))
-                boosted += [
+                boosted_hits += [
                     _with_boost(hit, boost)
                     for hit in extra_hits
                     if (boost := self.boost_for(db, hit.stored, text_of))
                 ]
-        return boosted
+        return boosted_hits
 
     def _title_candidates(self, index: IndexReader) -> Iterator[set[int]]:
         yield set(index.documents_named(hash_title(self._query.text)))
@@ -177,8 +177,8 @@ class WordOrderBooster:
             langs = ["", *index.languages()]
         else:
             # German stems have no accents. Only its stop words do.
-            accented = {"es", "fr"} if any(hit.confirmed for hit in hits) else {"de", "es", "fr", "ru"}
-            langs = [lang for lang in index.languages() if primary(lang) in accented]
+            accented_langs = {"es", "fr"} if any(hit.confirmed for hit in hits) else {"de", "es", "fr", "ru"}
+            langs = [lang for lang in index.languages() if primary(lang) in accented_langs]
         docs = set(index.newest_with_hashes(hashes, langs) if langs else ())
         docs -= {hit.stored.rowid for hit in hits}
         return ranker(query, scored=self._score_docs(db, index, query, docs)) if docs else []

@@ -38,14 +38,14 @@ from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.records.lookup import get_by_rowid
 from pknd.storage.store.records.recognised import searchable_words
 
-BATCH_DOCUMENTS = 500
+MAX_DOCUMENTS_PER_BATCH = 500
 """Maximum number of documents in one batch."""
 BATCH_BYTES = 1024 * 1024
 """Rough limit on the size of all texts in one batch.
 
 A batch must stay small, because removing its old index entries rewrites many chunks of the index.
 """
-_SAMPLE_PARAGRAPHS = 50
+_LANGUAGE_SAMPLE_PARAGRAPH_COUNT = 50
 
 
 @value_class
@@ -130,17 +130,17 @@ def _load_batch(
         " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
         " FROM unread_document JOIN document USING (doc)"
         " WHERE (doc IN (SELECT value FROM json_each(?))) = ? ORDER BY doc DESC LIMIT ?",
-        (json.dumps([*docs]), only_these, BATCH_DOCUMENTS),
+        (json.dumps([*docs]), only_these, MAX_DOCUMENTS_PER_BATCH),
     )
     documents: list[PendingDocument] = []
     size = 0
     doubted_authors = all_doubted_authors(db)
-    for doc, outdated, public, is_fully_indexed, is_on_disk in rows.fetchall():
+    for doc, is_outdated, is_public, is_fully_indexed, is_on_disk in rows.fetchall():
         stored = get_by_rowid(db, doc)
         if stored is None:
             continue
         text = read_text(db, files, stored, max_bytes=MAX_ANALYSED_BYTES) if is_on_disk else None
-        kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not outdated else None
+        kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not is_outdated else None
         earlier_extraction = (
             document_text(db, doc) if kind and not term_vectors.passages_of(db, stored) else None
         )
@@ -155,18 +155,18 @@ def _load_batch(
         if (recognised := searchable_words(db, stored.record)).parts and (scan := document_text(db, doc)):
             earlier_extraction = scan
             is_final = scan.problem in SCAN_PROBLEMS
-        doubted = stored.record.author in doubted_authors
+        is_author_doubted = stored.record.author in doubted_authors
         documents.append(
             PendingDocument(
                 doc,
                 _with_language(stored.record, recognised),
-                bool(public),
+                bool(is_public),
                 bool(is_fully_indexed),
                 bool(is_on_disk),
-                doubted,
+                is_author_doubted,
                 text,
                 earlier_extraction if is_final else None,
-                outdated=bool(outdated),
+                outdated=bool(is_outdated),
                 earlier_extraction=earlier_extraction,
                 recognised=recognised,
             )
@@ -183,7 +183,9 @@ def _with_language(record: Record, recognised: RecognisedText) -> Record:
     """Return the record with the language of its recognised words, if its file states no language."""
     if not recognised.parts or (item := body_of(record)).lang is not None:
         return record
-    sample = " ".join(paragraph.text for paragraph in recognised.paragraphs[:_SAMPLE_PARAGRAPHS])
+    sample = " ".join(
+        paragraph.text for paragraph in recognised.paragraphs[:_LANGUAGE_SAMPLE_PARAGRAPH_COUNT]
+    )
     return replace(record, body=replace(item, lang=guess_language(sample, analysed_as(item))))
 
 
@@ -194,31 +196,31 @@ def compute_changes(documents: Sequence[PendingDocument]) -> list[IndexChange]:
     """
     if not documents:
         return []
-    claimed_sketches = [_trusted_sketch(document) for document in documents]
-    analysed = [_analyse(document) for document in documents]
-    actual_sketches = make_sketches([stems or () for _, stems in analysed])
+    claimed_sketches = [_sketch_unless_author_doubted(document) for document in documents]
+    stems_per_document = [_split_into_stems(document) for document in documents]
+    actual_sketches = make_sketches([stems or () for _, stems in stems_per_document])
     changes = []
     for document, blob, sketch, (text, stems), actual_sketch in zip(
         documents,
         claimed_sketches,
         decode_sketches(claimed_sketches).each(),
-        analysed,
+        stems_per_document,
         actual_sketches,
         strict=True,
     ):
         change = _compute_change(document, text, sketch)
         # A sketch that does not decode counts as none, as one by another analyser does.
-        is_false = sketch is not None and stems is not None and blob != actual_sketch
-        changes.append(replace(change, is_sketch_false=True) if is_false else change)
+        is_sketch_false = sketch is not None and stems is not None and blob != actual_sketch
+        changes.append(replace(change, is_sketch_false=True) if is_sketch_false else change)
     return changes
 
 
-def _trusted_sketch(document: PendingDocument) -> bytes:
+def _sketch_unless_author_doubted(document: PendingDocument) -> bytes:
     item = document.record.body
     return (counted_sketch(item) or b"") if isinstance(item, Item) and not document.doubted else b""
 
 
-def _analyse(document: PendingDocument) -> tuple[IndexedText | None, list[int] | None]:
+def _split_into_stems(document: PendingDocument) -> tuple[IndexedText | None, list[int] | None]:
     """Split a document's text into word stems. Return (stems to index, stems for the sketch check).
 
     That check compares the text with its sketch, the list of words that the author published.
@@ -245,9 +247,9 @@ def _compute_change(
     item = document.record.body
     if text is not None and document.recognised.parts:
         # If the file is missing, its sketch supplies the words of its typed pages.
-        typed_classes = sketch.classes if sketch is not None and document.extracted is None else {}
+        sketch_stem_classes = sketch.classes if sketch is not None and document.extracted is None else {}
         return IndexChange(
-            document, replace(text, classes={**typed_classes, **text.classes}), is_rewrite=True
+            document, replace(text, classes={**sketch_stem_classes, **text.classes}), is_rewrite=True
         )
     if document_of(document.record) is not None:
         # Another release may have indexed other words. Those of a moved original stay.
@@ -268,12 +270,12 @@ def _compute_change(
         # Each posting says how long its document is. Only the index knows if a web page's words count.
         return IndexChange(document, text, is_rewrite=True)
     added = {stem: kind for stem, kind in new_terms.classes.items() if old_terms.classes.get(stem) != kind}
-    dropped = [stem for stem, kind in old_terms.classes.items() if new_terms.classes.get(stem) != kind]
+    dropped_stems = [stem for stem, kind in old_terms.classes.items() if new_terms.classes.get(stem) != kind]
     return IndexChange(
         document,
         text,
         added=IndexedTerms(document.doc, added, new_terms.length, document.public),
-        dropped=dropped,
+        dropped=dropped_stems,
     )
 
 

@@ -15,7 +15,7 @@ from pknd.finding.search.matching.exact_matches import code_patterns, item_has_p
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import TextLoader, no_text
 
-_BOOST_FACTOR = 2.0
+_EXACT_IDENTIFIER_BOOST = 2.0
 """Boost for a query that is only one address or identifier, as a multiple of the best text score.
 
 It is large enough to outweigh an item's age and a lower trust in its author.
@@ -37,10 +37,10 @@ def boost_exact_codes(
     hits_by_row = {hit.stored.rowid: hit for hit in hits}
     best_score = max((hit.text_score for hit in hits), default=0.0)
     for code in code_patterns(query) if hits else ():
-        boost = _BOOST_FACTOR * best_score * min(len(code.words) / len(query.terms), 1.0) ** 2
+        boost = _EXACT_IDENTIFIER_BOOST * best_score * min(len(code.words) / len(query.terms), 1.0) ** 2
         # The code is checked below, so texts are read here only for the user's own phrases.
-        reader = text_of if query.phrases or query.excluded_phrases else no_text
-        phrase_hits = ranker(replace(query, phrases=(*query.phrases, code.words)), text_of=reader)
+        text_loader = text_of if query.phrases or query.excluded_phrases else no_text
+        phrase_hits = ranker(replace(query, phrases=(*query.phrases, code.words)), text_of=text_loader)
         for row, candidate in ({hit.stored.rowid: hit for hit in (*phrase_hits, *hits)}).items():
             if item_has_pattern(db, candidate.stored, code, text_of):
                 hit = hits_by_row.get(row) or replace(

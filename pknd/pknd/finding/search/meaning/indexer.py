@@ -35,7 +35,7 @@ _MIN_SENTENCE_CHARS, _MAX_SENTENCE_CHARS = 60, 400
 """Length limits of a sentence. Shorter sentences are joined, and longer ones are split."""
 _SENTENCE_END = re.compile(r"[.!?…]\s+|[。！？]|\n\s*\n|\n(?= *(?:[-*+|#]|\d+\. ))")
 _HEADING = re.compile(r"^#{1,6} ", re.MULTILINE)
-_BATCH_DOCUMENTS, _BATCH_CHARS = 36, 50_000
+_MAX_DOCUMENTS_PER_BATCH, _BATCH_CHARS = 36, 50_000
 """Maximum numbers of documents and of characters in one batch, which takes a few seconds to embed.
 
 Each batch is stored in one transaction.
@@ -111,8 +111,8 @@ class _Document:
 
     def add_passage(self, passage: PassageEmbedding, width: int) -> None:
         rows = [
-            (sentence.start, len(self.vectors), bits)
-            for sentence, bits in zip(self.remaining, passage.signs, strict=False)
+            (sentence.start, len(self.vectors), sign_bits)
+            for sentence, sign_bits in zip(self.remaining, passage.signs, strict=False)
         ]
         self.sentences += np.array(rows, sentence_dtype(width)).tobytes()
         self.vectors.append(passage.vector)
@@ -130,8 +130,8 @@ async def embed_next_batch(store: Store, model: Model) -> None:
     )
     while batch := [document for document in documents if not document.vectors][:_SUMMARIES_PER_REQUEST]:
         results = await model.embed([[document.title, document.excerpt] for document in batch])
-        for document, embedded in zip(batch, results, strict=True):
-            document.vectors.append(pack_vector(embedded.vector))
+        for document, embedding in zip(batch, results, strict=True):
+            document.vectors.append(pack_vector(embedding.vector))
     while batch := [document for document in documents if document.remaining][:_PASSAGES_PER_REQUEST]:
         await _embed_passages(model, batch)
     rows = [(document.queued, b"".join(document.vectors), document.sentences) for document in documents]
@@ -139,7 +139,7 @@ async def embed_next_batch(store: Store, model: Model) -> None:
 
 
 def _load_next_batch(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
-    queue = embeddings.next_queued(db, _BATCH_DOCUMENTS)
+    queue = embeddings.next_queued(db, _MAX_DOCUMENTS_PER_BATCH)
     documents = []
     size = 0
     for queued in queue:

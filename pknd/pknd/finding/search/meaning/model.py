@@ -39,7 +39,7 @@ _UNRELATED_TEXTS = (
     "A compiler turns source code into machine instructions.",
     "Wolves hunt in packs during the winter.",
 )
-_MULTILINGUAL_VOCABULARY = 100_000
+_MULTILINGUAL_TOKEN_THRESHOLD = 100_000
 """A model with more tokens counts as multilingual. Single-language models have some 30,000."""
 
 
@@ -53,7 +53,7 @@ class Model:
         # Requests take turns, so a question waits for one request of the indexer at most. In the shared
         # threads, requests to a stalled process would hold up the whole daemon.
         self._thread = ThreadPoolExecutor(1, "pkn-embed")
-        self._backlog: Future[None] | None = None
+        self._worker_caught_up_future: Future[None] | None = None
         """Future that completes once the worker process has caught up after a query timed out."""
         self._remote_vector_cache = Memo(_MAX_REMOTE_VECTORS)
         self.index: VectorIndex
@@ -68,13 +68,13 @@ class Model:
             ]
         )
         nonsense, unrelated = np.split(
-            np.array([embedded.vector for embedded in results]), [_NONSENSE_TEXT_COUNT]
+            np.array([embedding.vector for embedding in results]), [_NONSENSE_TEXT_COUNT]
         )
         self.index = VectorIndex(self._fingerprint, nonsense.shape[1])
         self._calibration = Calibration(
             normalise(nonsense.mean(axis=0)),
             least_cosine(float((unrelated[1:] * unrelated[:-1]).sum(axis=1).mean())),
-            self._embedder.vocabulary_size > _MULTILINGUAL_VOCABULARY,
+            self._embedder.vocabulary_size > _MULTILINGUAL_TOKEN_THRESHOLD,
         )
 
     async def embed(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
@@ -85,8 +85,8 @@ class Model:
 
         Raises TimeoutError if the model is too slow, or is still busy with a request that timed out earlier.
         """
-        [embedded] = await self._embed_with_timeout([["", text]])
-        return QueryEmbedding(text, embedded.vector, self.index, self._calibration)
+        [embedding] = await self._embed_with_timeout([["", text]])
+        return QueryEmbedding(text, embedding.vector, self.index, self._calibration)
 
     def has_far_vectors(self, records: Sequence[Record]) -> bool:
         """Tell whether the vectors of all `records` are cached, so that the model has no work to do."""
@@ -97,19 +97,19 @@ class Model:
 
         Raises TimeoutError in the same cases as `embed_query`.
         """
-        slots = {record.id: self._remote_vector_cache.slot(record.id) for record in records}
-        vectors = {cid: slot.value for cid, slot in slots.items() if slot.value is not None}
+        cache_slots = {record.id: self._remote_vector_cache.slot(record.id) for record in records}
+        vectors = {cid: slot.value for cid, slot in cache_slots.items() if slot.value is not None}
         while batch := [record for record in records if record.id not in vectors][:_REMOTE_BATCH_SIZE]:
             results = await self._embed_with_timeout(
                 [[item.title, item.excerpt] for item in map(body_of, batch)]
             )
-            for record, embedded in zip(batch, results, strict=True):
+            for record, embedding in zip(batch, results, strict=True):
                 # A copy, since the vector is a view of the whole reply.
-                vectors[record.id] = slots[record.id].store(embedded.vector.copy())
+                vectors[record.id] = cache_slots[record.id].store(embedding.vector.copy())
         return vectors
 
     async def _embed_with_timeout(self, texts: Sequence[Sequence[str]]) -> list[TextEmbedding]:
-        if self._backlog is not None and not self._backlog.done():
+        if self._worker_caught_up_future is not None and not self._worker_caught_up_future.done():
             raise TimeoutError
         answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
         try:
@@ -118,7 +118,7 @@ class Model:
                 await asyncio.wait([answer], timeout=LOAD_TIMEOUT_SECONDS - _ANSWER_TIMEOUT_SECONDS)
             if not answer.done():
                 with suppress(RuntimeError):  # the model was closed meanwhile
-                    self._backlog = self._thread.submit(lambda: None)
+                    self._worker_caught_up_future = self._thread.submit(lambda: None)
                 raise TimeoutError
         finally:
             answer.cancel()

@@ -26,11 +26,11 @@ class ModelOffers:
 
     def __init__(self, store: Store, meaning: MeaningSearch) -> None:
         self._store = store
-        self._meaning = meaning
+        self._semantic_search = meaning
 
     async def take_offer(self, request: ModelOfferRequest) -> ModelOffer:
         """Tell whether to offer the model beside an item, and record the offer. Raises DomainError."""
-        if not self._meaning.is_off:
+        if not self._semantic_search.is_off:
             return ModelOffer(due=False)
         offered_for, question_id = await self._store.read(partial(_load_offer_state, ref=request.item))
         if question_id is None or offered_for not in (None, question_id):

@@ -39,10 +39,10 @@ Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
 
 It checks the query's quoted phrases, and includes the trust in each author in the rank.
 """
-_MIN_VECTOR_COVERAGE = 0.9
+_MIN_FRACTION_WITH_VECTORS = 0.9
 _TIE_BREAK_FACTOR = 1.0001
 _MIN_COSINE = -1.0
-_ANSWERING_WORD_SHARE = 2 / 3
+_MIN_QUESTION_WORD_FRACTION = 2 / 3
 """Share of a question's words that a passage must contain to count as an answer to the question."""
 
 
@@ -72,8 +72,8 @@ class QueryEmbedding:
         """Whether the query is a question or a whole item, rather than a few keywords."""
         self._may_be_other_language = calibration.multilingual and text is not None and self.is_long
         self._min_cosine = max(calibration.min_cosine, float(vector @ calibration.nonsense_vector))
-        self._blend: Blend | None = None
-        self._known_word_share = 1.0
+        self._score_blend: Blend | None = None
+        self._indexed_query_word_fraction = 1.0
         self._cosines: dict[int, float] = {}
         self._remote_cosines: dict[Cid, float] = {}
         self._keyword_scores: dict[tuple[Cid, float], float] = {}
@@ -106,7 +106,7 @@ class QueryEmbedding:
         """
         self._cosines = {}
         self.score_parts = {}
-        self._blend = None
+        self._score_blend = None
         keyword_docs = {hit.stored.rowid for hit in hits}
         nearest = self._find_nearest(db, RankedMatches(db, query, statistics, index), filters, limit)
         added = ranker(
@@ -115,9 +115,11 @@ class QueryEmbedding:
         hits = [*hits, *(hit for hit in added if hit.confirmed and hit.stored.record.author not in doubted)]
         self._cache_cosines(db, keyword_docs)
         if self._may_be_other_language:
-            self._known_word_share = max(1, sum(map(bool, statistics.frequencies))) / len(query.terms)
+            self._indexed_query_word_fraction = max(1, sum(map(bool, statistics.frequencies))) / len(
+                query.terms
+            )
         coverage = (1 + len(keyword_docs & self._cosines.keys())) / (1 + len(keyword_docs))
-        return self._blend_all(db, hits, coverage, float(self._vector @ self.index.mean()))
+        return self._rank_by_blended_score(db, hits, coverage, float(self._vector @ self.index.mean()))
 
     def has_vector(self, stored: StoredRecord) -> bool:
         """Tell whether a hit has stored vectors that have been compared with the query."""
@@ -141,9 +143,9 @@ class QueryEmbedding:
         coverage = (1 + sum(self._cosine(hit.stored) is not None for hit in hits)) / (1 + len(hits))
         # The user's own texts may be few, or on other subjects than all these hits.
         mean = max(fmean(cosines.values()), float(self._vector @ self.index.mean()))
-        return self._blend_all(db, keyword_hits, coverage, mean)
+        return self._rank_by_blended_score(db, keyword_hits, coverage, mean)
 
-    def _blend_all(
+    def _rank_by_blended_score(
         self, db: sqlite3.Connection, hits: Sequence[LocalHit], coverage: float, mean_cosine: float
     ) -> list[LocalHit]:
         """Set the weights of keyword score and meaning score, and rank `hits` by the weighted sum.
@@ -153,7 +155,7 @@ class QueryEmbedding:
         cosines = [cosine for hit in hits if (cosine := self._cosine(hit.stored)) is not None]
         if not cosines:
             return [*hits]
-        self._blend = Blend(
+        self._score_blend = Blend(
             # Meaning orders two hits only if both have vectors. While many lack them, it only adds noise.
             (QUESTION_WEIGHT if self.is_long else KEYWORD_WEIGHT) * coverage**2,
             # Not the greatest text score, which a stranger's list of words could set.
@@ -161,20 +163,22 @@ class QueryEmbedding:
             # In a home about one subject, an item below the mean may still answer.
             min(mean_cosine, self._min_cosine),
             max(cosines),
-            self._known_word_share,
+            self._indexed_query_word_fraction,
         )
         ranked = [replace(hit, rank=self._blend_rank(db, hit.stored, hit.rank)) for hit in hits]
-        if self.is_long and coverage >= _MIN_VECTOR_COVERAGE and max(cosines) >= self._min_cosine:
+        if self.is_long and coverage >= _MIN_FRACTION_WITH_VECTORS and max(cosines) >= self._min_cosine:
             self._boost_nearest(ranked)
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
     def blend_score(self, db: sqlite3.Connection, stored: StoredRecord, keyword_score: float) -> float:
         """Combine an item's keyword score with its score for meaning. Call `blend_hits` first."""
-        if self._blend is None:
+        if self._score_blend is None:
             return keyword_score
         if stored.rowid:
             self._cache_cosines(db, [stored.rowid])
-        self.score_parts[stored.record.id] = parts = self._blend.parts(keyword_score, self._cosine(stored))
+        self.score_parts[stored.record.id] = parts = self._score_blend.parts(
+            keyword_score, self._cosine(stored)
+        )
         self._keyword_scores[stored.record.id, sum(parts)] = keyword_score
         return sum(parts)
 
@@ -211,7 +215,11 @@ class QueryEmbedding:
         """
         if keyword_passage is not None:
             marked = {keyword_passage.text[start:end].casefold() for start, end in keyword_passage.marks}
-            if query.phrases or not self.is_long or len(marked) >= _ANSWERING_WORD_SHARE * len(query.terms):
+            if (
+                query.phrases
+                or not self.is_long
+                or len(marked) >= _MIN_QUESTION_WORD_FRACTION * len(query.terms)
+            ):
                 return keyword_passage
         item = stored.record.body
         starts = self._offsets_to_best_sentence(db, stored.rowid)

@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from pknd.finding.search.meaning.session import ModelSession
     from pknd.finding.search.meaning.vectors import Floats
 
-_MODEL_CHANGED = "the model has changed"
-_MAX_DISK_SHARE = 0.98
+_MODEL_CHANGED_MESSAGE = "the model has changed"
+_MAX_DISK_QUOTA_FRACTION = 0.98
 """Share of the setting `max_disk` at which embedding stops.
 
 It is below 1, so that vectors never force pkn to evict the contents of items.
@@ -47,7 +47,7 @@ class MeaningSearch:
     ) -> None:
         self._store = store
         self._config = config
-        self._has_room = partial(has_room, 0, _MAX_DISK_SHARE)
+        self._has_disk_space = partial(has_room, 0, _MAX_DISK_QUOTA_FRACTION)
         self._setting_changed = Wakeup()
         self._session: ModelSession | None = None
 
@@ -87,7 +87,7 @@ class MeaningSearch:
 
         config = self._config
         self._session = ModelSession(
-            config.config.meaning, self._store, lambda: config.config.proxy, self._has_room
+            config.config.meaning, self._store, lambda: config.config.proxy, self._has_disk_space
         )
         return self._session
 
@@ -133,10 +133,12 @@ class MeaningSearch:
 
         async def embed(model: Model) -> dict[Cid, Floats] | str:
             return (
-                await model.embed_far_results(records) if model.index is embedding.index else _MODEL_CHANGED
+                await model.embed_far_results(records)
+                if model.index is embedding.index
+                else _MODEL_CHANGED_MESSAGE
             )
 
-        return _MODEL_CHANGED if self._session is None else await self._session.with_model(embed)
+        return _MODEL_CHANGED_MESSAGE if self._session is None else await self._session.with_model(embed)
 
     async def embed_question(self, title: str, lang: str) -> QueryEmbedding | None:
         """Embed a question's title to find notes that answer it. Return None if keywords must be used."""

@@ -48,7 +48,7 @@ class ModelSession:
         self._has_room = has_room
         self._work_wakeup = store.changes.wakeup(Topic.UNEMBEDDED)
         self._retry_wakeup = Wakeup()
-        self._backoff = _MIN_BACKOFF_SECONDS
+        self._backoff_seconds = _MIN_BACKOFF_SECONDS
         self._failure: ModelError | None = None
         self._load_finished = asyncio.Event()
         self.model: Model | None = None
@@ -68,8 +68,8 @@ class ModelSession:
                 self.problem = str(error)
                 self._load_finished.set()
                 log.event("meaning.failed", LogLevel.WARNING, error=self.problem)
-            await self._retry_wakeup.wait(self._backoff)
-            self._backoff = min(4 * self._backoff, _MAX_BACKOFF_SECONDS)
+            await self._retry_wakeup.wait(self._backoff_seconds)
+            self._backoff_seconds = min(4 * self._backoff_seconds, _MAX_BACKOFF_SECONDS)
 
     async def embed_query(self, text: str) -> QueryEmbedding | str:
         """Embed a query, or return a message that says why that is not possible."""
@@ -135,7 +135,7 @@ class ModelSession:
             await asyncio.to_thread(self._store.read_blocking, model.index.refresh)
             if not await self._store.read(embeddings.has_queued):
                 self.problem = None
-                self._backoff = _MIN_BACKOFF_SECONDS
+                self._backoff_seconds = _MIN_BACKOFF_SECONDS
                 self._store.changes.notify(Topic.EMBEDDED)
                 await self._work_wakeup.wait()
             elif await self._has_room():

@@ -48,10 +48,10 @@ def find_unchanged_passages(
             PassageEmbedding(vectors[number * width :][:width], rows["signs"][positions]),
         )
     texts = [text for _, text in new]
-    unchanged = {}
+    unchanged_by_start = {}
     for position, (start, text) in enumerate(new):
         if text in by_first_sentence:
             old_sentences, passage = by_first_sentence[text]
             if texts[position : position + len(old_sentences)] == old_sentences:
-                unchanged[start] = passage
-    return unchanged
+                unchanged_by_start[start] = passage
+    return unchanged_by_start

@@ -24,7 +24,7 @@ _CANDIDATES_PER_ROUND = (256, 2048, 16384)
 The next round runs only if the query's filters leave too few candidates.
 """
 _READ_BATCH_SIZE = 256
-_MAX_STALE_SHARE = 0.25
+_MAX_STALE_VECTOR_FRACTION = 0.25
 """Limit on the share of vectors in memory whose documents were replaced or deleted.
 
 Above the limit, all sign bits are reloaded from disk.
@@ -52,7 +52,7 @@ def sentence_dtype(width: int) -> np.dtype[Any]:
     return np.dtype([("start", "<u4"), ("vector", "<u2"), ("signs", "u1", (-(-width // 8),))])
 
 
-def _pack_signs(vectors: Floats) -> NDArray[np.uint64]:
+def _pack_sign_bits(vectors: Floats) -> NDArray[np.uint64]:
     """Pack each vector's sign bits into one column of 64-bit words."""
     bits = np.packbits(vectors > 0, axis=1)
     return np.pad(bits, ((0, 0), (0, -bits.shape[1] % 8))).view(np.uint64).T.copy()
@@ -70,7 +70,7 @@ class VectorIndex:
     def _clear(self) -> None:
         self._last_seq = self._row_count = 0
         self._docs = np.zeros(0, np.uint32)
-        self._signs = _pack_signs(np.zeros((0, self.width), np.float32))
+        self._signs = _pack_sign_bits(np.zeros((0, self.width), np.float32))
         self._sum = np.zeros(self.width, np.float32)
 
     def load_vectors(self, db: sqlite3.Connection, docs: Collection[int]) -> dict[int, Floats]:
@@ -98,9 +98,9 @@ class VectorIndex:
         self.refresh(db)
         with self._lock:
             docs = self._docs
-            signs = self._signs
+            sign_bits = self._signs
         distances = np.zeros(len(docs), np.uint16)
-        for row, word in zip(signs, _pack_signs(vector[None]), strict=True):
+        for row, word in zip(sign_bits, _pack_sign_bits(vector[None]), strict=True):
             distances += np.bitwise_count(row ^ word)
         cumulative_counts = np.bincount(distances).cumsum()
         seen: set[int] = set()
@@ -117,19 +117,21 @@ class VectorIndex:
         if not self._is_current(db):
             return
         with self._lock:
-            if self._row_count > index_totals(db, public_only=False).documents * (1 + _MAX_STALE_SHARE):
+            if self._row_count > index_totals(db, public_only=False).documents * (
+                1 + _MAX_STALE_VECTOR_FRACTION
+            ):
                 self._clear()
             docs = [self._docs]
-            signs = [self._signs]
+            sign_bit_arrays = [self._signs]
             while rows := embeddings.vectors_after(db, self._last_seq, _READ_BATCH_SIZE):
                 seqs, numbers, blobs = zip(*rows, strict=True)
                 vectors = self._unpack_vectors(blobs)
                 docs.append(np.array(numbers, np.uint32).repeat([len(blob) // self.width for blob in blobs]))
-                signs.append(_pack_signs(vectors))
+                sign_bit_arrays.append(_pack_sign_bits(vectors))
                 self._sum += vectors.sum(axis=0)
                 self._last_seq, self._row_count = seqs[-1], self._row_count + len(rows)
             if len(docs) > 1:
-                self._docs, self._signs = np.concatenate(docs), np.concatenate(signs, axis=1)
+                self._docs, self._signs = np.concatenate(docs), np.concatenate(sign_bit_arrays, axis=1)
 
     def _is_current(self, db: sqlite3.Connection) -> bool:
         """Tell whether the stored vectors are still this model's. The model may change during a query."""

@@ -27,17 +27,17 @@ def matching_passages(
     embedding: Embedding | None = None,
 ) -> dict[Cid, Passage | None]:
     """Pick the passage to show for each item, also if it has a query word in a compound or as two words."""
-    by_form = defaultdict[tuple[bool, tuple[SplitCompound, ...]], list[StoredRecord]](list)
+    items_by_compound_form = defaultdict[tuple[bool, tuple[SplitCompound, ...]], list[StoredRecord]](list)
     for stored in items:
         split_compounds = tuple(word for word in parsed_query.split_compounds if stored.rowid in word.docs)
-        by_form[stored.rowid in compound_docs, split_compounds].append(stored)
+        items_by_compound_form[stored.rowid in compound_docs, split_compounds].append(stored)
     passages = {}
-    for (in_compound, split_compounds), group in by_form.items():
-        widened_query = parsed_query.widened_query if in_compound else None
-        query, form_statistics = add_part_terms(
+    for (is_match_in_compound, split_compounds), group in items_by_compound_form.items():
+        widened_query = parsed_query.widened_query if is_match_in_compound else None
+        query, statistics_with_parts = add_part_terms(
             widened_query or parsed_query.query, split_compounds, statistics
         )
-        keyword_passages = select_passages(db, group, query, form_statistics, text_of)
+        keyword_passages = select_passages(db, group, query, statistics_with_parts, text_of)
         for stored, passage in zip(group, keyword_passages, strict=True):
             if embedding:
                 passages[stored.record.id] = embedding.choose_passage(db, stored, query, passage, text_of)

@@ -38,7 +38,7 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 _BATCH_SIZE = 20
 """Number of texts that are in memory at the same time."""
-_MAX_TYPED_OCCURRENCES = 8
+_MAX_EXACT_OCCURRENCES_TRIED = 8
 """Maximum number of places with a query word exactly as typed that `_choose_window` tries as the snippet."""
 _MIN_SNIPPET_CHARS = 140
 """Minimum length of a snippet. A shorter one is extended by the passage that follows it."""
@@ -166,7 +166,7 @@ def _choose_window(
     word = query.terms[max(terms, key=weights.__getitem__)].word if len(terms) <= 2 else ""
     if word in window_text or not (hashes := word_hashes(word)):
         return best
-    other_windows = islice(indexed_text.passages.find(hashes, starts), _MAX_TYPED_OCCURRENCES)
+    other_windows = islice(indexed_text.passages.find(hashes, starts), _MAX_EXACT_OCCURRENCES_TRIED)
     return next((window for window in other_windows if terms <= terms_in(*window)), best)
 
 
@@ -211,14 +211,14 @@ def _choose_span(
     if window is None:
         return None
     first = window[0]
-    after = window[1] + 1
+    end_passage_number = window[1] + 1
     while (
-        chars(after) < min(len(indexed_text.text), chars(-1), chars(first) + _MIN_SNIPPET_CHARS)
-        and not starts.headings[after]
-        and indexed_text.text[chars(after) - 1] != PAGE_BREAK
+        chars(end_passage_number) < min(len(indexed_text.text), chars(-1), chars(first) + _MIN_SNIPPET_CHARS)
+        and not starts.headings[end_passage_number]
+        and indexed_text.text[chars(end_passage_number) - 1] != PAGE_BREAK
     ):
-        after += 1
-    return first, after
+        end_passage_number += 1
+    return first, end_passage_number
 
 
 def _extract_passages(
@@ -255,5 +255,5 @@ def add_section_name(
     passages = passages_of(db, stored, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return passage
-    after = starts.chars.searchsorted(starts.chars.item(0) + passage.start, "right")
-    return with_section(passage, text, item, starts, int(after) - 1)
+    next_passage_number = starts.chars.searchsorted(starts.chars.item(0) + passage.start, "right")
+    return with_section(passage, text, item, starts, int(next_passage_number) - 1)

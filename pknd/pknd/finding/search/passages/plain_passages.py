@@ -20,12 +20,12 @@ _MAX_CHARS_BEFORE_HIGHLIGHT = 120
 
 More would push that word out of the two lines that the browser shows.
 """
-_EXTRA_CHARS = 480
+_EXTRA_CHARS_FOR_MARKUP = 480
 """Extra characters read after a passage, since removing markup makes room for more words."""
 
 _NEXT_HEADING = re.compile(r"[.!?]\s*\n(?=#{1,6} )")
-_INCOMPLETE_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
-_TAG = re.compile(r"<[^<>]*>")
+_INCOMPLETE_HTML_TAG_PATTERN = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
+_HTML_TAG_PATTERN = re.compile(r"<[^<>]*>")
 
 
 class TextPart(NamedTuple):
@@ -49,7 +49,7 @@ def plain_passages(parts: Sequence[TextPart], query: Query, weights: Sequence[fl
 
 
 def _shorten_part(part: TextPart, query: Query, weights: Sequence[float]) -> TextPart:
-    max_chars = PASSAGE_CHARS + _EXTRA_CHARS
+    max_chars = PASSAGE_CHARS + _EXTRA_CHARS_FOR_MARKUP
     if len(part.text) <= max_chars:
         return part
     passage = best_passage(part.text, part.item.lang or "", query, weights, part.matching_tokens)
@@ -68,10 +68,10 @@ def _plain_text(part: TextPart) -> str:
 
 def _find_matching_tokens(part: TextPart, plain: str, query: Query) -> list[str]:
     # Skip tokens known not to match. Only tokens that have lost their markup are new.
-    non_matching = (
+    non_matching_tokens = (
         () if part.matching_tokens is None else set(part.text.split()).difference(part.matching_tokens)
     )
-    return tokens_with(set(plain.split()).difference(non_matching), part.item.lang or "", query.stems)
+    return tokens_with(set(plain.split()).difference(non_matching_tokens), part.item.lang or "", query.stems)
 
 
 def _highlight_passage(
@@ -85,7 +85,7 @@ def _highlight_passage(
             if part.text == part.item.excerpt
             else best_passage(part.text, lang, query, weights, part.matching_tokens)
         )
-    start, end = (passage.start + edge for edge in (*passage.marks, (0, 0))[0])
+    start, end = (passage.start + mark_offset for mark_offset in (*passage.marks, (0, 0))[0])
     chars_before_mark = start - passage.start
     dropped_chars = (
         passage.text.find(" ", chars_before_mark - _MAX_CHARS_BEFORE_HIGHLIGHT // 2, chars_before_mark) + 1
@@ -109,18 +109,18 @@ def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Pa
     """
     start = starts[-1]
     strip_markup = markup_stripper(item)
-    end = start + PASSAGE_CHARS + _EXTRA_CHARS
+    end = start + PASSAGE_CHARS + _EXTRA_CHARS_FOR_MARKUP
     if heading := _NEXT_HEADING.search(text, start, end):
         end = heading.end()
     plain = " ".join(strip_markup(text[start:end]).split())
-    for earlier in starts[-2::-1]:
+    for earlier_start in starts[-2::-1]:
         if (
             len(plain) > PASSAGE_CHARS
-            or len(extended := " ".join(strip_markup(text[earlier:end]).split())) > PASSAGE_CHARS
+            or len(extended_text := " ".join(strip_markup(text[earlier_start:end]).split())) > PASSAGE_CHARS
         ):
             break
-        start = earlier
-        plain = extended
+        start = earlier_start
+        plain = extended_text
     if len(plain) > PASSAGE_CHARS:
         plain = plain[: plain.rfind(" ", PASSAGE_CHARS // 2, PASSAGE_CHARS) + 1 or PASSAGE_CHARS].rstrip()
     marked = best_passage(plain, item.lang or "", query, [1.0] * len(query.terms))
@@ -135,7 +135,7 @@ def markup_stripper(item: Item) -> Callable[[str], str]:
 
 
 def _strip_html(text: str) -> str:
-    return unescape(_TAG.sub(" ", _INCOMPLETE_TAG.sub(" ", text)))
+    return unescape(_HTML_TAG_PATTERN.sub(" ", _INCOMPLETE_HTML_TAG_PATTERN.sub(" ", text)))
 
 
 _MARKUP_STRIPPERS: dict[str, Callable[[str], str]] = {

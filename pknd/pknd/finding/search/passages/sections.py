@@ -15,15 +15,15 @@ from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
-_BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
+_BLOCK_BOUNDARY_PATTERN = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
 """Regex for a boundary between blocks of text, such as paragraphs or table cells.
 
 A browser can scroll to a run of words only if the run lies within one block. Characters that may be leftover
 markup count as boundaries too.
 """
-_WORDS_BEFORE = 2
-_MAX_TARGET_WORDS = 7
-_NEAR_HEADING_CHARS = 200
+_LEADING_WORD_COUNT = 2
+_MAX_LINK_TARGET_WORDS = 7
+_MAX_HEADING_DISTANCE_CHARS = 200
 """Distance in characters within which a passage counts as near the title or heading above it.
 
 The link to such a passage opens the page at that title or heading.
@@ -33,10 +33,10 @@ _MAX_WINDOW_CHARS = 4000
 
 def words_around(text: str, start: int, end: int) -> str:
     """Return a few whole words around `text[start:end]`, all from the same block of the plain text."""
-    before = _BLOCK_EDGE.split(text[:start])[-1]
-    after = _BLOCK_EDGE.split(text[end:], maxsplit=1)[0]
-    leading_words = " ".join(f"{before}{text[start:end]}".split()[-1 - _WORDS_BEFORE :])
-    return " ".join(f"{leading_words}{after}".split()[:_MAX_TARGET_WORDS])
+    before = _BLOCK_BOUNDARY_PATTERN.split(text[:start])[-1]
+    after = _BLOCK_BOUNDARY_PATTERN.split(text[end:], maxsplit=1)[0]
+    leading_words = " ".join(f"{before}{text[start:end]}".split()[-1 - _LEADING_WORD_COUNT :])
+    return " ".join(f"{leading_words}{after}".split()[:_MAX_LINK_TARGET_WORDS])
 
 
 def with_section(
@@ -75,11 +75,11 @@ def with_section(
     begin = starts.chars.item(passage_number)
     target = passage.target
     # A browser goes to the first place with the words, which may be the sidebar or the table of contents.
-    if begin - heading_offset < _NEAR_HEADING_CHARS or (
+    if begin - heading_offset < _MAX_HEADING_DISTANCE_CHARS or (
         section_anchor and text.find(target, 0, heading_offset) >= 0
     ):
         target = ""
-    if section == item.title and heading_offset < _NEAR_HEADING_CHARS:
+    if section == item.title and heading_offset < _MAX_HEADING_DISTANCE_CHARS:
         section = section_anchor = ""
     passage = Passage(passage.text, begin, passage.marks, section, section_anchor, target)
     return (

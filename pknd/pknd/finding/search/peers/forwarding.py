@@ -23,7 +23,7 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
-_TIMEOUT_SHARE = 0.6
+_FORWARDED_TIMEOUT_FRACTION = 0.6
 """Timeout of a forwarded query, as a share of the timeout that the original asker set."""
 
 
@@ -56,7 +56,7 @@ class Forwarder:
         total_budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
         recipients, is_cut_by_budget = recipients[: total_budget.nodes], len(recipients) > total_budget.nodes
         budget = total_budget.divided(len(recipients))
-        seen = sorted(
+        seen_device_hashes = sorted(
             {*ask.seen, *(seen_hash(recipient.peer.device, ask.query_id) for recipient in recipients)}
         )
         message = replace(
@@ -66,8 +66,8 @@ class Forwarder:
             hops=budget.hops,
             # Otherwise the answer would depend on what the user may read, and the asker may not.
             public=True,
-            seen=tuple(seen[: m.MAX_SEEN_DEVICES]),
-            timeout_ms=max(1, int(ask.timeout_ms * _TIMEOUT_SHARE)),
+            seen=tuple(seen_device_hashes[: m.MAX_SEEN_DEVICES]),
+            timeout_ms=max(1, int(ask.timeout_ms * _FORWARDED_TIMEOUT_FRACTION)),
         )
         with closing(QueryFanOut(self._env, self._unresponsive, message.timeout_ms)) as fan_out:
             for recipient in recipients:

@@ -141,10 +141,10 @@ class _AnswerRanker:
         self._view = view
         self._peer = peer
         self._now = now
-        self._weights = weights
+        self._rank_weights = weights
         self._withheld = withheld
         self._ratings = Ratings(db, view.search_distances, view.weights, now, view.colleagues)
-        self._outsiders = OutsiderRanker(db, view, weights)
+        self._outsider_ranker = OutsiderRanker(db, view, weights)
         self._scorer = _Scorer(db, state, view)
 
     def rank_hits(self, hits: Sequence[PeerHit]) -> dict[Cid, LocalHit]:
@@ -155,26 +155,26 @@ class _AnswerRanker:
         matches = {}
         for hit in hits:
             cid = hit.record.id
-            stored = self._stored_or_wrapped(hit.record, stored_by_id[cid])
+            stored = self._make_rankable_record(hit.record, stored_by_id[cid])
             is_current = cid not in obsolete_ids and stored.head and stored.shown
             if not is_current or hit.record.author in self._view.blocked:
                 continue
             if stored.rowid and is_searchable(self._state.text_of(db, stored)):
                 self._state.locally_searched.add(cid)
-            match = self._improve_rank(stored, self._usable_claim(hit))
+            match = self._improve_rank(stored, self._claimed_score_if_usable(hit))
             if match is not None:
                 matches[cid] = match
         return matches
 
-    def _stored_or_wrapped(self, record: Record, stored: StoredRecord | None) -> StoredRecord:
+    def _make_rankable_record(self, record: Record, stored: StoredRecord | None) -> StoredRecord:
         if stored is None:
-            return _wrap_unstored(record, self._now)
+            return _wrap_as_stored_record(record, self._now)
         if not stored.shown and record.author in self._view.leads and not stored.scope:
             # A lead's version of another person's page is valid at the peer, though not locally.
-            return _wrap_unstored(record, self._now)
+            return _wrap_as_stored_record(record, self._now)
         return stored
 
-    def _usable_claim(self, hit: PeerHit) -> HitDetail | None:
+    def _claimed_score_if_usable(self, hit: PeerHit) -> HitDetail | None:
         """Return the score that the peer claims, unless the text is stored here or its author is doubted."""
         if hit.record.id in self._state.locally_searched or hit.record.author in self._view.doubted_authors:
             return None
@@ -186,23 +186,23 @@ class _AnswerRanker:
         hit_source = self._state.hit_sources.get(cid)
         supplier = hit_source.supplier if hit_source else None
         best_rank = self._state.ranks.get(cid)
-        improved = None
+        improved_hit = None
         if best_rank and supplier in self._view.neighbours:
-            adjusted_rank = self._outsiders.adjust_rank(best_rank, stored, supplier)
+            adjusted_rank = self._outsider_ranker.adjust_rank(best_rank, stored, supplier)
             if adjusted_rank.score > best_rank.score:
                 best_rank = adjusted_rank
-                improved = LocalHit(stored, adjusted_rank.text, False, adjusted_rank)
+                improved_hit = LocalHit(stored, adjusted_rank.text, False, adjusted_rank)
         if best_rank and not claim:
-            return improved
+            return improved_hit
         match = self._scorer.match(stored, claim)
         if match is None:
-            return improved
+            return improved_hit
         rank = self._rank_match(match, supplier, is_claimed=bool(claim))
         # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
         is_estimate = stored.record.author in self._view.leads and cid not in self._state.peer_claims
         if best_rank is None or rank.score > best_rank.score or (claim and is_estimate):
             return replace(match, rank=rank)
-        return improved
+        return improved_hit
 
     def _rank_match(self, match: LocalHit, supplier: AuthorId | None, *, is_claimed: bool) -> Rank:
         """Combine a text score with trust, age and ratings. `is_claimed` means that it is the peer's."""
@@ -215,13 +215,13 @@ class _AnswerRanker:
             view.weights,
             view.colleagues,
             self._ratings,
-            self._weights,
+            self._rank_weights,
             text_withheld=is_withheld(self._db, match.stored, self._withheld.demoted_records),
         )
-        rank = self._outsiders.adjust_rank(rank, match.stored, supplier)
+        rank = self._outsider_ranker.adjust_rank(rank, match.stored, supplier)
         if is_claimed and match.stored.record.author != self._peer:
             # A peer's claimed score must not profit from the higher trust in the item's author.
-            supplier_rank = self._outsiders.rank_by_supplier(rank, self._peer)
+            supplier_rank = self._outsider_ranker.rank_by_supplier(rank, self._peer)
             return min(rank, supplier_rank, key=lambda factors: factors.score)
         return rank
 
@@ -286,6 +286,6 @@ def _sketch_from_text(db: sqlite3.Connection, stored: StoredRecord, state: Query
     return None if vector is None else vector.sketch()
 
 
-def _wrap_unstored(record: Record, now: int) -> StoredRecord:
+def _wrap_as_stored_record(record: Record, now: int) -> StoredRecord:
     """Wrap a record from a peer's answer so that it can be ranked like a stored one. Its row number is 0."""
     return StoredRecord(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

@@ -27,7 +27,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import ItemFilter, get_record
 from pknd.storage.store.records.removed_devices import is_void
 
-_SEEN_HASH_DOMAIN = b"pkn query seen 1"
+_SEEN_HASH_PERSONALISATION = b"pkn query seen 1"
 _MAX_HIGHLIGHTS = 32
 
 
@@ -111,7 +111,7 @@ def seen_hash(device: DeviceId, query_id: bytes) -> bytes:
     The list prevents a device from being asked twice. Only a peer that already knows a device's id can
     recognise its hash.
     """
-    return blake2b(device, digest_size=8, key=query_id, person=_SEEN_HASH_DOMAIN).digest()
+    return blake2b(device, digest_size=8, key=query_id, person=_SEEN_HASH_PERSONALISATION).digest()
 
 
 def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
@@ -228,7 +228,7 @@ async def _fetch_hits(
         part = tuple(ids[start : start + m.MAX_FETCHED_RECORDS])
         async for reply in fetch_records(connection, m.Fetch(part, devices=True), timeout_s=timeout_s):
             blocks += reply.blocks
-    return await asyncio.to_thread(_verify_fetched, blocks, set(ids))
+    return await asyncio.to_thread(_verify_fetched_records, blocks, set(ids))
 
 
 def decode_valid_records(blocks: Iterable[bytes]) -> list[Record]:
@@ -243,7 +243,7 @@ def decode_valid_records(blocks: Iterable[bytes]) -> list[Record]:
     return records
 
 
-def _verify_fetched(
+def _verify_fetched_records(
     blocks: Sequence[bytes], requested_ids: set[Cid]
 ) -> dict[Cid, tuple[Record, tuple[Record, ...]]]:
     """Decode fetched records, and keep those that were requested and are valid and public.

@@ -51,12 +51,12 @@ class Recipients:
     def likely_recipient_names(self, query_text: str) -> tuple[str, ...]:
         """Name the people whom a query will probably ask. Any colleague may have to confirm a phrase."""
         has_quotes = '"' in query_text
-        likely = []
+        likely_connections = []
         for connection in self.peers.values():
             is_only_colleague = connection.peer.author in self._view.circle_only_people
             if not is_only_colleague or self._may_have_new_items(connection) or has_quotes:
-                likely.append(connection)
-        return self._peer_names(likely)
+                likely_connections.append(connection)
+        return self._peer_names(likely_connections)
 
     def candidates(self, state: QueryState, limit: int, fan_out: QueryFanOut) -> list[PeerCandidate]:
         """Describe each peer by the facts that decide whether and when it is asked."""
@@ -85,9 +85,9 @@ class Recipients:
         """Add to a result the names of the people who were asked, and of those whose answers are missing."""
         view = self._view
         answers = fan_out.final_parts
-        asked = {connection.peer.author for connection in fan_out.requests}
+        asked_people = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
-        colleagues = self._colleagues_to_report(asked)
+        colleagues = self._colleagues_to_report(asked_people)
         return replace(
             result,
             asked=self._peer_names(fan_out.requests),
@@ -95,11 +95,11 @@ class Recipients:
             silent=self._peer_names(fan_out.requests.keys() - answers.keys()),
             silent_behind=self._peer_names(peer for peer, part in answers.items() if part.is_partial),
             offline=self._names(person for person in view.trusted - connected if self._may_read(person)),
-            unasked=self._names(connected - asked - view.circle_only_people),
+            unasked=self._names(connected - asked_people - view.circle_only_people),
             unasked_behind=self._peer_names(peer for peer, part in answers.items() if part.is_cut_by_budget),
             colleagues=len(colleagues),
-            colleagues_asked=len(colleagues & asked),
-            colleagues_missed=len(colleagues - asked - self._people_with_nothing_new()),
+            colleagues_asked=len(colleagues & asked_people),
+            colleagues_missed=len(colleagues - asked_people - self._people_with_nothing_new()),
             offered_teams=self._team_labels(ask_setting=None),
             teams_off=self._team_labels(ask_setting=False),
         )
@@ -177,10 +177,10 @@ class Recipients:
     def _may_have_new_items(self, connection: Connection) -> bool:
         """Tell whether a peer may have items whose summaries are not stored locally."""
         peer = self._sync.peers().get(connection.peer.device)
-        is_in_step = (
+        is_peer_synced = (
             peer is not None and peer.in_step.is_set() and connection.peer.author in self._view.neighbours
         )
-        return not is_in_step or self._knows_others(connection)
+        return not is_peer_synced or self._knows_others(connection)
 
     def _peer_names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
         return self._names({connection.peer.author for connection in connections})

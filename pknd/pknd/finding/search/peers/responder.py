@@ -71,21 +71,21 @@ class Responder:
             yield m.Answers(tuple(local.hits), asked=1, cut=bool(recipients))
             return
         # The others search while this machine does.
-        forwarding = asyncio.create_task(self._forwarder.forward(recipients, ask))
+        forwarding_task = asyncio.create_task(self._forwarder.forward(recipients, ask))
         try:
             local = await self._env.store.read(answer_locally)
             first_hits = (hit for hit in local.hits if hit.id not in local.lead_summary_ids)
             yield m.Answers(tuple(first_hits), asked=1, more=True)
-            forwarded = await forwarding
-            yield replace(forwarded, hits=tuple(_build_second_part(local, forwarded.hits, ask)))
+            forwarded = await forwarding_task
+            yield replace(forwarded, hits=tuple(_merge_second_reply_hits(local, forwarded.hits, ask)))
         finally:
-            forwarding.cancel()
+            forwarding_task.cancel()
 
     def _answer_locally(self, db: sqlite3.Connection, connection: Connection, ask: m.Ask) -> LocalAnswer:
         """Search the documents that the asker may read. This runs in a database reader thread."""
         view = self._people.view
         asker = connection.peer.author
-        has_key = cache(partial(self._sync.may_see, connection))
+        asker_may_see_scope = cache(partial(self._sync.may_see, connection))
         leads: Collection[AuthorId] = ()
         if view.leads and _may_include_leads(view, asker, ask):
             leads = view.leads
@@ -96,11 +96,11 @@ class Responder:
                 return True
             if ask.public and not is_public:
                 return False
-            return has_key(group.scope) and _may_read(view, asker, group)
+            return asker_may_see_scope(group.scope) and _may_read(view, asker, group)
 
-        subset = self._matcher_factory.catalogue.readable_subset(db, is_readable)
+        readable_docs = self._matcher_factory.catalogue.readable_subset(db, is_readable)
         text_of = cached_text_loader(self._texts.read_text)
-        matcher = self._matcher_factory.for_subset(db, subset, text_of, leads=bool(leads))
+        matcher = self._matcher_factory.for_subset(db, readable_docs, text_of, leads=bool(leads))
         return answer_query(matcher, ask, self._env.now(), leads)
 
 
@@ -137,7 +137,7 @@ def _may_include_leads(view: PeopleView, asker: AuthorId, ask: m.Ask) -> bool:
     return not has_phrase(_text_of_query(ask))
 
 
-def _build_second_part(
+def _merge_second_reply_hits(
     local: LocalAnswer, forwarded_hits: Sequence[m.AnswerHit], ask: m.Ask
 ) -> list[m.AnswerHit]:
     """Merge forwarded hits with hits from leads' summaries. Prefer a hit from a machine that has the text."""
@@ -154,8 +154,8 @@ def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
     # A former reader has the old key, under which recognised words may still arrive.
     if audience in view.circles and asker not in view.members(audience):
         return False
-    is_own_for_friends = audience == TRUSTED and author == view.me
-    if is_own_for_friends and asker != view.me and asker not in view.trusted:
+    is_own_friends_only = audience == TRUSTED and author == view.me
+    if is_own_friends_only and asker != view.me and asker not in view.trusted:
         return False
     if author == asker:
         return True

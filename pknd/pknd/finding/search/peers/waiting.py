@@ -55,8 +55,8 @@ class UnresponsivePeers:
     def record_answer(self, connection: Connection, *, is_timely: bool) -> None:
         if is_timely:
             self._missed_deadlines.pop(connection, None)
-        elif missed := self._missed_deadlines.get(connection):
-            missed.has_answered = not missed.is_repeated
+        elif missed_deadline := self._missed_deadlines.get(connection):
+            missed_deadline.has_answered = not missed_deadline.is_repeated
 
     def abandon(self, connection: Connection, request: asyncio.Task[None]) -> None:
         """Cancel a request whose query has ended.
@@ -64,12 +64,12 @@ class UnresponsivePeers:
         If the peer is unresponsive and has no other open request, leave the request open instead, to notice
         when the peer recovers.
         """
-        missed = self._missed_deadlines.get(connection)
-        if missed is None or missed.request is not None:
+        missed_deadline = self._missed_deadlines.get(connection)
+        if missed_deadline is None or missed_deadline.request is not None:
             request.cancel()
         else:
-            missed.request = request
-            request.add_done_callback(lambda _: setattr(missed, "request", None))
+            missed_deadline.request = request
+            request.add_done_callback(lambda _: setattr(missed_deadline, "request", None))
 
 
 class QueryFanOut:
@@ -87,7 +87,7 @@ class QueryFanOut:
         self._env = env
         self._unresponsive = unresponsive
         self._timeout_ms = timeout_ms
-        self._inbox = asyncio.Queue[tuple[Connection, AnswerPart | None]](
+        self._answer_queue = asyncio.Queue[tuple[Connection, AnswerPart | None]](
             MAX_ANSWER_PARTS * (MAX_NODES + MAX_COLLEAGUE_NODES)
         )
 
@@ -99,7 +99,7 @@ class QueryFanOut:
 
     @property
     def has_unread(self) -> bool:
-        return not self._inbox.empty()
+        return not self._answer_queue.empty()
 
     def is_worth_waiting_for(self, connection: Connection) -> bool:
         return self._unresponsive.is_worth_waiting_for(connection, self._timeout_ms)
@@ -115,7 +115,7 @@ class QueryFanOut:
         The part is None if the request to that peer failed. Raises TimeoutError.
         """
         async with asyncio.timeout(seconds):
-            connection, part = await self._inbox.get()
+            connection, part = await self._answer_queue.get()
         if part is not None:
             self.parts.append((connection, part))
         if part is None or not part.has_more:
@@ -139,7 +139,7 @@ class QueryFanOut:
         try:
             async with aclosing(parts):
                 async for part in parts:
-                    await self._inbox.put((connection, part))
+                    await self._answer_queue.put((connection, part))
                     if not part.has_more:
                         self._unresponsive.record_answer(
                             connection, is_timely=self._env.monotonic() <= deadline
@@ -148,4 +148,4 @@ class QueryFanOut:
         except (ConnectionClosed, TimeoutError) as error:
             device = connection.peer.device.hex()[:16]
             log.event("query.unanswered", LogLevel.DEBUG, device=device, error=str(error))
-        await self._inbox.put((connection, None))
+        await self._answer_queue.put((connection, None))

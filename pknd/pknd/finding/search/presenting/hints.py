@@ -13,10 +13,10 @@ from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.matching.exact_matches import code_patterns
 from pknd.finding.search.matching.query_parsing import MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS
 
-_LETTERS = r"[^\W\d_]"
+_LETTER_PATTERN = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
-_STAR_INSIDE_WORD = re.compile(rf"(?<![\w*-]){_LETTERS}+\*{_LETTERS}+(?![\w*-])")
-_STAR_BEFORE_WORD = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
+_STAR_INSIDE_WORD = re.compile(rf"(?<![\w*-]){_LETTER_PATTERN}+\*{_LETTER_PATTERN}+(?![\w*-])")
+_STAR_BEFORE_WORD = re.compile(rf"(?<![\w*-])\*{_LETTER_PATTERN}{{2,}}(?![\w*-])")
 
 
 def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False) -> str:

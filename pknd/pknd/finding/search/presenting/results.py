@@ -133,14 +133,14 @@ class Presenter:
         fields = dict(cached[cid])
         hit_source = self.state.hit_sources.get(cid)
         if hit_source and hit_source.record.author not in self.view.neighbours:
-            self._add_origin(fields, hit_source)
+            self._add_supplier_and_author(fields, hit_source)
         devices = self.sources.get(cid)
         if devices:
             sources = [*fields["sources"], *(device.hex() for device in devices)]
             fields["sources"] = tuple(dict.fromkeys(sources))
         return fields
 
-    def _add_origin(self, fields: dict[str, Any], hit_source: HitSource) -> None:
+    def _add_supplier_and_author(self, fields: dict[str, Any], hit_source: HitSource) -> None:
         """Name the supplier of a distant author's hit, and an unknown author by the name that they claim."""
         author = hit_source.record.author
         name = hit_source.claimed_name

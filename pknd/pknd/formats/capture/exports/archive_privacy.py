@@ -38,8 +38,8 @@ _ARCHIVE_MAGIC = re.compile(
 _ARCHIVE_SUFFIXES = (".zip", ".tar", ".tgz", ".7z", ".rar", ".iso", ".dmg", ".lzma", ".br", ".cpio", ".arj")
 """Suffixes for recognising archives that are damaged or have no magic number."""
 _EXPORT_SUFFIXES = (".enex", ".jex", ".one", ".mbox", ".pst", ".ctb", ".ctd", ".jsonlz4")
-_COMPRESSED_PICTURES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
-_ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
+_COMPRESSED_PICTURE_SUFFIXES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
+_NON_EXPORT_START_PATTERN = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
 """Regex for a first line that no export begins with.
 
 Most notes match it, and so skip the format detection.
@@ -51,7 +51,7 @@ def make_private_if_archive(parsed: ParsedContent, path: Path) -> ParsedContent:
     if parsed.audience is not None:
         return parsed
     head = read_head(path) if parsed.data is None else parsed.data[:HEAD_BYTES]
-    if parsed.media_type == "text/markdown" and _ORDINARY_NOTE.match(head):
+    if parsed.media_type == "text/markdown" and _NON_EXPORT_START_PATTERN.match(head):
         return parsed
     description = _describe_archive(path, head)
     return parsed if description is None else mark_private(parsed, *description)
@@ -134,7 +134,7 @@ def _describe_archive(path: Path, head: bytes) -> tuple[str, str] | None:
     if head.startswith(ZIP_MAGIC):
         if is_zipped_document(path) and _detect_program(path) is None:
             return None
-    elif name.endswith(_COMPRESSED_PICTURES):
+    elif name.endswith(_COMPRESSED_PICTURE_SUFFIXES):
         return None
     is_archive = _ARCHIVE_MAGIC.match(head) is not None or name.endswith(_ARCHIVE_SUFFIXES)
     # Keep writes each note twice, and only the JSON says that it is in the trash.

@@ -16,7 +16,7 @@ from pknd.formats.capture.exports.zips import open_zip, read_entry, visible_file
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.parsed_content import CaptureError
 
-_UNREAD_FOLDERS = frozenset({"unread", "new", "later"})
+_TO_READ_FOLDER_NAMES = frozenset({"unread", "new", "later"})
 _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
 
 
@@ -63,7 +63,7 @@ def _parse_tags(row: Mapping[str, str], separator: str) -> list[str]:
     tags = [tag for raw_tag in raw_tags if (tag := raw_tag.strip(" []\"'"))]
     folder = _first_filled_cell(row, "status", "folder", "location")
     if folder.lower() not in _BUILT_IN_FOLDERS:
-        tags.append(TO_READ_TAG if folder.lower() in _UNREAD_FOLDERS else folder.replace(" / ", "/"))
+        tags.append(TO_READ_TAG if folder.lower() in _TO_READ_FOLDER_NAMES else folder.replace(" / ", "/"))
     return tags
 
 

@@ -30,17 +30,19 @@ MAX_ENTRIES = 1_000_000
 """Maximum number of files in one export."""
 _MAX_NAME_BYTES = 180
 """Maximum length of a file name. It leaves room for a number and a suffix within the usual 255 bytes."""
-_SPACE_CHECK_BYTES = 64 * 1024 * 1024
+_BYTES_BETWEEN_DISK_CHECKS = 64 * 1024 * 1024
 """Bytes written between two checks of the free disk space."""
 _UNSAFE_NAME_CHARS = re.compile(r"[\x00-\x1f\x7f/\\]+")
 _UNSAFE_HREF_CHARS = re.compile(r"[\s%()<>#?\"'\[\]]")
 _MAX_TITLE_CHARS = 80
 _BEGINNING_CHARS = 500
 """Number of characters from the start of a note that its `NoteSummary` keeps."""
-_PRIVATE_ENTRIES = OmissionKind("private entry", "private entries", "kept private, as in the old program")
+_PRIVATE_ENTRY_OMISSION = OmissionKind(
+    "private entry", "private entries", "kept private, as in the old program"
+)
 TRASHED_ENTRIES = OmissionKind("entry in the trash", "entries in the trash", "left out")
 ORPHAN_FILES = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
-_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_UNIX_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 @dataclass(slots=True)
@@ -99,7 +101,7 @@ class ConversionOutput:
     ignored: list[IgnoredFile] = field(default_factory=list)  # By ignore files in an unpacked export.
     is_force_included: Callable[[Path], bool] = lambda path: False  # The user wants it in spite of these.
     _path_counts: dict[str, int] = field(default_factory=dict)
-    _unchecked_bytes: int = _SPACE_CHECK_BYTES
+    _unchecked_bytes: int = _BYTES_BETWEEN_DISK_CHECKS
 
     def reserve_path(self, folders: Sequence[str], name: str, suffix: str = "") -> str:
         """Choose and reserve a relative path for a new file, as `folders/name` plus `suffix`.
@@ -131,7 +133,7 @@ class ConversionOutput:
             if audience not in (None, "public"):
                 note.privacy_field = ("private", "true")
         if note.privacy_field is not None and path not in self.private:
-            self.omissions.add(_PRIVATE_ENTRIES, note.title or note.url or path)
+            self.omissions.add(_PRIVATE_ENTRY_OMISSION, note.title or note.url or path)
         self.written_notes.append(NoteSummary(path, note.title, note.created, note.body[:_BEGINNING_CHARS]))
         self.write_page(path, key, format_note(note).encode("utf-8", "replace"))
         self.note_count += 1
@@ -168,7 +170,7 @@ class ConversionOutput:
             DomainError: the disk would be full.
         """
         self._unchecked_bytes += size
-        if self._unchecked_bytes >= _SPACE_CHECK_BYTES:
+        if self._unchecked_bytes >= _BYTES_BETWEEN_DISK_CHECKS:
             # Each file is copied into the store afterwards.
             self.check_disk_space(2 * self._unchecked_bytes)
             self._unchecked_bytes = 0
@@ -217,7 +219,7 @@ def _quote_value(text: str) -> str:
 
 def _format_timestamp(ms: int) -> str:
     try:
-        return (_EPOCH + timedelta(milliseconds=ms)).strftime("%Y-%m-%dT%H:%M:%SZ")
+        return (_UNIX_EPOCH + timedelta(milliseconds=ms)).strftime("%Y-%m-%dT%H:%M:%SZ")
     except OverflowError:
         return ""
 

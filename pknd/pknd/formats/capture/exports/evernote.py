@@ -26,12 +26,12 @@ from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import Element, markdown_of_xhtml, parsed_html
 from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
-_READ_BYTES = 256 * 1024
+_READ_CHUNK_BYTES = 256 * 1024
 _MAX_CONTENT_CHARS = 64 * 1024 * 1024
 _MAX_FIELD_CHARS = 64 * 1024
 _ATTACHMENTS_FOLDER = "attachments"
-_NOTE_LINK = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
-_RESUMABLE_TAG = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
+_NOTE_LINK_PATTERN = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
+_ERROR_RECOVERY_TAG_PATTERN = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
 _MAX_XML_ERRORS = 1000
 """Maximum number of XML errors to skip in one file.
 
@@ -108,7 +108,7 @@ def _create_parser(reader: _NotebookReader, open_tags: bytes) -> expat.XMLParser
     parser = expat.ParserCreate()
     parser.Parse(open_tags, False)
     parser.buffer_text = True
-    parser.buffer_size = _READ_BYTES
+    parser.buffer_size = _READ_CHUNK_BYTES
     parser.StartElementHandler = reader.on_start_tag
     parser.EndElementHandler = reader.on_end_tag
     parser.CharacterDataHandler = reader.on_text
@@ -119,10 +119,10 @@ def _create_parser(reader: _NotebookReader, open_tags: bytes) -> expat.XMLParser
 def _feed_parser(
     file: IO[bytes], parser: expat.XMLParserType, out: ConversionOutput
 ) -> Generator[int, None, None]:
-    while data := file.read(_READ_BYTES):
-        count_before = out.note_count
+    while data := file.read(_READ_CHUNK_BYTES):
+        previous_note_count = out.note_count
         parser.Parse(data, False)
-        if out.note_count > count_before:
+        if out.note_count > previous_note_count:
             yield out.note_count
     parser.Parse(b"", True)
 
@@ -134,10 +134,10 @@ def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
     """
     data = b""
     lines = 0
-    while chunk := file.read(_READ_BYTES):
+    while chunk := file.read(_READ_CHUNK_BYTES):
         data = data[-len(b"<resource>") :] + chunk
         lines += chunk.count(b"\n")
-        if match := _RESUMABLE_TAG.search(data):
+        if match := _ERROR_RECOVERY_TAG_PATTERN.search(data):
             file.seek(match.start() - len(data), os.SEEK_CUR)
             return match[0], lines - data.count(b"\n", match.start())
     return None
@@ -302,10 +302,10 @@ class _NotebookReader:
             return self._convert_element(element, path, used_ids)
 
         body = markdown_of_xhtml(self._content, convert_element) if self._content else ""
-        expected = displayed_text(
+        original_text = displayed_text(
             parsed_html(self._content[max(self._content.find("<en-note"), 0) :]), _is_non_text
         )
-        self._out.omissions.add_lost_words(note.title, lost_words(expected, body))
+        self._out.omissions.add_lost_words(note.title, lost_words(original_text, body))
         extra_links = [
             self._attachment_link(digest, path)
             for digest in self._names_and_types_by_digest
@@ -336,7 +336,7 @@ class _NotebookReader:
             return "[x] " if element.get("checked") == "true" else "[ ] "
         if name == "en-crypt":
             return "*(encrypted in Evernote)*"
-        if name == "a" and _NOTE_LINK.match(element.get("href") or ""):
+        if name == "a" and _NOTE_LINK_PATTERN.match(element.get("href") or ""):
             title = re.sub(r"[\[\]|]", " ", "".join(element.itertext()))
             return f"[[{' '.join(title.split())}]]" if title.strip() else ""
         if name == "div" and "--en-task-group:true" in (

@@ -37,13 +37,13 @@ from pknd.formats.capture.parsed_content import CaptureError
 
 _MAX_OPML_BYTES = 16 * 1024 * 1024
 _MAX_SEARCHED_BYTES = 1024 * 1024
-_TRUNCATED_ZIP_NAMES = "|".join(sign.name for _, sign in signs_of(TruncatedZipPattern))
-_TRUNCATED_ZIP = re.compile(
-    rf"PK\x03\x04.{{26}}[^\0-\x1f]{{0,300}}?(?:{_TRUNCATED_ZIP_NAMES}|\.md)".encode(), re.DOTALL
+_EXPORT_FILE_NAMES_PATTERN = "|".join(sign.name for _, sign in signs_of(TruncatedZipPattern))
+_TRUNCATED_EXPORT_ZIP_PATTERN = re.compile(
+    rf"PK\x03\x04.{{26}}[^\0-\x1f]{{0,300}}?(?:{_EXPORT_FILE_NAMES_PATTERN}|\.md)".encode(), re.DOTALL
 )
 """Regex that finds a file name typical of an export in the raw bytes of a truncated zip."""
-_OPML = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
-_NOTE_FILE = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)
+_OPML_START_PATTERN = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
+_MARKDOWN_NOTE_PATTERN = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)
 _TEXT_PATTERNS = signs_of(TextPattern)
 _ARCHIVE_PATTERNS = signs_of(ArchivePattern)
 
@@ -53,7 +53,7 @@ def _reject_damaged_zip(path: Path, out: ConversionOutput) -> Generator[int, Non
         raise CaptureError("damaged", f"{out.name} is damaged", "export it again")
 
 
-_DAMAGED_FORMAT = ExportFormat("Damaged export", "damaged", "note", _reject_damaged_zip)
+_DAMAGED_EXPORT_FORMAT = ExportFormat("Damaged export", "damaged", "note", _reject_damaged_zip)
 
 
 def detect_export_format(path: Path) -> ExportFormat | None:
@@ -68,9 +68,9 @@ def detect_export_format(path: Path) -> ExportFormat | None:
     head = read_head(path)
     if head.startswith(ZIP_MAGIC):
         return _detect_zip_format(path)
-    for _, sign in _ARCHIVE_PATTERNS:
-        if re.match(sign.start, head, re.DOTALL):
-            return sign.format if sign.test(path) else None
+    for _, format_signature in _ARCHIVE_PATTERNS:
+        if re.match(format_signature.start, head, re.DOTALL):
+            return format_signature.format if format_signature.test(path) else None
     return detect_text_export(decode_head(head))[1]
 
 
@@ -89,7 +89,7 @@ def is_feed_list(path: Path) -> bool:
     """Tell whether a file is an OPML list of feeds. Blocking. Raises OSError if it is unreadable."""
     with open_regular(path) as file:
         head = file.read(HEAD_BYTES)
-        is_outline = _OPML.match(decode_head(head)) is not None
+        is_outline = _OPML_START_PATTERN.match(decode_head(head)) is not None
         return is_outline and b"xmlurl" in (head + file.read(_MAX_OPML_BYTES)).replace(b"\0", b"").lower()
 
 
@@ -105,8 +105,9 @@ def _detect_zip_format(path: Path) -> ExportFormat | None:
     except CaptureError:
         with open_regular(path) as file:
             return (
-                _DAMAGED_FORMAT
-                if _TRUNCATED_ZIP.search(file.read(_MAX_SEARCHED_BYTES)) and not is_zipped_document(path)
+                _DAMAGED_EXPORT_FORMAT
+                if _TRUNCATED_EXPORT_ZIP_PATTERN.search(file.read(_MAX_SEARCHED_BYTES))
+                and not is_zipped_document(path)
                 else None
             )
 
@@ -125,17 +126,17 @@ def _detect_by_layout(archive: ZipFile) -> ExportFormat | None:
         for name in names
         if export_paths.isdisjoint(accumulate(f"{part}/" for part in name.split("/", 8)))
     ]
-    notes = [name for name in other_names if is_visible(name) and _NOTE_FILE.fullmatch(name)]
+    notes = [name for name in other_names if is_visible(name) and _MARKDOWN_NOTE_PATTERN.fullmatch(name)]
     readable_export = next((export for export in exports if export.layout.format), None)
     export_format = readable_export.layout.format if readable_export else None
     if readable_export and export_format and export_format.is_wiki:
         # Confluence zips a space in one folder, and a note may have been put beside it.
-        has_added_note = readable_export.folder.count("/") == len(notes) == 1 and "/" not in notes[0]
-        if (has_added_note and export_format is CONFLUENCE_HTML) or not notes:
+        has_note_beside_export = readable_export.folder.count("/") == len(notes) == 1 and "/" not in notes[0]
+        if (has_note_beside_export and export_format is CONFLUENCE_HTML) or not notes:
             return export_format
-    for _, sign in signs_of(ZipEntryPattern):
-        if any(map(re.compile(sign.name).search, other_names)):
-            return sign.format
+    for _, format_signature in signs_of(ZipEntryPattern):
+        if any(map(re.compile(format_signature.name).search, other_names)):
+            return format_signature.format
     if export_format and not export_format.is_wiki:
         return export_format
     # Exports among the notes stay private, as they do in a folder.

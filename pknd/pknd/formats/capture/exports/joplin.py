@@ -29,11 +29,11 @@ _TYPE_NOTEBOOK = "2"
 _TYPE_RESOURCE = "4"
 _TYPE_TAG = "5"
 _TYPE_NOTE_TAG = "6"
-_ID = re.compile(r"[0-9a-f]{32}")
-_LINK = re.compile(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
+_ENTRY_ID_PATTERN = re.compile(r"[0-9a-f]{32}")
+_INTERNAL_LINK_PATTERN = re.compile(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
 _MAX_TEXT_BYTES = 64 * 1024 * 1024
-_COPY_BYTES = 1024 * 1024
-_MAX_LEVELS = 32
+_COPY_CHUNK_BYTES = 1024 * 1024
+_MAX_NOTEBOOK_DEPTH = 32
 _MARKUP_HTML = "2"
 
 
@@ -51,7 +51,7 @@ class _ArchiveIndex:
     def notebook_path(self, notebook_id: str) -> list[str]:
         """Return the names of a notebook's ancestors and its own name, such as ["Work", "Trips"]."""
         names: list[str] = []
-        while notebook_id in self.notebooks and len(names) < _MAX_LEVELS:
+        while notebook_id in self.notebooks and len(names) < _MAX_NOTEBOOK_DEPTH:
             name, notebook_id = self.notebooks[notebook_id]
             names.insert(0, name)
         return names
@@ -106,7 +106,7 @@ def _iter_members(path: Path, out: ConversionOutput) -> Iterator[tuple[tarfile.T
 
 def _is_text_entry(member: tarfile.TarInfo) -> bool:
     name = PurePosixPath(member.name)
-    return member.isfile() and name.suffix == ".md" and _ID.fullmatch(name.stem) is not None
+    return member.isfile() and name.suffix == ".md" and _ENTRY_ID_PATTERN.fullmatch(name.stem) is not None
 
 
 def _read_member(archive: tarfile.TarFile, member: tarfile.TarInfo) -> str:
@@ -160,21 +160,21 @@ def _write_note(text: str, index: _ArchiveIndex, out: ConversionOutput) -> None:
         out.report_failure(path, "it is encrypted; let Joplin decrypt it and export again")
         return
     if fields.get("markup_language") == _MARKUP_HTML:
-        expected = displayed_text(parsed_html(body))
+        original_text = displayed_text(parsed_html(body))
         body = markdown_of_html(body)
-        out.omissions.add_lost_words(title, lost_words(expected, body))
+        out.omissions.add_lost_words(title, lost_words(original_text, body))
     if fields.get("is_todo") == "1":
         is_done = fields.get("todo_completed", "0") not in ("", "0")
         body = f"- [{'x' if is_done else ' '}] {title}\n\n{body}"
     url = fields.get("source_url", "")
-    is_web = url.startswith(("http://", "https://"))
+    is_web_url = url.startswith(("http://", "https://"))
     note = Note(
         title,
-        _LINK.sub(lambda link: _rewrite_link(link, path, index, out), body),
+        _INTERNAL_LINK_PATTERN.sub(lambda link: _rewrite_link(link, path, index, out), body),
         parse_date(fields.get("user_created_time") or fields.get("created_time", "")),
         [index.tags[tag] for tag in index.note_tags.get(note_id, ()) if tag in index.tags],
-        url if is_web else None,
-        "note" if is_web else None,
+        url if is_web_url else None,
+        "note" if is_web_url else None,
     )
     out.write_note(path, note_id, note)
 
@@ -205,6 +205,6 @@ def _write_resource(
     if source is None or index.paths[resource_id] in out.keys:
         return
     with out.create_file(index.paths[resource_id], resource_id) as file:
-        while data := source.read(_COPY_BYTES):
+        while data := source.read(_COPY_CHUNK_BYTES):
             out.count_bytes(len(data))
             file.write(data)

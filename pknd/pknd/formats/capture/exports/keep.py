@@ -79,9 +79,9 @@ def find_keep_folder_in_tgz(path: Path) -> str | None:
 def convert_keep_tgz(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
     """Repack a Google Keep .tgz as a zip, and write its notes as files. Yield the count so far."""
     folder = find_keep_folder_in_tgz(path)
-    repacked = out.folder / ".repacked"
+    repacked_zip_path = out.folder / ".repacked"
     try:
-        with zipfile.ZipFile(repacked, "x") as archive:
+        with zipfile.ZipFile(repacked_zip_path, "x") as archive:
             for name, file in _iter_tgz_files(
                 path, max(_MAX_SEARCHED_BYTES, _MAX_COMPRESSION_RATIO * path.stat().st_size)
             ):
@@ -94,9 +94,9 @@ def convert_keep_tgz(path: Path, out: ConversionOutput) -> Generator[int, None, 
     except _ARCHIVE_ERRORS as error:
         raise CaptureError("damaged", f"{out.name} cannot be read: {error}", "export it as a zip") from None
     else:
-        yield from convert_keep(repacked, out)
+        yield from convert_keep(repacked_zip_path, out)
     finally:
-        repacked.unlink(missing_ok=True)
+        repacked_zip_path.unlink(missing_ok=True)
 
 
 def _iter_tgz_files(path: Path, max_bytes: int) -> Iterator[tuple[str, IO[bytes]]]:

@@ -23,26 +23,28 @@ from pknd.formats.capture.exports.zips import GZIP_MAGIC, HEAD_BYTES, decode_hea
 from pknd.formats.capture.files.unreadable import is_other_users_file
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 
-_SAMPLED_FILES = 3
+_FILE_SAMPLE_SIZE = 3
 """Number of files whose content is checked, from each end of a sorted list of candidates.
 
 Checking all would be slow, since Google Photos writes a JSON file for every picture.
 """
-_SAMPLED_FILES_AFTER_MATCH = 50
-"""Replacement for `_SAMPLED_FILES` once a folder has matched the first marker file of an export layout.
+_SAMPLE_SIZE_AFTER_MATCH = 50
+"""Replacement for `_FILE_SAMPLE_SIZE` once a folder has matched the first marker file of an export layout.
 
 It can be larger, because few folders get that far.
 """
 _MAX_WRAPPER_FOLDERS = 3
-_MAX_COUNTED_NAMES = 5000
+_MAX_WALKED_FILE_NAMES = 5000
 _USER_TEXT_SUFFIXES = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
-_OWN_NOTES_MARKERS = (".obsidian", MANIFEST_NAME)
+_OWN_NOTES_MARKER_FILES = (".obsidian", MANIFEST_NAME)
 """Names of files and subfolders that show that a folder holds the user's own notes.
 
 Such a folder is not treated as an export, even if its pages once came from one.
 """
 _LAYOUTS = signs_of(ExportLayout)
-_ANY_MARKER = re.compile("|".join(sorted({layout.markers[0][0].partition("/")[0] for _, layout in _LAYOUTS})))
+_ANY_MARKER_FILE_PATTERN = re.compile(
+    "|".join(sorted({layout.markers[0][0].partition("/")[0] for _, layout in _LAYOUTS}))
+)
 
 
 @value_class
@@ -73,11 +75,11 @@ class FileTree:
     def find_exports_in(self, folder: str) -> list[DetectedExport]:
         """Find the exports whose files are at the top level of a folder. Blocking."""
         names = self.list_names(folder)
-        if not (candidates := list(filter(_ANY_MARKER.fullmatch, names))):
+        if not (candidates := list(filter(_ANY_MARKER_FILE_PATTERN.fullmatch, names))):
             return []
         exports = []
-        visible = set(filter(is_visible, names))
-        is_vault = any(name in names for name in _OWN_NOTES_MARKERS)
+        visible_names = set(filter(is_visible, names))
+        is_vault = any(name in names for name in _OWN_NOTES_MARKER_FILES)
         for program, layout in _LAYOUTS:
             if layout.page_pattern and is_vault:
                 continue
@@ -87,15 +89,15 @@ class FileTree:
             paths += [path for pattern in layout.members for path in self._glob(folder, names, pattern)]
             if layout.page_pattern:
                 # Notion names a page's folder as the page, without the id.
-                paths += visible & {path.rpartition(" ")[0] for path in paths}
+                paths += visible_names & {path.rpartition(" ")[0] for path in paths}
             members = frozenset(path.partition("/")[0] for path in paths)
             is_export_folder = not is_vault and self._is_export_folder(
-                folder, layout, members, visible - members
+                folder, layout, members, visible_names - members
             )
             extra_names = frozenset(
                 name for name in names if is_export_folder and not re.fullmatch(layout.excluded_names, name)
             )
-            fills_folder = visible <= members | extra_names
+            fills_folder = visible_names <= members | extra_names
             exports.append(
                 DetectedExport(program, layout, folder, members, extra_names, fills_folder, *errors[:1])
             )
@@ -141,7 +143,7 @@ class FileTree:
     def _walk_names(self, folder: str, names: Iterable[str]) -> Iterator[str]:
         """Yield `names`, which are entries of `folder`, and then the names below them, breadth first."""
         queue = [(folder, name) for name in sorted(names)]
-        for parent, name in islice(queue, _MAX_COUNTED_NAMES):
+        for parent, name in islice(queue, _MAX_WALKED_FILE_NAMES):
             yield name
             subfolder = f"{parent}{name}/"
             queue += ((subfolder, child) for child in sorted(self.list_names(subfolder)) if is_visible(child))
@@ -157,7 +159,7 @@ class FileTree:
         for pattern, content in layout.markers:
             paths = self._glob(folder, self.list_names(folder) if marker_paths else names, pattern)
             if paths and content:
-                limit = _SAMPLED_FILES_AFTER_MATCH if marker_paths else _SAMPLED_FILES
+                limit = _SAMPLE_SIZE_AFTER_MATCH if marker_paths else _FILE_SAMPLE_SIZE
                 sample = {*paths[:limit], *paths[-limit:]}
                 paths = [path for path in sample if self._may_contain(folder + path, content, errors)]
                 if layout.needs_majority and 2 * len(paths) <= len(sample):
@@ -279,16 +281,16 @@ class ExportFolders:
                 self._cache[folder] = error
         if isinstance(cached := self._cache[folder], OSError):
             raise cached.with_traceback(None)
-        outer = cached[0]
-        inner = cached[1].get(name)
-        if inner and inner.error:
-            raise inner.error.with_traceback(None)
-        if inner is None or outer is None:
-            return inner or outer
-        is_part = inner.layout.page_pattern or (
-            outer.program is inner.program and not outer.layout.page_pattern
+        outer_export = cached[0]
+        inner_export = cached[1].get(name)
+        if inner_export and inner_export.error:
+            raise inner_export.error.with_traceback(None)
+        if inner_export is None or outer_export is None:
+            return inner_export or outer_export
+        belongs_to_outer_export = inner_export.layout.page_pattern or (
+            outer_export.program is inner_export.program and not outer_export.layout.page_pattern
         )
-        return outer if is_part else inner
+        return outer_export if belongs_to_outer_export else inner_export
 
     def _exports_by_name(self, folder: Path) -> dict[str, DetectedExport]:
         export_by_name: dict[str, DetectedExport] = {}

@@ -11,13 +11,13 @@ from pknd.formats.capture.exports.xml_stream import stream_xml_elements
 from pknd.formats.capture.exports.zips import read_entry_head, visible_files
 from pknd.formats.capture.omissions import OmissionKind
 
-_SYSTEM_PAGES = OmissionKind(
+_SYSTEM_PAGE_OMISSION = OmissionKind(
     "page of the wiki's machinery",
     "pages of the wiki's machinery",
     "left out: templates, modules and messages",
 )
-_SUPPRESSED_PAGES = OmissionKind("page with a deleted text", "pages with a deleted text", "left out")
-_DRAFTS = OmissionKind("draft", "drafts", "kept private")
+_DELETED_TEXT_OMISSION = OmissionKind("page with a deleted text", "pages with a deleted text", "left out")
+_DRAFT_OMISSION = OmissionKind("draft", "drafts", "kept private")
 _SYSTEM_NAMESPACES = ("8", "10", "828")
 _DRAFT_NAMESPACE = "118"
 
@@ -30,7 +30,7 @@ def convert_mediawiki(path: Path, out: ConversionOutput) -> Generator[int, None,
             if "<mediawiki" not in read_entry_head(archive, entry):
                 continue
             site = ""
-            newest = ("", "")
+            newest_revision = ("", "")
             page = ["Untitled", "", ""]
             is_deleted = False
             with archive.open(entry) as file:
@@ -45,23 +45,23 @@ def convert_mediawiki(path: Path, out: ConversionOutput) -> Generator[int, None,
                                 title,
                                 *(element.getparent().findtext(f"{{*}}{name}") for name in ("ns", "id")),
                             ]
-                        if (time := element.findtext("{*}timestamp") or "") >= newest[0]:
-                            newest = time, element.findtext("{*}text") or ""
+                        if (time := element.findtext("{*}timestamp") or "") >= newest_revision[0]:
+                            newest_revision = time, element.findtext("{*}text") or ""
                             is_deleted = element.find("{*}text[@deleted]") is not None
-                    elif tag == "page" and newest != ("", ""):
-                        _write_page(out, site, page, None if is_deleted else newest[1])
-                        newest = ("", "")
+                    elif tag == "page" and newest_revision != ("", ""):
+                        _write_page(out, site, page, None if is_deleted else newest_revision[1])
+                        newest_revision = ("", "")
                     yield out.note_count
 
 
 def _write_page(out: ConversionOutput, site: str, page: list[str], text: str | None) -> None:
     title, namespace, page_id = page
     if namespace in _SYSTEM_NAMESPACES or text is None:
-        out.omissions.add(_SUPPRESSED_PAGES if text is None else _SYSTEM_PAGES, title)
+        out.omissions.add(_DELETED_TEXT_OMISSION if text is None else _SYSTEM_PAGE_OMISSION, title)
         return
     path = out.reserve_path((), title, ".mediawiki")
     if namespace == _DRAFT_NAMESPACE or title.startswith("Draft:"):
         out.private[path] = "it was a draft in MediaWiki"
-        out.omissions.add(_DRAFTS, title)
+        out.omissions.add(_DRAFT_OMISSION, title)
     out.write_page(path, make_import_key(site, page_id or title), text.encode())
     out.note_count += 1

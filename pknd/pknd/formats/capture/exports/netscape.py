@@ -14,14 +14,14 @@ from pknd.formats.capture.syntax.entities import unescape
 
 MAX_BOOKMARK_FILE_BYTES = 256 * 1024 * 1024
 """Maximum size of a bookmark file, enough for about 500,000 bookmarks with their icons."""
-_TAG = re.compile(
+_STRUCTURE_TAG_PATTERN = re.compile(
     r"<(/?)(a|h1|h3|dl|dt|dd|li|ul)(?=[\s/>])"
     r"((?>[^>\"']++|\"[^\"]{0,500000}+\"|'[^'>]{0,4000}+'|[\"'])*+)>",
     re.IGNORECASE,
 )
-_ATTRIBUTE = re.compile(r"([\w-]+)\s*=\s*(?:\"([^\"]*)\"|'([^']*)'|([^\s\"'>]+))")
-_ANY_TAG = re.compile(r"<[^<>]{0,2000}>")
-_LINKDING_NOTES = re.compile(r"\[linkding-notes\](.*?)\[/linkding-notes\]", re.DOTALL)
+_HTML_ATTRIBUTE_PATTERN = re.compile(r"([\w-]+)\s*=\s*(?:\"([^\"]*)\"|'([^']*)'|([^\s\"'>]+))")
+_ANY_HTML_TAG_PATTERN = re.compile(r"<[^<>]{0,2000}>")
+_LINKDING_NOTES_PATTERN = re.compile(r"\[linkding-notes\](.*?)\[/linkding-notes\]", re.DOTALL)
 _BUILT_IN_FOLDERS = frozenset(
     {
         *("bookmarks", "bookmarks bar", "bookmarks toolbar", "bookmarks menu", "bookmarksmenu"),
@@ -55,7 +55,7 @@ def _parse_bookmarks(source: str) -> Iterator[Bookmark]:
     folder = ""
     is_unread = False
     bookmark: Bookmark | None = None
-    tags = list(_TAG.finditer(source))
+    tags = list(_STRUCTURE_TAG_PATTERN.finditer(source))
     for tag, next_tag in zip(tags, [*tags[1:], None], strict=True):
         if tag[1]:
             if tag[2].lower() == "dl" and folders:
@@ -125,16 +125,18 @@ def _folder_to_tag(attributes: dict[str, str], name: str) -> str:
 def _parse_attributes(text: str) -> dict[str, str]:
     return {
         name.lower(): unescape(double or single or bare)
-        for name, double, single, bare in _ATTRIBUTE.findall(text)
+        for name, double, single, bare in _HTML_ATTRIBUTE_PATTERN.findall(text)
         if name.lower() != "icon"
     }
 
 
 def _parse_description(text: str) -> str:
-    linkding_notes = _LINKDING_NOTES.findall(text)
-    parts = [_LINKDING_NOTES.sub("", text), *linkding_notes]
-    return "\n\n".join(part for fragment in parts if (part := unescape(_ANY_TAG.sub("", fragment)).strip()))
+    linkding_notes = _LINKDING_NOTES_PATTERN.findall(text)
+    parts = [_LINKDING_NOTES_PATTERN.sub("", text), *linkding_notes]
+    return "\n\n".join(
+        part for fragment in parts if (part := unescape(_ANY_HTML_TAG_PATTERN.sub("", fragment)).strip())
+    )
 
 
 def _plain_text(text: str) -> str:
-    return " ".join(unescape(_ANY_TAG.sub("", text)).split())
+    return " ".join(unescape(_ANY_HTML_TAG_PATTERN.sub("", text)).split())

@@ -35,29 +35,31 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import escape_document_text
 
-_WRAPPER_FOLDER = re.compile(
+_WRAPPER_FOLDER_PATTERN = re.compile(
     r"(?:[0-9a-f-]{36}_)?Export(?:Block)?-[0-9a-f-]{36}(?:-Part-\d+)?|Private & Shared", re.IGNORECASE
 )
-_LINK_TARGET = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
+_LINK_TARGET_PATTERN = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
 _PAGE_URL = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
-_PROPERTY_VALUE = re.compile(r"(?m)\| ([^|\n]{1,100}) \|$")
+_PROPERTY_VALUE_PATTERN = re.compile(r"(?m)\| ([^|\n]{1,100}) \|$")
 _MAX_TABLE_BYTES = 4 * 1024 * 1024
 """Maximum number of bytes read from a database's CSV file, to build the page that shows it as a table."""
 _MAX_ROWS, _MAX_TABLE_CHARS = 1000, 200_000
 """Maximum numbers of rows and of characters in a table. A page with a longer table is too slow to edit."""
-_PRIVATE_ROWS = OmissionKind(
+_PRIVATE_ROW_OMISSION = OmissionKind(
     "row of a database", "rows of databases", "left out of the table, because the row's page may be private"
 )
-_PRIVATE_LINKS = OmissionKind(
+_PRIVATE_ROW_LINK_OMISSION = OmissionKind(
     "link to a private row", "links to private rows", "shown without the row's title"
 )
-_MARKDOWN_LINK = re.compile(r"\[(?:\\.|[^\[\]\\\n]|\[[^\[\]\n]*\]){0,2000}" + _LINK_TARGET.pattern)
-_ANY_ID = re.compile("[0-9a-f]{32}")
-_LONG_TABLES = OmissionKind(
+_MARKDOWN_LINK = re.compile(r"\[(?:\\.|[^\[\]\\\n]|\[[^\[\]\n]*\]){0,2000}" + _LINK_TARGET_PATTERN.pattern)
+_NOTION_ID_PATTERN = re.compile("[0-9a-f]{32}")
+_TRUNCATED_TABLE_OMISSION = OmissionKind(
     "long database", "long databases", "shown with the first rows; the CSV file has all"
 )
 _PAGE_SUFFIXES = (".md", ".html")
-_NESTED_PART_ZIP = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$")
+_NESTED_ZIP_NAME_PATTERN = re.compile(
+    r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$"
+)
 
 
 def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
@@ -65,7 +67,7 @@ def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, No
     with ExitStack() as stack:
         archives = [stack.enter_context(open_export(path, out))]
         for number, entry in enumerate(visible_files(archives[0])):
-            if _NESTED_PART_ZIP.search(entry.filename):
+            if _NESTED_ZIP_NAME_PATTERN.search(entry.filename):
                 part_path = out.folder / f".part-{number}"
                 stack.callback(part_path.unlink, missing_ok=True)
                 with part_path.open("xb") as file:
@@ -117,10 +119,10 @@ class _WorkspaceWriter:
         """The short property values of each database row, by the output path of the row's page."""
         self._private_titles: dict[str, str] = {}
         """The titles of the private pages, and of others with a restricted audience, by output path."""
-        self._linked_from: dict[str, set[str]] = {}
+        self._linking_pages_by_target: dict[str, set[str]] = {}
         self._page_titles: dict[str, str] = {}
         """The titles of all pages, by path."""
-        self._row_shown_in: dict[str, set[str]] = {}
+        self._pages_showing_row: dict[str, set[str]] = {}
         """For each database row, the paths of the pages that show the row in a table.
 
         The key is the output path of the row's own page.
@@ -168,7 +170,9 @@ class _WorkspaceWriter:
                 )
             table = self._render_table(name, include_rows=page not in self._pages_with_rows)
             yield self._write_page(path, key, f"{text.rstrip()}\n\n{table}")
-        linking_pages = {page for path in self._private_titles for page in self._linked_from.get(path, ())}
+        linking_pages = {
+            page for path in self._private_titles for page in self._linking_pages_by_target.get(path, ())
+        }
         for path in sorted(linking_pages - self._private_titles.keys()):
             self._hide_private_titles(path)
         pages = [name for name in self._entries if name.lower().endswith(_PAGE_SUFFIXES)]
@@ -185,34 +189,38 @@ class _WorkspaceWriter:
         # An HTML export may have no CSV file.
         databases = {
             *tables,
-            *(_parent_page(row) for row, pages in self._row_shown_in.items() if _parent_page(row) in pages),
+            *(
+                _parent_page(row)
+                for row, pages in self._pages_showing_row.items()
+                if _parent_page(row) in pages
+            ),
         }
         orphan_rows: dict[tuple[str, str], list[str]] = {}
         for path, title in self._page_titles.items():
             if _parent_page(path) in tables:
-                self._row_shown_in[path] = {_parent_page(path)}
+                self._pages_showing_row[path] = {_parent_page(path)}
             elif dirname(path) and _parent_page(path) not in self._page_titles:
                 # Notion has named the folder of these rows otherwise than their database.
                 orphan_rows.setdefault((dirname(dirname(path)), title), []).append(path)
         for path, name in tables.items() if orphan_rows else ():
             for title, *_ in self._read_rows(name)[1:]:
                 for row in orphan_rows.get((dirname(path), _normalise_title(title)), ()):
-                    self._row_shown_in.setdefault(row, set()).add(path)
+                    self._pages_showing_row.setdefault(row, set()).add(path)
         for path in sorted({*self._page_titles, *tables}, key=len):
-            if _parent_page(path) in self._row_shown_in:
-                self._row_shown_in.setdefault(path, {_parent_page(path)})
-        shown_in = dict(self._row_shown_in)
-        for path in databases - shown_in.keys():
+            if _parent_page(path) in self._pages_showing_row:
+                self._pages_showing_row.setdefault(path, {_parent_page(path)})
+        pages_showing_row = dict(self._pages_showing_row)
+        for path in databases - pages_showing_row.keys():
             subfolder = path.removesuffix(".md") + "/"
             linking_pages = {
-                page for page in self._linked_from.get(path, ()) if not page.startswith(subfolder)
+                page for page in self._linking_pages_by_target.get(path, ()) if not page.startswith(subfolder)
             }
-            shown_in[path] = linking_pages or {_parent_page(path)}
+            pages_showing_row[path] = linking_pages or {_parent_page(path)}
         private = self._private_titles.keys()
-        while newly_private := [
-            path for path, pages in shown_in.items() if path not in private and pages <= private
+        while newly_private_paths := [
+            path for path, pages in pages_showing_row.items() if path not in private and pages <= private
         ]:
-            for path in newly_private:
+            for path in newly_private_paths:
                 self._private_titles[path] = self._page_titles.get(path, "")
                 self._out.private[path] = "only private pages show it or its database"
 
@@ -227,22 +235,23 @@ class _WorkspaceWriter:
         def hide(link: re.Match[str]) -> str:
             target = normpath(join(dirname(path), unquote(link[1])))
             if target not in self._private_titles or not (
-                target in self._row_shown_in or link.string.startswith("|")
+                target in self._pages_showing_row or link.string.startswith("|")
             ):
                 return link[0]
-            self._out.omissions.add(_PRIVATE_LINKS, PurePosixPath(path).stem)
+            self._out.omissions.add(_PRIVATE_ROW_LINK_OMISSION, PurePosixPath(path).stem)
             return "(private)"
 
         lines = [_MARKDOWN_LINK.sub(hide, line) for line in file.read_bytes().decode().split("\n")]
         # The front matter repeats the relations.
         end = lines.index("---", 1) if lines[0] == "---" and "---" in lines[1:] else 0
-        lines[:end] = [line for line in lines[:end] if not _ANY_ID.search(line)]
+        lines[:end] = [line for line in lines[:end] if not _NOTION_ID_PATTERN.search(line)]
         file.write_bytes("\n".join(lines[2:] if lines[:2] == ["---", "---"] else lines).encode())
 
     def _mentions_private_page(self, text: str) -> bool:
         # An id follows an encoded space.
         return any(
-            self._targets_by_id.get(key) in self._private_titles for key in _ANY_ID.findall(unquote(text))
+            self._targets_by_id.get(key) in self._private_titles
+            for key in _NOTION_ID_PATTERN.findall(unquote(text))
         )
 
     def _write_page(self, path: str, key: str, text: str) -> int:
@@ -257,21 +266,21 @@ class _WorkspaceWriter:
         path = self._output_paths[name] = reserve_path(".md" if suffix == ".html" else suffix)
         if (id_match := NOTION_ID.search(name)) is None:
             return
-        without_id = name[: id_match.start()]
-        with_id = name[: id_match.end()]
+        name_without_id = name[: id_match.start()]
+        name_with_id = name[: id_match.end()]
         if suffix == ".csv" and (rows := self._read_rows(name)):
             path = (
-                self._output_paths.get(f"{with_id}.md")
-                or self._output_paths.get(f"{with_id}.html")
+                self._output_paths.get(f"{name_with_id}.md")
+                or self._output_paths.get(f"{name_with_id}.html")
                 or reserve_path(".md")
             )
             self._database_pages[name], self._columns[path.removesuffix(".md")] = path, rows[0]
         # Newer exports give a folder no id, or only the ends of it for a namesake.
-        names = [with_id, f"{without_id} {id_match[1][:4]}-{id_match[1][-4:]}"]
+        names = [name_with_id, f"{name_without_id} {id_match[1][:4]}-{id_match[1][-4:]}"]
         if self._source_folders.isdisjoint(names) and (
-            without_id not in self._output_folders or self._has_link_into(name, without_id)
+            name_without_id not in self._output_folders or self._has_link_into(name, name_without_id)
         ):
-            names.append(without_id)
+            names.append(name_without_id)
         if path.endswith(".md"):
             self._output_folders |= dict.fromkeys(names, path.removesuffix(".md"))
 
@@ -284,7 +293,7 @@ class _WorkspaceWriter:
         parts: list[str] = []
         while name and name not in self._output_folders:
             name, _, last = name.rpartition("/")
-            parts += [] if _WRAPPER_FOLDER.fullmatch(last) else [NOTION_ID.sub("", last)]
+            parts += [] if _WRAPPER_FOLDER_PATTERN.fullmatch(last) else [NOTION_ID.sub("", last)]
         return join(self._output_folders.get(name, ""), *reversed(parts))
 
     def _read_rows(self, name: str) -> list[list[str]]:
@@ -312,23 +321,23 @@ class _WorkspaceWriter:
         def should_show_row(target: str) -> bool:
             self._pages_with_rows.add(name)
             if row := self._resolve_link(name, target):
-                self._row_shown_in.setdefault(row, set()).add(path)
+                self._pages_showing_row.setdefault(row, set()).add(path)
             title = self._private_titles[row] if row and self._is_row_hidden(row, path) else None
             if is_final and title:
-                self._out.omissions.add(_PRIVATE_ROWS, title)
+                self._out.omissions.add(_PRIVATE_ROW_OMISSION, title)
             return is_final and not title
 
         if name.lower().endswith(".html"):
-            text, columns, lost = convert_html_page(text, should_show_row)
+            text, columns, words_lost_in_conversion = convert_html_page(text, should_show_row)
             if is_final or not (name in self._pages_with_rows or path.removesuffix(".md") in self._columns):
-                self._out.omissions.add_lost_words(_title_from_name(name), lost)
+                self._out.omissions.add_lost_words(_title_from_name(name), words_lost_in_conversion)
         self._page_titles[path] = title = _normalise_title(
             text.partition("\n\n")[0][2:] if text.startswith("# ") else _title_from_name(name)
         )
         text = convert_callouts(convert_properties(text, set(columns), partial(self._is_internal_link, name)))
         if is_first_pass and dirname(path) in self._columns:
             self._row_pages.setdefault(dirname(path), {}).setdefault(title, []).append(path)
-            self._row_values[path] = set(_PROPERTY_VALUE.findall(text)[: len(columns) + 2])
+            self._row_values[path] = set(_PROPERTY_VALUE_PATTERN.findall(text)[: len(columns) + 2])
         if capture_markdown(text, fallback_title=title, is_typed=False).audience not in (None, "public"):
             self._private_titles[path] = title
         return self._rewrite_links(text, name)
@@ -359,7 +368,7 @@ class _WorkspaceWriter:
             # A row without a page may be the private one, with its title spelled otherwise.
             is_shared = candidates and private.isdisjoint(candidates)
             if (has_private and not is_shared) or _normalise_title(title) in private_elsewhere:
-                self._out.omissions.add(_PRIVATE_ROWS, title)
+                self._out.omissions.add(_PRIVATE_ROW_OMISSION, title)
                 continue
             title_cell = escape_document_text(title).strip() or "Untitled"
             if candidates:
@@ -372,7 +381,7 @@ class _WorkspaceWriter:
             )
             row = table_row([title_cell, *(self._rewrite_links(cell, name) for cell in cells)])
             if number >= _MAX_ROWS or len(text) + len(row) > _MAX_TABLE_CHARS:
-                self._out.omissions.add(_LONG_TABLES, _title_from_name(name))
+                self._out.omissions.add(_TRUNCATED_TABLE_OMISSION, _title_from_name(name))
                 text += "\n*The table shows only the first rows.*\n"
                 break
             text += row
@@ -442,10 +451,10 @@ class _WorkspaceWriter:
             if (target := self._resolve_link(name, link[1])) is None:
                 return link[0]
             if target != self._output_paths[name]:
-                self._linked_from.setdefault(target, set()).add(self._link_targets[name])
+                self._linking_pages_by_target.setdefault(target, set()).add(self._link_targets[name])
             return f"]({relative_href(target, self._output_paths[name])})"
 
-        return _LINK_TARGET.sub(rewrite, text)
+        return _LINK_TARGET_PATTERN.sub(rewrite, text)
 
 
 def _parent_page(path: str) -> str:
@@ -454,7 +463,7 @@ def _parent_page(path: str) -> str:
 
 
 def _should_import(name: str) -> bool:
-    return PurePosixPath(name).name != "index.html" and not _NESTED_PART_ZIP.search(name)
+    return PurePosixPath(name).name != "index.html" and not _NESTED_ZIP_NAME_PATTERN.search(name)
 
 
 def _title_from_name(name: str) -> str:

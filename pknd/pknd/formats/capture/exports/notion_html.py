@@ -31,7 +31,7 @@ def convert_html_page(
         ):
             cell.getparent().clear()
     _simplify_html(root)
-    expected = displayed_text(bodies[0])
+    original_text = displayed_text(bodies[0])
     properties = [
         (_element_text(row[0]), _property_value(row[1]))
         for row in _find_by_class(root, "tr", "property-row")
@@ -46,7 +46,7 @@ def convert_html_page(
     return (
         "\n\n".join(filter(None, parts)) + "\n",
         [name for name, _ in properties],
-        lost_words(expected, body),
+        lost_words(original_text, body),
     )
 
 

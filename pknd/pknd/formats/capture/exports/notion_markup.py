@@ -18,11 +18,11 @@ from pknd.formats.capture.syntax.html_markdown import escape_markdown
 NOTION_ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 InternalLinkTest = Callable[[str], bool]
 """Function that tells whether a link target is a file in the export."""
-_RELATION = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
+_RELATION_ADDRESS = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
 """Regex for the address in a relation (a property that points at other pages): `Title (address)`."""
-_PROPERTY = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
-_ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
-_ASIDE = re.compile(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_ICON.pattern})?)")
+_PROPERTY_LINE = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
+_CALLOUT_ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
+_ASIDE_TAG = re.compile(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_CALLOUT_ICON.pattern})?)")
 _MAX_CALLOUT_DEPTH = 20
 """Maximum nesting depth of callouts. A limit is needed because each level adds a prefix to every line."""
 _MAX_PROPERTIES = 500
@@ -43,7 +43,7 @@ def render_property_value(
     value: str, is_internal_link: InternalLinkTest, escape: Callable[[str], str] = str
 ) -> str:
     """Render the value of a Notion property as Markdown. References to pages and files become links."""
-    *parts, rest = _RELATION.split(value)
+    *parts, rest = _RELATION_ADDRESS.split(value)
     if parts:
         links = (_markdown_link(title, target) for title, target in zip(parts[::2], parts[1::2], strict=True))
         return ", ".join(filter(None, (*links, escape(rest))))
@@ -82,7 +82,7 @@ def convert_properties(text: str, columns: Collection[str], is_internal_link: In
         # A dialogue looks like its properties, but repeats names.
         names = {line.partition(": ")[0] for line in lines}
         is_property_list = (
-            not used_paragraphs and len(names) == len(lines) > 1 and all(map(_PROPERTY.fullmatch, lines))
+            not used_paragraphs and len(names) == len(lines) > 1 and all(map(_PROPERTY_LINE.fullmatch, lines))
         )
         # A value may have an empty line, and the other properties follow its last one.
         is_continuation = (
@@ -144,7 +144,7 @@ def convert_callouts(text: str) -> str:
     for number, raw_line in enumerate(text.split("\n")):
         indent, prefix = open_callouts[-1]
         line = raw_line.removeprefix(indent)
-        if is_first_callout_line and (icon := _ICON.match(line)):
+        if is_first_callout_line and (icon := _CALLOUT_ICON.match(line)):
             lines[-2] = f"{lines[-2]} {icon[1] or ''}".rstrip()
             line = line[icon.end() :]
         stripped = "" if number in code_lines else line.strip()
@@ -169,7 +169,7 @@ def convert_callouts(text: str) -> str:
 
 def _lines_within_code(text: str) -> set[int]:
     # An aside would begin a block of HTML, in which no fence counts. A rule stands in for its tags.
-    text = _ASIDE.sub(r"\1***\2", text)
+    text = _ASIDE_TAG.sub(r"\1***\2", text)
     line_numbers = set[int]()
     number = 0
     offset = 0

@@ -52,7 +52,7 @@ _NETSCAPE_START = (
 )
 
 
-def _regex_with_all(*patterns: str) -> str:
+def _build_match_all_regex(*patterns: str) -> str:
     return r"\A" + "".join(f"(?=.*?{pattern})" for pattern in patterns)
 
 
@@ -61,7 +61,7 @@ def _json_regex(*strings: str) -> str:
 
     Jupyter notebooks and Obsidian canvases never match.
     """
-    return r'\A(?=\s*(?:\[\s*)?\{\s*"(?!cells"|nbformat|nodes"))' + _regex_with_all(
+    return r'\A(?=\s*(?:\[\s*)?\{\s*"(?!cells"|nbformat|nodes"))' + _build_match_all_regex(
         *(f'"{string}"' for string in strings)
     )
 
@@ -83,25 +83,28 @@ def _html_bookmarks_pattern(
     return TextPattern(f"(?i)(?={start}).*?(?:{pattern})", export_format)
 
 
-def _file_layout(name: str, content: str, *members: str, descriptor: str = "") -> ExportLayout:
+def _layout_with_marker_file(name: str, content: str, *members: str, descriptor: str = "") -> ExportLayout:
     return ExportLayout(((name, content),), members, descriptor=descriptor)
 
 
 def _confluence_dump_layout(export_format: ExportFormat, *markers: tuple[str, str]) -> ExportLayout:
-    members = (_DESCRIPTOR_FILE, r"entities\.xml|\w+\.csv(?:\.gz)?|plugin-data")
+    members = (_CONFLUENCE_DESCRIPTOR_NAME, r"entities\.xml|\w+\.csv(?:\.gz)?|plugin-data")
     folders = (f"{_ATTACHMENT_FOLDER}|v4", r"config/ehcache\.xml", "whiteboards/data")
     return ExportLayout(
-        markers, members + folders, export_format, rf"{_DESCRIPTOR_FILE}|attachments|bodycontent\.csv.*"
+        markers,
+        members + folders,
+        export_format,
+        rf"{_CONFLUENCE_DESCRIPTOR_NAME}|attachments|bodycontent\.csv.*",
     )
 
 
 def _confluence_html_layout(page: str, *asset_paths: str) -> ExportLayout:
-    page_regex = _regex_with_all(
+    page_regex = _build_match_all_regex(
         "id=.main-header", "id=.title-text", r"(?:styles/site\.css|aui-theme-default|by Confluence)"
     )
     return ExportLayout(
         ((page, page_regex), *((path, "") for path in asset_paths)),
-        (r".*\.html", *_CONFLUENCE_ASSETS),
+        (r".*\.html", *_CONFLUENCE_ASSET_PATHS),
         CONFLUENCE_HTML,
         ".*",
     )
@@ -110,12 +113,15 @@ def _confluence_html_layout(page: str, *asset_paths: str) -> ExportLayout:
 def _notion_layout(*paths: str) -> ExportLayout:
     members = (r"index\.html|.* [0-9a-f]{32}",)
     return ExportLayout(
-        tuple((path, "") for path in paths), members, _NOTION, page_pattern=r".*(?:\.md|[0-9a-f]{32}\.html)"
+        tuple((path, "") for path in paths),
+        members,
+        _NOTION_FORMAT,
+        page_pattern=r".*(?:\.md|[0-9a-f]{32}\.html)",
     )
 
 
 NOTES_ARCHIVE = ExportFormat("Archive of notes", "notes", "note", convert_vault, is_zipped_folder=True)
-_OBSIDIAN = ExportFormat(
+_OBSIDIAN_FORMAT = ExportFormat(
     "Obsidian vault", "obsidian", "note", partial(convert_vault, is_known_program=True), is_zipped_folder=True
 )
 CONFLUENCE_HTML = ExportFormat(
@@ -128,23 +134,23 @@ _CONFLUENCE_CSV = ExportFormat(
     "Confluence CSV export", "confluence", "page", convert_confluence_csv, is_wiki=True
 )
 _TEAM_EXPORT = ExportFormat("Team export", "team", "page", convert_team, is_wiki=True)
-_MEDIAWIKI = ExportFormat("MediaWiki dump", "mediawiki", "page", convert_mediawiki, is_wiki=True)
-_EVERNOTE = ExportFormat("Evernote export", "evernote", "note", convert_evernote, has_ids=False)
-_JOPLIN = ExportFormat("Joplin export", "joplin", "note", convert_joplin)
-_NOTION = ExportFormat("Notion export", "notion", "page", convert_notion)
-_PINBOARD = ExportFormat("Pinboard export", "pinboard", "bookmark", convert_pinboard)
-_KEEP = ExportFormat("Google Keep export", "keep", "note", convert_keep, has_ids=False)
-_SIMPLENOTE = ExportFormat("Simplenote export", "simplenote", "note", convert_simplenote)
-_TEXTBUNDLES = ExportFormat("Archive of TextBundles", "textbundle", "note", convert_textbundles)
+_MEDIAWIKI_FORMAT = ExportFormat("MediaWiki dump", "mediawiki", "page", convert_mediawiki, is_wiki=True)
+_EVERNOTE_FORMAT = ExportFormat("Evernote export", "evernote", "note", convert_evernote, has_ids=False)
+_JOPLIN_FORMAT = ExportFormat("Joplin export", "joplin", "note", convert_joplin)
+_NOTION_FORMAT = ExportFormat("Notion export", "notion", "page", convert_notion)
+_PINBOARD_FORMAT = ExportFormat("Pinboard export", "pinboard", "bookmark", convert_pinboard)
+_GOOGLE_KEEP_FORMAT = ExportFormat("Google Keep export", "keep", "note", convert_keep, has_ids=False)
+_SIMPLENOTE_FORMAT = ExportFormat("Simplenote export", "simplenote", "note", convert_simplenote)
+_TEXTBUNDLE_FORMAT = ExportFormat("Archive of TextBundles", "textbundle", "note", convert_textbundles)
 
-_PRIVATE_CHATS = "direct messages and private channels"
-_DESCRIPTOR_FILE = r"exportDescriptor\.properties(?:\.gz)?"
+_PRIVATE_CHATS_WORDING = "direct messages and private channels"
+_CONFLUENCE_DESCRIPTOR_NAME = r"exportDescriptor\.properties(?:\.gz)?"
 _ATTACHMENT_FOLDER = r"attachments/(?!(?:19|20)\d\d$)\d+"
 """Regex for a Confluence attachment folder, whose name is a page id.
 
 A name that looks like a year does not match, since such a folder is probably the user's own.
 """
-_CONFLUENCE_ASSETS = (
+_CONFLUENCE_ASSET_PATHS = (
     f"{_ATTACHMENT_FOLDER}|thumbnails",
     "images/icons",
     r"styles/site\.css",
@@ -152,7 +158,7 @@ _CONFLUENCE_ASSETS = (
 )
 _MEDIA_FILE = r".*\.(?:png|jpe?g|gif|webp|heic|3gp|m4a|aac|amr|opus|mp[34])"
 _SLACK_DAY_FILE = r"\d{4}-\d\d-\d\d\.json"
-_MATTERMOST_TYPES = r"version|team|channel|user|post|emoji|role|scheme|direct_\w+"
+_MATTERMOST_LINE_TYPES = r"version|team|channel|user|post|emoji|role|scheme|direct_\w+"
 _TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 
 _PROGRAMS = (
@@ -167,7 +173,7 @@ _PROGRAMS = (
         _confluence_dump_layout(
             _CONFLUENCE_XML, (r"entities\.xml", _entities_xml := rf"\A{XML_PROLOG}<hibernate-generic[\s>]")
         ),
-        _confluence_dump_layout(_CONFLUENCE_CSV, (_DESCRIPTOR_FILE, "(?i)^exportFormat=csv")),
+        _confluence_dump_layout(_CONFLUENCE_CSV, (_CONFLUENCE_DESCRIPTOR_NAME, "(?i)^exportFormat=csv")),
         _confluence_dump_layout(
             _CONFLUENCE_CSV,
             (
@@ -176,36 +182,40 @@ _PROGRAMS = (
             ),
         ),
         _confluence_dump_layout(
-            _CONFLUENCE_CSV, (_DESCRIPTOR_FILE, ""), (r"(?:body)?content\.csv(?:\.gz)?", "")
+            _CONFLUENCE_CSV, (_CONFLUENCE_DESCRIPTOR_NAME, ""), (r"(?:body)?content\.csv(?:\.gz)?", "")
         ),
-        _confluence_dump_layout(_CONFLUENCE_XML, (_DESCRIPTOR_FILE, "^(?:exportType|spaceKey)=")),
+        _confluence_dump_layout(_CONFLUENCE_XML, (_CONFLUENCE_DESCRIPTOR_NAME, "^(?:exportType|spaceKey)=")),
         _confluence_dump_layout(_CONFLUENCE_XML, (_ATTACHMENT_FOLDER, ""), (".*", _entities_xml)),
         _confluence_html_layout(r"index\.html"),
         # A single page that was saved from Confluence is an ordinary file.
-        *(_confluence_html_layout(r"(?:.*_)?\d+\.html", path) for path in _CONFLUENCE_ASSETS),
+        *(_confluence_html_layout(r"(?:.*_)?\d+\.html", path) for path in _CONFLUENCE_ASSET_PATHS),
         ExportLayout(((r".*\.xml", _entities_xml),), (), _CONFLUENCE_XML),
         # While an export is being unpacked in a followed folder, any part may be the first.
-        _file_layout(rf"{_ATTACHMENT_FOLDER}/\d+/\d+", "."),
-        _file_layout(r"(?:AO_[0-9A-F]{6}_\w+|bodycontent|content_perm(?:_set)?)\.csv(?:\.gz)?", ""),
+        _layout_with_marker_file(rf"{_ATTACHMENT_FOLDER}/\d+/\d+", "."),
+        _layout_with_marker_file(
+            r"(?:AO_[0-9A-F]{6}_\w+|bodycontent|content_perm(?:_set)?)\.csv(?:\.gz)?", ""
+        ),
         TextPattern(_entities_xml, _CONFLUENCE_XML),
         TextPattern(_content_csv),
         TextPattern(_csv_header_regex("task_status", "assignee_user_key")),
         TextPattern(_csv_header_regex("user_key", "lower_username")),
         TextPattern(_csv_header_regex("spaceid", "spacekey", "homepage")),
         TruncatedZipPattern(
-            rf"{_DESCRIPTOR_FILE}|entities\.xml|AO_[0-9A-F]{{6}}_|content_perm|(?:content|spaces)\.csv"
+            rf"{_CONFLUENCE_DESCRIPTOR_NAME}|entities\.xml|AO_[0-9A-F]{{6}}_|content_perm|(?:content|spaces)\.csv"
         ),
         TruncatedZipPattern(r"attachments/\d+/|_\d+\.html|styles/site\.css|images/icons/"),
         private_content="restricted pages, drafts and trash",
     ),
-    SourceProgram("MediaWiki", TextPattern(XML_PROLOG + r"<mediawiki[\s>]", _MEDIAWIKI)),
-    SourceProgram("Evernote", TextPattern(rf"(?i){XML_PROLOG}<en-export[\s>]", _EVERNOTE)),
+    SourceProgram("MediaWiki", TextPattern(XML_PROLOG + r"<mediawiki[\s>]", _MEDIAWIKI_FORMAT)),
+    SourceProgram("Evernote", TextPattern(rf"(?i){XML_PROLOG}<en-export[\s>]", _EVERNOTE_FORMAT)),
     SourceProgram("Shaarli", _html_bookmarks_pattern("Shaarli", "<H1>Shaarli export|<TITLE>[^<]*Shaarli")),
     SourceProgram(
         "Pinboard",
         _html_bookmarks_pattern("Pinboard", "<TITLE>Pinboard Bookmarks"),
-        TextPattern(XML_PROLOG + r"<posts\b[^>]*>\s*<post\s[^>]*\bhref=", _PINBOARD),
-        TextPattern(r'\s*\[\s*\{(?=.*?"href"\s*:)(?=.*?"description"\s*:).*?"extended"\s*:', _PINBOARD),
+        TextPattern(XML_PROLOG + r"<posts\b[^>]*>\s*<post\s[^>]*\bhref=", _PINBOARD_FORMAT),
+        TextPattern(
+            r'\s*\[\s*\{(?=.*?"href"\s*:)(?=.*?"description"\s*:).*?"extended"\s*:', _PINBOARD_FORMAT
+        ),
     ),
     SourceProgram("linkding", _html_bookmarks_pattern("linkding", 'PRIVATE="[01]" TOREAD="[01]" TAGS=')),
     SourceProgram("a browser", _html_bookmarks_pattern("Browser", "", "bookmarks")),
@@ -221,7 +231,7 @@ _PROGRAMS = (
         "Simplenote",
         TextPattern(_simplenote_json := _json_regex("activeNotes")),
         ExportLayout(
-            ((r"source/notes\.json", _simplenote_json),), (r"trash|.*\.txt",), _SIMPLENOTE, "source"
+            ((r"source/notes\.json", _simplenote_json),), (r"trash|.*\.txt",), _SIMPLENOTE_FORMAT, "source"
         ),
         TruncatedZipPattern(r"source/notes\.json"),
         private_content="trash",
@@ -232,19 +242,21 @@ _PROGRAMS = (
         ExportLayout(
             ((r".*\.json", _keep_json),),
             (rf".*\.(?:json|html)|Labels\.txt|{_MEDIA_FILE}",),
-            _KEEP,
+            _GOOGLE_KEEP_FORMAT,
             r"Labels\.txt",
             needs_majority=True,
         ),
-        ArchivePattern(GZIP_MAGIC, find_keep_folder_in_tgz, replace(_KEEP, convert=convert_keep_tgz)),
+        ArchivePattern(
+            GZIP_MAGIC, find_keep_folder_in_tgz, replace(_GOOGLE_KEEP_FORMAT, convert=convert_keep_tgz)
+        ),
         private_content="trash",
     ),
     SourceProgram(
         "Joplin",
         ArchivePattern(
-            rb"(?=.{257}ustar)(?:(?:\./)?[0-9a-f]{32}\.md\0|resources/)", is_joplin_archive, _JOPLIN
+            rb"(?=.{257}ustar)(?:(?:\./)?[0-9a-f]{32}\.md\0|resources/)", is_joplin_archive, _JOPLIN_FORMAT
         ),
-        _file_layout(
+        _layout_with_marker_file(
             _joplin_file := r"[0-9a-f]{32}\.md", r"^id: [0-9a-f]{32}\s.*^type_: \d", _joplin_file, "resources"
         ),
         private_content="trash",
@@ -264,54 +276,56 @@ _PROGRAMS = (
             ),
             descriptor=".*",
         ),
-        _file_layout(
+        _layout_with_marker_file(
             _SLACK_DAY_FILE,
-            _regex_with_all(r'"ts"\s*:', r'"type"\s*:\s*"message"'),
+            _build_match_all_regex(r'"ts"\s*:', r'"type"\s*:\s*"message"'),
             _SLACK_DAY_FILE,
             "attachments|files",
         ),
-        private_content=_PRIVATE_CHATS,
+        private_content=_PRIVATE_CHATS_WORDING,
     ),
     SourceProgram(
         "Mattermost",
-        TextPattern(_mattermost_line := rf'\A\s*\{{\s*"type"\s*:\s*"({_MATTERMOST_TYPES})"\s*,\s*"\1"\s*:'),
-        _file_layout(r".*\.jsonl", _mattermost_line, "data", descriptor=r"import\.jsonl"),
-        private_content=_PRIVATE_CHATS,
+        TextPattern(
+            _mattermost_line := rf'\A\s*\{{\s*"type"\s*:\s*"({_MATTERMOST_LINE_TYPES})"\s*,\s*"\1"\s*:'
+        ),
+        _layout_with_marker_file(r".*\.jsonl", _mattermost_line, "data", descriptor=r"import\.jsonl"),
+        private_content=_PRIVATE_CHATS_WORDING,
     ),
     SourceProgram(
         "Zulip",
         TextPattern(_zulip_json := _json_regex(r"zerver_\w+")),
-        _file_layout(
+        _layout_with_marker_file(
             r"realm\.json", _zulip_json, r".*\.json|uploads|avatars|emoji|realm_icons", descriptor=".*"
         ),
-        private_content=_PRIVATE_CHATS,
+        private_content=_PRIVATE_CHATS_WORDING,
     ),
     SourceProgram(
         "Discord",
         TextPattern(_json_regex("guild", "channel", "messages", "author")),
-        _file_layout(
+        _layout_with_marker_file(
             r"channel\.json",
             _json_regex("id", "(?:recipients|guild)"),
             r"messages\.\w+",
             descriptor="messages.*",
         ),
-        private_content=_PRIVATE_CHATS,
+        private_content=_PRIVATE_CHATS_WORDING,
     ),
     SourceProgram(
         "Telegram",
         TextPattern(rf'\s*\{{\s*(?:"name"\s*:[^\n]{{0,300}}?,\s*)?{_TELEGRAM_CHAT}'),
         TextPattern(_json_regex("messages", "date_unixtime")),
-        _file_layout(
+        _layout_with_marker_file(
             r"result\.json|messages\d*\.html|export_results\.html",
             rf'{_TELEGRAM_CHAT}|"date_unixtime"|"personal_information"|<title>Exported Data</title>',
             r"messages\d*\.html|chats|lists|photos|files|stickers|contacts|profile_pictures|\w*(?:video|voice)_\w+",
             descriptor=r"(?!result\.json).*",
         ),
-        private_content=_PRIVATE_CHATS,
+        private_content=_PRIVATE_CHATS_WORDING,
     ),
     SourceProgram(
         "WhatsApp",
-        _file_layout(
+        _layout_with_marker_file(
             r"_chat\.txt|.*WhatsApp.*\.txt",
             _whatsapp_time := r"\A\W{0,3}\d{1,4}[./-]\d\d?[./-]\d{1,4},? \d\d?[:.]\d\d",
             r"\d{8}-.*|\w{3}-\d{8}-WA.*",
@@ -320,12 +334,12 @@ _PROGRAMS = (
         TextPattern(
             _whatsapp_time + r"[^\n]*(?:end-to-end encrypted|Ende-zu-Ende|bout en bout|extremo a extremo)"
         ),
-        private_content=_PRIVATE_CHATS,
+        private_content=_PRIVATE_CHATS_WORDING,
     ),
     SourceProgram(
         "ChatGPT",
         TextPattern(_chatgpt_json := _json_regex("mapping", "create_time")),
-        _file_layout(
+        _layout_with_marker_file(
             r"conversations(?:-\d+)?\.json",
             _chatgpt_json,
             r".*\.json|chat\.html|(?:file|user)[-_].*|dalle-generations|[0-9a-f-]{36}",
@@ -336,28 +350,30 @@ _PROGRAMS = (
     SourceProgram(
         "Claude",
         TextPattern(_claude_json := _json_regex("chat_messages", "uuid")),
-        _file_layout(r"conversations\.json", _claude_json, r"(?:users|projects|memories)\.json"),
+        _layout_with_marker_file(r"conversations\.json", _claude_json, r"(?:users|projects|memories)\.json"),
         private_content="private conversations",
     ),
     SourceProgram(
         "Outline",
-        _file_layout(r"metadata\.json", '"exportVersion"', r".*\.json|uploads", descriptor=".*"),
+        _layout_with_marker_file(r"metadata\.json", '"exportVersion"', r".*\.json|uploads", descriptor=".*"),
         private_content="private collections",
     ),
     SourceProgram(
         "BookStack",
-        _file_layout(r"data\.json", _json_regex("exported_at", "instance"), "files", descriptor="files"),
+        _layout_with_marker_file(
+            r"data\.json", _json_regex("exported_at", "instance"), "files", descriptor="files"
+        ),
         private_content="restricted pages",
     ),
     SourceProgram(
         "Day One",
         TextPattern(_day_one_json := _json_regex("metadata", "entries", "creationDate")),
-        _file_layout(r".*\.json", _day_one_json, "photos|videos|audios|pdfs"),
+        _layout_with_marker_file(r".*\.json", _day_one_json, "photos|videos|audios|pdfs"),
     ),
     SourceProgram(
         "Standard Notes",
         TextPattern(_json_regex("items", "content_type", "uuid")),
-        _file_layout(r"Standard Notes Backup.*\.txt", '"items"', "Items", descriptor="Items"),
+        _layout_with_marker_file(r"Standard Notes Backup.*\.txt", '"items"', "Items", descriptor="Items"),
     ),
     SourceProgram(
         "Google Takeout",
@@ -375,24 +391,26 @@ _PROGRAMS = (
         _notion_layout(_notion_page := r".* [0-9a-f]{32}(?:_all)?\.(?:md|html|csv)"),
         _notion_layout(r"index\.html|Private & Shared", f".*/{_notion_page}"),
         _notion_layout(r"(?:.*_)?Export(?:Block-.+|-.+-Part-\d+|-[0-9a-f-]{36})\.zip"),
-        ZipEntryPattern(r"(?: |Export-.*/)[0-9a-f]{32}(?:_all)?\.(?:md|html|csv)$", _NOTION),
+        ZipEntryPattern(r"(?: |Export-.*/)[0-9a-f]{32}(?:_all)?\.(?:md|html|csv)$", _NOTION_FORMAT),
         TruncatedZipPattern("ExportBlock-|Export-[0-9a-f]{8}| [0-9a-f]{32}"),
     ),
     SourceProgram(
-        "Obsidian", ZipEntryPattern(r"(?:^|/)\.obsidian/", _OBSIDIAN), TruncatedZipPattern(r"\.obsidian/")
+        "Obsidian",
+        ZipEntryPattern(r"(?:^|/)\.obsidian/", _OBSIDIAN_FORMAT),
+        TruncatedZipPattern(r"\.obsidian/"),
     ),
     SourceProgram(
         "Bear or Ulysses",
-        ZipEntryPattern(r"\.textbundle/text\.", _TEXTBUNDLES),
-        _file_layout(
+        ZipEntryPattern(r"\.textbundle/text\.", _TEXTBUNDLE_FORMAT),
+        _layout_with_marker_file(
             r"info\.json",
-            _regex_with_all("shinyfrog", r'"(?:trashed|locked|encrypted)"\s*:\s*(?:1|true)'),
+            _build_match_all_regex("shinyfrog", r'"(?:trashed|locked|encrypted)"\s*:\s*(?:1|true)'),
             ".*",
         ),
         ExportLayout(
             ((r".*\.textbundle/text\..*", ""),),
             (r"(?:backup|tags)\.json",),
-            _TEXTBUNDLES,
+            _TEXTBUNDLE_FORMAT,
             excluded_names=".*",
             page_pattern=r"text\..*",
         ),
@@ -410,14 +428,14 @@ _PROGRAMS = (
     SourceProgram(
         "Jira",
         TextPattern(_jira_xml := rf"\A{XML_PROLOG}<entity-engine-xml\b"),
-        _file_layout(r"entities\.xml", _jira_xml, r"activeobjects\.xml|data|logos"),
+        _layout_with_marker_file(r"entities\.xml", _jira_xml, r"activeobjects\.xml|data|logos"),
     ),
     SourceProgram("a mailbox", TextPattern(r"From \S+ +\w{3} \w{3} [^\n]*\n[\w-]+: ")),
     SourceProgram("Google Chat", TextPattern(_json_regex("messages", "creator", "created_date", "topic_id"))),
     SourceProgram(
         "Messenger",
         TextPattern(_messenger_json := _json_regex("participants", "sender_name", "timestamp_ms")),
-        _file_layout(r"message_\d+\.json", _messenger_json, "photos|videos|audio|files|gifs"),
+        _layout_with_marker_file(r"message_\d+\.json", _messenger_json, "photos|videos|audio|files|gifs"),
     ),
     SourceProgram("Ghost", TextPattern(_json_regex("db", "exported_on"))),
     SourceProgram("Trello", TextPattern(_json_regex("idOrganization", "shortLink"))),

@@ -12,16 +12,16 @@ from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_fi
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, parse_manifest, read_manifest
 from pknd.formats.capture.omissions import OmissionKind
 
-_SKIPPED_SECTIONS = OmissionKind(
+_SKIPPED_SECTION_OMISSION = OmissionKind(
     "section", "sections", "left out", "make a section in the new team, and import its folder for that"
 )
-_UNLISTED_FILES = OmissionKind(
+_UNLISTED_FILE_OMISSION = OmissionKind(
     "file that the export does not list",
     "files that the export does not list",
     "left out",
     "move them out of its folder, and import them by themselves",
 )
-_MISSING_FILES = OmissionKind(
+_MISSING_FILE_OMISSION = OmissionKind(
     "file that the export lists", "files that the export lists", "missing or ignored"
 )
 
@@ -55,10 +55,10 @@ def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None
             }
         for name, file in index.files.items():
             if (entry := entries.pop(top_folder + name, None)) is None:
-                out.omissions.add(_MISSING_FILES, name)
+                out.omissions.add(_MISSING_FILE_OMISSION, name)
                 continue
-            with out.create_file(name, make_import_key(file.item)) as copy:
-                copy_entry(archive, entry, copy, out)
+            with out.create_file(name, make_import_key(file.item)) as output_file:
+                copy_entry(archive, entry, output_file, out)
             out.note_count += file.fields.kind != "file"
             yield out.note_count
     if any(not name.startswith(top_folder) and name != "MISSING.txt" for name in entries):
@@ -67,7 +67,7 @@ def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None
         root for root in index_folders if root.startswith(top_folder) and root + INDEX_NAME in entries
     )
     for section in sections:
-        out.omissions.add(_SKIPPED_SECTIONS, section.removeprefix(top_folder))
+        out.omissions.add(_SKIPPED_SECTION_OMISSION, section.removeprefix(top_folder))
     for name in entries:
         if name != top_folder + index.contents and not name.startswith(sections):
-            out.omissions.add(_UNLISTED_FILES, name.removeprefix(top_folder))
+            out.omissions.add(_UNLISTED_FILE_OMISSION, name.removeprefix(top_folder))

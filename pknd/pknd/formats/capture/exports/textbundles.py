@@ -23,13 +23,13 @@ def convert_textbundles(path: Path, out: ConversionOutput) -> Generator[int, Non
     """Write the notes and assets of TextBundles as files. Yield the count of notes so far."""
     with open_export(path, out, needed_suffixes=("info.json",)) as archive:
         bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
-        skipped = 0
+        skipped_count = 0
         for entry in visible_files(archive):
             name, _, inner_path = entry.filename.partition(_BUNDLE_SUFFIX)
             if inner_path:
                 bundles[name][inner_path] = entry
             elif not name.endswith(".json"):
-                skipped += 1
+                skipped_count += 1
         for name, files in bundles.items():
             fields = read_json_object(archive, files["info.json"], out) if "info.json" in files else {}
             bear_info = as_dict(as_dict(fields).get("net.shinyfrog.bear"))
@@ -40,7 +40,7 @@ def convert_textbundles(path: Path, out: ConversionOutput) -> Generator[int, Non
             elif fields is not None:
                 _write_bundle(archive, name, files, bear_info, out)
                 yield out.note_count
-        out.report_skipped(skipped, "not in a TextBundle")
+        out.report_skipped(skipped_count, "not in a TextBundle")
 
 
 def _write_bundle(

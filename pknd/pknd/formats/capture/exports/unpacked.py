@@ -94,9 +94,9 @@ class _FolderAsZip(ZipFile):
         self.fp = None
         self._files = dict[str, _DiskEntry]()
         rules = read_parent_rules(top)
-        pending = [("", top, rules.for_named_folder(top))]
-        while pending:
-            prefix, folder, rules = pending.pop()
+        pending_folders = [("", top, rules.for_named_folder(top))]
+        while pending_folders:
+            prefix, folder, rules = pending_folders.pop()
             with os.scandir(folder) as listing:
                 entries = {entry.name: entry for entry in listing}
             rules = rules.for_subfolder(folder, entries)
@@ -115,7 +115,7 @@ class _FolderAsZip(ZipFile):
                     file = _DiskEntry(prefix + name, entry)
                     self._files[file.filename] = file
                 elif is_folder and system.entry_mark(entry) != "link":
-                    pending.append((f"{prefix}{name}/", entry.path, rules))
+                    pending_folders.append((f"{prefix}{name}/", entry.path, rules))
             if len(self._files) > MAX_ENTRIES:
                 raise too_many_entries_error(out.name)
         self.filelist = list(self._files.values())

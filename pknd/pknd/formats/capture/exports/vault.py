@@ -40,7 +40,7 @@ _NEEDED_HIDDEN_NAMES = (
         ".attachments",
     ),
 )
-_COPY_SUFFIX = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
+_COUNTER_OR_DATE_SUFFIX = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
 
 
 def is_notes_archive(names: Sequence[str]) -> bool:
@@ -62,7 +62,7 @@ def convert_vault(
         entries = visible_files(archive)
         top_names = {entry.filename.partition("/")[0] for entry in entries}
         is_wrapped = len(top_names) == 1 and all("/" in entry.filename for entry in entries)
-        out.key_namespace = min(top_names) if is_wrapped else _COPY_SUFFIX.sub("", path.stem)
+        out.key_namespace = min(top_names) if is_wrapped else _COUNTER_OR_DATE_SUFFIX.sub("", path.stem)
         for entry in entries:
             *folders, filename = PurePosixPath(entry.filename).parts[is_wrapped:]
             output_path = out.reserve_path(
@@ -73,7 +73,7 @@ def convert_vault(
             key = (
                 make_import_key(*raw_name.split("/", 1))
                 if is_wrapped
-                else make_import_key(_COPY_SUFFIX.sub("", path.stem), raw_name)
+                else make_import_key(_COUNTER_OR_DATE_SUFFIX.sub("", path.stem), raw_name)
             )
             with out.create_file(output_path, key) as file:
                 copy_entry(archive, entry, file, out)

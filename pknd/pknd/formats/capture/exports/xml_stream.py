@@ -16,8 +16,10 @@ _MAX_ENTRY_BYTES = 32 * 1024 * 1024
 """Maximum size of one XML entry, such as a page. A whole entry is held in memory."""
 _MAX_ENTRY_TAGS = 1_000_000
 """Maximum number of tags in one XML entry, such as a page. A whole entry is held in memory."""
-_DECLARATION = re.compile(r"\s*(?:<\?xml[^>]*>)?")
-_ENCODING = re.compile(rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-125\d)["']""", re.IGNORECASE)
+_XML_DECLARATION = re.compile(r"\s*(?:<\?xml[^>]*>)?")
+_DECLARED_ENCODING = re.compile(
+    rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-125\d)["']""", re.IGNORECASE
+)
 
 
 def stream_xml_elements(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
@@ -34,7 +36,7 @@ def stream_xml_elements(file: IO[bytes], name: str, *tags: str) -> Iterator[Elem
 
     parser = etree.XMLPullParser(resolve_entities=False, no_network=True, load_dtd=False, huge_tree=True)
     size = tag_count = 0
-    thread = threading.current_thread()
+    starting_thread = threading.current_thread()
     try:
         for text in _decode_chunks(file):
             size, tag_count = size + len(text), tag_count + text.count("<")
@@ -45,7 +47,7 @@ def stream_xml_elements(file: IO[bytes], name: str, *tags: str) -> Iterator[Elem
             for _, element in parser.read_events():
                 if element.tag.rpartition("}")[2] in tags and (parent := element.getparent()) is not None:
                     yield element
-                    if threading.current_thread() is not thread:
+                    if threading.current_thread() is not starting_thread:
                         # lxml keeps its names for each thread, so going on could abort the process.
                         raise RuntimeError("an XML parser has changed threads")
                     element.clear()
@@ -63,12 +65,12 @@ def _decode_chunks(file: IO[bytes]) -> Iterator[str]:
     XML forbids these characters, but they occur in text that users have pasted.
     """
     data = file.read(_CHUNK_BYTES)
-    declared = _ENCODING.match(data)
+    declared = _DECLARED_ENCODING.match(data)
     encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
     try:
         decoder = codecs.getincrementaldecoder(declared[1].decode() if declared else encoding)("replace")
     except LookupError:
         decoder = codecs.getincrementaldecoder(encoding)("replace")
-    yield CONTROL_CHARS.sub(" ", _DECLARATION.sub("", decoder.decode(data), count=1))
+    yield CONTROL_CHARS.sub(" ", _XML_DECLARATION.sub("", decoder.decode(data), count=1))
     while data := file.read(_CHUNK_BYTES):
         yield CONTROL_CHARS.sub(" ", decoder.decode(data))

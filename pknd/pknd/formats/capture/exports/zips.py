@@ -24,14 +24,14 @@ _MAX_DIRECTORY_BYTES = 256 * 1024 * 1024
 _END_RECORD_MAGIC = b"PK\x05\x06"
 _END_RECORD_BYTES = 22
 _MAX_COMMENT_BYTES = 65_535
-_SUSPICIOUS_RATIO = 300
+_ZIP_BOMB_COMPRESSION_RATIO = 300
 """Compression ratio that suggests a zip bomb. Texts mostly shrink to a tenth."""
-_SUSPICIOUS_BYTES = 256 * 1024 * 1024
-_COPY_BYTES = 1024 * 1024
+_ZIP_BOMB_UNPACKED_BYTES = 256 * 1024 * 1024
+_COPY_CHUNK_BYTES = 1024 * 1024
 _ENCRYPTED_FLAG = 0x1
 _UTF8_FLAG = 0x800
 _MAX_TEXT_BYTES = 64 * 1024 * 1024
-_MAX_LEVELS = 60
+_MAX_FOLDER_DEPTH = 60
 """Maximum folder depth in a zip.
 
 It must stay below 64, because an import does not look into deeper folders.
@@ -53,13 +53,13 @@ _MAIN_CONTENT_ENTRIES = frozenset(
 """Names of the entries that hold the main content of a zipped document, such as a Word file.
 
 They identify a document that lacks the `_DOCUMENT_MARKERS`, which some small programs omit. They count only
-if the file's suffix is in `_CHECKED_DOCUMENT_SUFFIXES`.
+if the file's suffix is in `_DOCUMENT_SUFFIXES_TO_CONFIRM`.
 """
-_CHECKED_DOCUMENT_SUFFIXES = tuple(
+_DOCUMENT_SUFFIXES_TO_CONFIRM = tuple(
     suffix for suffix, file_format in DOCUMENT_BY_SUFFIX.items() if file_format.begins.startswith(b"PK")
 )
 """Suffixes of zipped documents, such as `.docx`, for which the zip's entries must confirm the format."""
-_UNCHECKED_DOCUMENT_SUFFIXES = (
+_ALWAYS_DOCUMENT_SUFFIXES = (
     *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),
     *(".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),
 )
@@ -109,18 +109,18 @@ def _decode_name(entry: zipfile.ZipInfo) -> str:
 def is_zipped_document(path: Path) -> bool:
     """Tell whether a zip file is really one document, such as a Word file. Blocking."""
     name = path.name.lower()
-    if name.endswith((*_UNCHECKED_DOCUMENT_SUFFIXES, ".zip")):
+    if name.endswith((*_ALWAYS_DOCUMENT_SUFFIXES, ".zip")):
         return not name.endswith(".zip")
     try:
         with open_zip(path, name, checked=False) as archive:
             markers = (
                 _DOCUMENT_MARKERS | _MAIN_CONTENT_ENTRIES
-                if name.endswith(_CHECKED_DOCUMENT_SUFFIXES)
+                if name.endswith(_DOCUMENT_SUFFIXES_TO_CONFIRM)
                 else _DOCUMENT_MARKERS
             )
             return not markers.isdisjoint(archive.namelist())
     except CaptureError:
-        return name.endswith(_CHECKED_DOCUMENT_SUFFIXES)
+        return name.endswith(_DOCUMENT_SUFFIXES_TO_CONFIRM)
 
 
 def too_many_entries_error(name: str) -> CaptureError:
@@ -147,9 +147,11 @@ def _check_entries(entries: list[zipfile.ZipInfo], name: str) -> None:
         raise too_many_entries_error(name)
     for entry in entries:
         parts = entry.filename.split("/")
-        if len(parts) > _MAX_LEVELS:
+        if len(parts) > _MAX_FOLDER_DEPTH:
             raise CaptureError(
-                "too-deep", f"{name} has folders more than {_MAX_LEVELS} levels deep", "export it in parts"
+                "too-deep",
+                f"{name} has folders more than {_MAX_FOLDER_DEPTH} levels deep",
+                "export it in parts",
             )
         if entry.filename.startswith("/") or ".." in parts or re.fullmatch("[A-Za-z]:", parts[0]):
             raise CaptureError(
@@ -167,7 +169,9 @@ def _check_entries(entries: list[zipfile.ZipInfo], name: str) -> None:
 
 def is_zip_bomb(unpacked_size: int, packed_size: int) -> bool:
     """Tell whether compressed data expands far more than any real export does."""
-    return unpacked_size > _SUSPICIOUS_BYTES and unpacked_size > _SUSPICIOUS_RATIO * max(packed_size, 1)
+    return unpacked_size > _ZIP_BOMB_UNPACKED_BYTES and unpacked_size > _ZIP_BOMB_COMPRESSION_RATIO * max(
+        packed_size, 1
+    )
 
 
 def is_file(entry: zipfile.ZipInfo) -> bool:
@@ -229,6 +233,6 @@ def copy_entry(
 ) -> None:
     """Copy a zip entry of any size to a file, checking the free disk space."""
     with archive.open(entry) as file:
-        while data := file.read(_COPY_BYTES):
+        while data := file.read(_COPY_CHUNK_BYTES):
             out.count_bytes(len(data))
             destination.write(data)

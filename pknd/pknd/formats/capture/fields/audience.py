@@ -18,7 +18,7 @@ PRIVATE = "private"
 _AUDIENCES = (PRIVATE, "trusted", "public")
 
 # Field names are compared without spaces, hyphens, underscores and dots, and without these prefixes.
-_PROGRAM_PREFIX = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
+_IGNORED_FIELD_NAME_PREFIX = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
 # Any of these fields makes a text private unless its value is in `_FALSE_WORDS`. `draft.of` is TiddlyWiki's.
 _PRIVATE_FIELDS = frozenset(
     {
@@ -44,11 +44,11 @@ _PUBLISH_FIELDS = frozenset(
     }
 )
 # These also count when nested, as in Hugo's `params`. Other nested names may refer to a part of a web page.
-_NESTABLE_FIELDS = frozenset({"draft", "private", "publish", "published"})
+_NESTED_PRIVACY_FIELDS = frozenset({"draft", "private", "publish", "published"})
 _STATUS_FIELDS = frozenset({"status", "state", "publishstatus", "publicationstatus"})
 _VISIBILITY_FIELDS = frozenset({"visibility", "privacy", "access", "sharing"})
 # Hugo: whether a web page is made, and whether lists show it.
-_BUILD_FIELDS = frozenset({"build"})
+_SITE_BUILD_OPTION_FIELDS = frozenset({"build"})
 _FALSE_WORDS = frozenset(
     {"false", "no", "n", "f", "off", "0", "nil", "none", "never", "nein", "non", "not yet", "later", "soon"}
 )
@@ -103,8 +103,8 @@ def determine_audience(
     if parse_error:
         return StatedAudience(PRIVATE, parse_error, f"{parse_error}; it is kept private")
     audience_fields = [entry for entry in entries if entry.name == AUDIENCE_FIELD]
-    stated = _parse_audience_field(audience_fields) if audience_fields else StatedAudience()
-    if stated.audience != PRIVATE or stated.circle is not None:
+    stated_audience = _parse_audience_field(audience_fields) if audience_fields else StatedAudience()
+    if stated_audience.audience != PRIVATE or stated_audience.circle is not None:
         for entry in entries:
             if (reason := _private_reason(entry.name, entry.value)) is not None:
                 return StatedAudience(PRIVATE, reason)
@@ -113,9 +113,9 @@ def determine_audience(
         private_tag = next(
             (tag for tag in tags if not _PRIVATE_TAGS.isdisjoint(tag.casefold().split("/"))), None
         )
-        if private_tag is not None and stated.audience is None:
+        if private_tag is not None and stated_audience.audience is None:
             return StatedAudience(PRIVATE, f"it is tagged {private_tag}")
-    return stated
+    return stated_audience
 
 
 def _parse_audience_field(fields: Sequence[Field]) -> StatedAudience:
@@ -156,27 +156,30 @@ def _means_private(field_name: str, text: str) -> bool:
     if field_name in _PUBLISH_FIELDS:
         return text in _FALSE_WORDS
     words = set(re.findall(r"\w+", text))
-    is_denied = not words.isdisjoint(_NEGATIONS) and not words.isdisjoint(_PUBLIC_WORDS)
+    negates_public_word = not words.isdisjoint(_NEGATIONS) and not words.isdisjoint(_PUBLIC_WORDS)
     return (
         bool(words & _PRIVATE_WORDS)
-        or is_denied
+        or negates_public_word
         or (field_name in _VISIBILITY_FIELDS and not words & _PUBLIC_WORDS)
     )
 
 
 def _nested_private_reason(name: str, value: dict[str, Value]) -> str | None:
-    if _normalise_name(name) in _BUILD_FIELDS:
+    if _normalise_name(name) in _SITE_BUILD_OPTION_FIELDS:
         for key in ("render", "list"):
             setting = next(flatten_strings(value.get(key)), "").casefold()
             if setting in _FALSE_WORDS or (key == "render" and setting == "link"):
                 return f"it says {name}: {key}: {setting}"
-    for key, inner in _non_dict_items(value):
-        if _normalise_name(key) in _NESTABLE_FIELDS and (reason := _private_reason(key, inner)) is not None:
+    for key, inner in _iter_leaf_fields(value):
+        if (
+            _normalise_name(key) in _NESTED_PRIVACY_FIELDS
+            and (reason := _private_reason(key, inner)) is not None
+        ):
             return reason
     return None
 
 
-def _non_dict_items(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
+def _iter_leaf_fields(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
     for key, inner in value.items():
         if not isinstance(inner, dict):
             yield key, inner
@@ -186,11 +189,13 @@ def _non_dict_items(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
 def _normalise_name(name: str) -> str:
     """Normalise a field name: `dg-publish` becomes `publish`, and `isPublished` becomes `published`."""
     field_name = strip_separators(name)
-    unprefixed = _PROGRAM_PREFIX.sub("", field_name)
-    return unprefixed if unprefixed in _PRIVACY_FIELD_NAMES else field_name
+    unprefixed_name = _IGNORED_FIELD_NAME_PREFIX.sub("", field_name)
+    return unprefixed_name if unprefixed_name in _PRIVACY_FIELD_NAMES else field_name
 
 
-_PRIVACY_FIELD_NAMES = _PRIVATE_FIELDS | _PUBLISH_FIELDS | _STATUS_FIELDS | _VISIBILITY_FIELDS | _BUILD_FIELDS
+_PRIVACY_FIELD_NAMES = (
+    _PRIVATE_FIELDS | _PUBLISH_FIELDS | _STATUS_FIELDS | _VISIBILITY_FIELDS | _SITE_BUILD_OPTION_FIELDS
+)
 
 
 def is_privacy_marker(name: str, value: str, *, in_prose: bool) -> bool:
@@ -218,7 +223,7 @@ def has_privacy_marker(value: Value) -> bool:
     if isinstance(value, list):
         return any(map(has_privacy_marker, value))
     return isinstance(value, dict) and any(
-        (_normalise_name(key) in _NESTABLE_FIELDS and _private_reason(key, inner) is not None)
+        (_normalise_name(key) in _NESTED_PRIVACY_FIELDS and _private_reason(key, inner) is not None)
         or has_privacy_marker(inner)
         for key, inner in value.items()
     )

@@ -24,13 +24,13 @@ from pknd.formats.capture.fields.lines import (
 from pknd.formats.capture.fields.parsing import FIELD_KEY, Field, Value, normalise_key, strip_invisible
 
 # Similarity at which a name counts as a typo. Ignoring `audiance` as an unknown field would publish the text.
-_TYPO_SIMILARITY = 0.8
+_MIN_TYPO_SIMILARITY = 0.8
 # A front matter fence with typographic dashes, extra characters or a language name.
 _MALFORMED_FENCE = re.compile(r"(?:[-–—―−]{2,}|—|\+{2,}).*")
 _AUDIENCE_WORD = re.compile(
     r"[\s\"'“”„‘’\[({]*(?:private|trusted|public)[\s\"'“”‘’\])},;.]*(?:#.*)?$", re.IGNORECASE
 )
-_AUDIENCE_FRAGMENTS = ("aud", "dience")
+_AUDIENCE_WORD_FRAGMENTS = ("aud", "dience")
 _CONFLICT_MARK = re.compile(r"(?:<{7,}|={7,}|\|{7,}|>{7,})(?: .*)?")
 _LIST_ENTRY = re.compile(r"\s*-\s+(\S+)\s*")
 _MAX_CONFLICT_MARKS = 64
@@ -59,14 +59,14 @@ def _check_stray_marker(entries: Sequence[Field], head: str, end: int) -> str:
     if line is None and body_start is not None:
         line = _find_stray_line(lines, body_start, _find_marker_line)
     if line is None and has_conflict:
-        line = _find_in_conflict(lines)
+        line = _find_conflicted_privacy_line(lines)
     # A marker that was parsed as a field already gives its own reason.
     if line is None or determine_audience(entries).audience == PRIVATE:
         return ""
     return f"line {line}: this seems to keep the text private, but is not in the front matter"
 
 
-def _find_in_conflict(lines: Sequence[str]) -> int | None:
+def _find_conflicted_privacy_line(lines: Sequence[str]) -> int | None:
     """Find a field such as `private: true` or `audience: x` inside a merge conflict.
 
     The top of each side of the conflict is searched. Return the field's line number, or None.
@@ -106,24 +106,24 @@ def check_audience_field(entries: Sequence[Field], head: str, end: int) -> str:
     else in data files such as package.json.
     """
     folded_head = head.casefold()
-    if not any(part in folded_head for part in _AUDIENCE_FRAGMENTS):
+    if not any(part in folded_head for part in _AUDIENCE_WORD_FRAGMENTS):
         return ""
     for entry in entries:
         if _has_nested_audience(entry.value):
-            return _misplaced_message(entry.line)
+            return _describe_misplaced_audience(entry.line)
     lines = head.splitlines(keepends=True)
     names = {entry.name: entry.line for entry in entries}
     if end and AUDIENCE_FIELD not in names:
         for name, number in names.items():
-            if difflib.get_close_matches(name, [AUDIENCE_FIELD], cutoff=_TYPO_SIMILARITY):
+            if difflib.get_close_matches(name, [AUDIENCE_FIELD], cutoff=_MIN_TYPO_SIMILARITY):
                 return f'line {number}: the field {name} looks like "{AUDIENCE_FIELD}"'
         if (line := find_audience_line(lines, 0, end)) is not None:
-            return _misplaced_message(line)
+            return _describe_misplaced_audience(line)
     body_start = find_nonblank_line(lines, end)
     if body_start is None or (AUDIENCE_FIELD in names and not end):
         return ""
     line = _find_stray_line(lines, body_start, find_audience_line)
-    return "" if line is None else _misplaced_message(line)
+    return "" if line is None else _describe_misplaced_audience(line)
 
 
 def find_audience_line(lines: Sequence[str], begin: int, end: int, *, in_prose: bool = False) -> int | None:
@@ -165,9 +165,9 @@ def _find_stray_line(lines: Sequence[str], index: int, find: _LineFinder) -> int
         return None if begin is None else find(lines, begin, find_paragraph_end(lines, begin))
     # Fields without a line before them, or a heading before the front matter.
     end = find_paragraph_end(lines, index)
-    following = find_nonblank_line(lines, end)
-    if following is not None and strip_line(lines[following]) in FENCES[:2]:
-        end = find_paragraph_end(lines, following)
+    next_nonblank_index = find_nonblank_line(lines, end)
+    if next_nonblank_index is not None and strip_line(lines[next_nonblank_index]) in FENCES[:2]:
+        end = find_paragraph_end(lines, next_nonblank_index)
     return find(lines, index, end, in_prose=True)
 
 
@@ -178,5 +178,5 @@ def _has_nested_audience(value: Value) -> bool:
     return isinstance(value, list) and any(map(_has_nested_audience, value))
 
 
-def _misplaced_message(line: int) -> str:
+def _describe_misplaced_audience(line: int) -> str:
     return f"line {line}: this seems to name the audience, but is not in the front matter"

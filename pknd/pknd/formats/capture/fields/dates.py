@@ -41,7 +41,7 @@ _MONTH_NAME_DATE = re.compile(
     r",?[\s-]+(?P<year>\d{4})(?!\d)",
     re.IGNORECASE,
 )
-_MAIL_ZONE = re.compile(r"(?:GMT|UTC)?([+-]\d\d):?(\d\d)")
+_MAIL_TIME_ZONE_OFFSET = re.compile(r"(?:GMT|UTC)?([+-]\d\d):?(\d\d)")
 # Seconds and milliseconds since 1970, from 2001 on: Dendron, Joplin, Firefox.
 _UNIX_TIMESTAMP = re.compile(r"1\d{9}(?:\d{3})?")
 # Jekyll's posts, daily notes, and the identifiers of Zettlr and others.
@@ -127,7 +127,7 @@ def _parse_zone_offset(zone: str) -> int:
 def _parse_mail_date(text: str) -> int | None:
     """Parse an email date such as `Tue, 05 Mar 2024 10:00:00 +0100` into milliseconds since 1970."""
     try:
-        parsed = parsedate_to_datetime(_MAIL_ZONE.sub(r" \1\2", text))
+        parsed = parsedate_to_datetime(_MAIL_TIME_ZONE_OFFSET.sub(r" \1\2", text))
     except (ValueError, TypeError, IndexError, OverflowError):
         return None
     if parsed.tzinfo is None:
@@ -138,9 +138,9 @@ def _parse_mail_date(text: str) -> int | None:
 def _midnight_ms(year: int | str, month: int | str, day: int | str) -> int | None:
     """Return midnight UTC of a date in ms since 1970, or None if the date is invalid."""
     try:
-        return (datetime.date(int(year), int(month), int(day)).toordinal() - _EPOCH_ORDINAL) * _DAY_MS
+        return (datetime.date(int(year), int(month), int(day)).toordinal() - _UNIX_EPOCH_DAY_NUMBER) * _DAY_MS
     except ValueError:
         return None
 
 
-_EPOCH_ORDINAL = datetime.date(1970, 1, 1).toordinal()
+_UNIX_EPOCH_DAY_NUMBER = datetime.date(1970, 1, 1).toordinal()

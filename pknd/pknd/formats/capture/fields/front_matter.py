@@ -108,7 +108,7 @@ def read_front_matter(text: str) -> FrontMatter:
     front_matter = FrontMatter((), text)
     line_count = 0
     if first_char and first_char in "-+":
-        front_matter, line_count = _parse_fenced(text, head)
+        front_matter, line_count = _parse_fenced_front_matter(text, head)
     elif first_char == "{":
         front_matter, line_count = _parse_json(text, head)
     if front_matter.is_exported:
@@ -147,7 +147,7 @@ def _has_export_id(entries: Sequence[Field]) -> bool:
     )
 
 
-def _parse_fenced(text: str, head: str) -> tuple[FrontMatter, int]:
+def _parse_fenced_front_matter(text: str, head: str) -> tuple[FrontMatter, int]:
     """Parse front matter between `---` or `+++` lines. Return it and the number of lines that it takes.
 
     Only `head`, the start of `text`, is parsed. The number of lines is 0 if `head` has no complete front
@@ -161,7 +161,7 @@ def _parse_fenced(text: str, head: str) -> tuple[FrontMatter, int]:
         return no_front_matter, 0
     end = find_closing_fence(lines, opening_index)
     if end is None:
-        unclosed = _parse_unclosed(text, lines, opening_index)
+        unclosed = _parse_unclosed_front_matter(text, lines, opening_index)
         if unclosed.entries and not unclosed.audience_error and _CLOSING_FENCE.search(text, len(head)):
             unclosed = replace(
                 unclosed, audience_error=f"line {opening_index + 1}: the front matter is too long"
@@ -192,7 +192,7 @@ def _parse_fenced(text: str, head: str) -> tuple[FrontMatter, int]:
     ), end + 1
 
 
-def _parse_unclosed(text: str, lines: Sequence[str], opening_index: int) -> FrontMatter:
+def _parse_unclosed_front_matter(text: str, lines: Sequence[str], opening_index: int) -> FrontMatter:
     """Parse front matter that opens at `lines[opening_index]` but lacks its closing `---` or `+++` line."""
     begin = find_nonblank_line(lines, opening_index + 1)
     if begin is None or not _look_like_fields(lines, opening_index + 1, len(lines)):

@@ -35,7 +35,7 @@ _NAME_SEPARATORS = re.compile(r"[\s._-]+")
 _FIELDS_WITH_HASHTAGS = frozenset({"title", "tags", "tag", "keywords", "aliases", "alias"})
 _HASHTAG_START = re.compile(r"\s*#[^\s#]")
 # Limits on a value's depth and number of parts. YAML aliases can make any number of both.
-_MAX_LEVELS = 16
+_MAX_NESTING_DEPTH = 16
 _MAX_FLATTEN_STEPS = 2048
 
 
@@ -107,7 +107,7 @@ def _convert_yaml_node(
     if id(node) not in converted:
         # An alias may occur inside the node that it names.
         converted[id(node)] = None
-        if level > _MAX_LEVELS:
+        if level > _MAX_NESTING_DEPTH:
             return None
         if isinstance(node, yaml.MappingNode):
             converted[id(node)] = {

@@ -44,7 +44,7 @@ _CLUTTER_FOLDERS = {
     "lost+found": "trash",
     "System Volume Information": "system data",
 }
-_VOLUME_TRASH = re.compile(r"\.Trash-[0-9]+")
+_TRASH_FOLDER_NAME = re.compile(r"\.Trash-[0-9]+")
 
 _BUILD_FOLDERS = {
     "target": ("Cargo.toml", "pom.xml", "build.sbt"),
@@ -131,7 +131,7 @@ _PARTIAL_DOWNLOAD_SUFFIXES = (
 )
 PLACEHOLDER_REASON = "a placeholder for a file in the cloud"
 _CLOUD_PLACEHOLDER_SUFFIXES = (".icloud", ".nextcloud", ".owncloud", ".rsls", ".cloudf")
-_VIM_PROBE_NAME = "4913"
+_VIM_WRITE_TEST_FILE = "4913"
 """Name of the file that Vim creates to test whether it can write in a folder."""
 _BACKUP_NAME = re.compile(
     r"(?:~|\.(?:sw[nop]|bak\d*|bkp|wbk|xlk|autosave|kate-swp)|___jb_(?:old|tmp|bak)___"
@@ -159,11 +159,11 @@ _CONFLICT_WORD = re.compile(
     "confli[ct]|konfli[kc]|конфл[иі]кт|ristiriit|ütköz|çakış|bercanggah|bentrok|xung đột|διένεξ"
     "|競合|コンフリクト|冲突|衝突|충돌|ขัดแย้ง|تعارض|התנגש"
 )
-_COPY_WORD = re.compile(
+_WORD_FOR_COPY = re.compile(
     r"c[oòó]p(?:y\b|i[ae])|k[oó]p[iy]|коп[иі]|exempla|salinan|másolat|bản sao|αντίγραφ"
     "|コピー|副本|複本|사본|สำเนา|نسخة|עותק"
 )
-_CONFLICT_TIME = re.compile(
+_CONFLICT_COPY_TIMESTAMP = re.compile(
     r"\d{4}-\d\d-\d\d[ _t-]\d\d[-.:]?\d\d|^\(conflict(?:ed)?[ _](?:on[ _])?\d{4}-\d\d-\d\d"
 )
 _MERGE_TOOL_COPY = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._](?!(?:19|20)\d\d)\d{3,7}\.\w+$")
@@ -179,7 +179,7 @@ def folder_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | N
     """
     if name in _CLUTTER_FOLDERS:
         return _CLUTTER_FOLDERS[name]
-    if _VOLUME_TRASH.fullmatch(name):
+    if _TRASH_FOLDER_NAME.fullmatch(name):
         return "trash"
     if name in _LOGSEQ_FOLDERS and "config.edn" in sibling_names:
         return _LOGSEQ_FOLDERS[name]
@@ -228,7 +228,7 @@ def file_clutter_reason(name: str) -> str | None:
         return "an unfinished download"
     if name.endswith(_CLOUD_PLACEHOLDER_SUFFIXES):
         return PLACEHOLDER_REASON
-    if _TEMPORARY_NAME.search(name) or name == _VIM_PROBE_NAME:
+    if _TEMPORARY_NAME.search(name) or name == _VIM_WRITE_TEST_FILE:
         return "a temporary file"
     return CONFLICT_COPY_REASON if _is_conflict_copy(name) else None
 
@@ -240,7 +240,7 @@ def is_transient(name: str) -> bool:
 
 def _is_sync_conflict_remark(remark: str) -> bool:
     is_terse = len(remark.split()) <= 4 or "conflicted copy" in remark or re.search(r"\d{4}", remark)
-    is_copy = (is_terse and _COPY_WORD.search(remark)) or _CONFLICT_TIME.search(remark)
+    is_copy = (is_terse and _WORD_FOR_COPY.search(remark)) or _CONFLICT_COPY_TIMESTAMP.search(remark)
     return bool(is_copy and _CONFLICT_WORD.search(remark))
 
 

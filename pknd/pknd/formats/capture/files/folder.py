@@ -110,7 +110,7 @@ def walk(
     listed at all.
     """
     # A root itself is skipped only if secret or, when there are several roots, clutter.
-    seen: set[str] = set()
+    seen_paths: set[str] = set()
     named_paths = frozenset(str(Path.cwd() / root) for root in roots)
     for root in roots:
         absolute = Path.cwd() / root
@@ -120,7 +120,7 @@ def walk(
                 yield FoundFile(absolute, absolute.parent, refusal)
         elif os.path.isdir(absolute):  # noqa: PTH112 - this one never raises
             walker = _FolderWalker(
-                absolute.resolve(), seen, named_paths, include_all, included_paths, known_files
+                absolute.resolve(), seen_paths, named_paths, include_all, included_paths, known_files
             )
             has_several_roots = len(roots) > 1
             rules = read_parent_rules(str(absolute))
@@ -140,8 +140,8 @@ def walk(
                 )
             else:
                 yield reason.to_found_file(absolute, walker.root)
-        elif str(absolute) not in seen:
-            seen.add(str(absolute))
+        elif str(absolute) not in seen_paths:
+            seen_paths.add(str(absolute))
             try:
                 is_checked = not include_all and absolute not in included_paths and absolute.is_file()
                 secret = find_secret_in_file(str(absolute), absolute.name) if is_checked else None
@@ -175,7 +175,7 @@ class _SkipReason:
         )
 
 
-_SKIPPED_PACKAGE = _SkipReason(PACKAGE_REASON, is_newly_skipped=True, remember_as=ExclusionScope.TREE)
+_PACKAGE_SKIP_REASON = _SkipReason(PACKAGE_REASON, is_newly_skipped=True, remember_as=ExclusionScope.TREE)
 
 
 @value_class
@@ -221,7 +221,7 @@ class _FolderWalker:
         )
         parent = Path(folder)
         if reason is None and check_clutter and not is_requested and is_mac_package(parent.name, names):
-            reason = None if self._is_package_requested(parent, rules) else _SKIPPED_PACKAGE
+            reason = None if self._is_package_requested(parent, rules) else _PACKAGE_SKIP_REASON
         if reason is not None:
             yield reason.to_found_file(parent, self.root)
             return
@@ -425,7 +425,7 @@ class HiddenFiles:
         if error := listing.rules.read_error:
             raise error.with_traceback(None)
         is_file = entry.is_file(follow_symlinks=False)
-        return is_file and _is_at_most_hidden(
+        return is_file and _is_included_or_hidden(
             self._walker.file_skip_reason(entry, listing.rules, is_requested=False)
         )
 
@@ -456,7 +456,7 @@ class HiddenFiles:
         )
         return (
             parent_listing.rules
-            if system.entry_mark(entry) != "link" and _is_at_most_hidden(reason)
+            if system.entry_mark(entry) != "link" and _is_included_or_hidden(reason)
             else None
         )
 
@@ -474,11 +474,11 @@ def _list_folder(folder: Path, rules: IgnoreRules) -> _Listing | None:
         entries = {entry.name: entry for entry in scan}
     if _skip_reason_by_entries(entries.keys(), check_clutter=True) is not None:
         return None
-    importable = {name: entry for name, entry in entries.items() if name not in NEVER_IMPORTED_NAMES}
-    return _Listing(importable, rules.for_subfolder(str(folder), entries))
+    importable_entries = {name: entry for name, entry in entries.items() if name not in NEVER_IMPORTED_NAMES}
+    return _Listing(importable_entries, rules.for_subfolder(str(folder), entries))
 
 
-def _is_at_most_hidden(reason: _SkipReason | None) -> bool:
+def _is_included_or_hidden(reason: _SkipReason | None) -> bool:
     """Tell whether a path is not skipped at all, or is skipped only for being hidden."""
     return reason is None or reason.message == HIDDEN
 

@@ -28,10 +28,12 @@ _MAX_IGNORE_FILE_BYTES = 1024 * 1024
 """Limit on an ignore file, far more than people write."""
 _PKNIGNORE = ".pknignore"
 _GITIGNORE = ".gitignore"
-_NAMES_WITH_PLACEHOLDERS = {name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)}
-_VARIANT_COUNT = 5
+_IGNORE_FILE_NAME_VARIANTS = {
+    name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)
+}
+_SPELLING_VARIANT_COUNT = 5
 
-_Matcher = Callable[[str], bool | None]
+_PathMatcher = Callable[[str], bool | None]
 """Function that returns True for an excluded path, False for an included one, and None if no rule matches."""
 
 
@@ -41,7 +43,7 @@ class _IgnoreFile:
 
     base: str  # the folder that they apply to, with a trailing slash
     name: str
-    matchers: dict[int, _Matcher]  # by variant
+    matchers: dict[int, _PathMatcher]  # by variant
     error: OSError | None = None
 
 
@@ -59,9 +61,9 @@ class IgnoreRules:
         if ".git" in names:
             # A nested repository does not inherit the outer one's git rules.
             git_files = _read_ignore_file(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
-        if any(name in names for name in _NAMES_WITH_PLACEHOLDERS[_GITIGNORE]):
+        if any(name in names for name in _IGNORE_FILE_NAME_VARIANTS[_GITIGNORE]):
             git_files = _read_ignore_file(folder, _GITIGNORE) + git_files
-        if any(name in names for name in _NAMES_WITH_PLACEHOLDERS[_PKNIGNORE]):
+        if any(name in names for name in _IGNORE_FILE_NAME_VARIANTS[_PKNIGNORE]):
             pkn_files = _read_ignore_file(folder, _PKNIGNORE) + pkn_files
         return IgnoreRules(git_files, pkn_files)
 
@@ -82,7 +84,7 @@ class IgnoreRules:
         """
         if not (self.pkn_files or self.git_files):
             return None
-        exact_verdict = next(verdicts := self._verdicts(path + "/" * is_folder))
+        exact_verdict = next(verdicts := self._match_spelling_variants(path + "/" * is_folder))
         return exact_verdict if exact_verdict or exact_only else next(filter(None, verdicts), exact_verdict)
 
     def for_named_folder(self, folder: str) -> IgnoreRules:
@@ -91,7 +93,7 @@ class IgnoreRules:
         Rules are matched in several spelling variants. Each variant that excludes the folder itself is
         dropped, since it would exclude every file in the folder too.
         """
-        verdicts = list(self._verdicts(folder + "/"))
+        verdicts = list(self._match_spelling_variants(folder + "/"))
 
         def drop_excluding_variants(ignore_file: _IgnoreFile) -> _IgnoreFile:
             matchers = {
@@ -104,7 +106,7 @@ class IgnoreRules:
             tuple(map(drop_excluding_variants, self.pkn_files)),
         )
 
-    def _verdicts(self, path: str) -> Iterator[str | None]:
+    def _match_spelling_variants(self, path: str) -> Iterator[str | None]:
         """Match a path in each spelling variant of the rules, and yield one result for each variant.
 
         The result is the name of the ignore file that excludes the path, "" if a `!` rule includes the path,
@@ -114,7 +116,7 @@ class IgnoreRules:
             (ignore_file, _spelling_variants(path[len(ignore_file.base) :]))
             for ignore_file in self.pkn_files + self.git_files
         ]
-        for variant in range(_VARIANT_COUNT):
+        for variant in range(_SPELLING_VARIANT_COUNT):
             for ignore_file, paths in files:
                 if (
                     variant in ignore_file.matchers
@@ -135,8 +137,8 @@ def read_parent_rules(folder: str) -> IgnoreRules:
                 name
                 for name in (
                     ".git",
-                    *_NAMES_WITH_PLACEHOLDERS[_GITIGNORE],
-                    *_NAMES_WITH_PLACEHOLDERS[_PKNIGNORE],
+                    *_IGNORE_FILE_NAME_VARIANTS[_GITIGNORE],
+                    *_IGNORE_FILE_NAME_VARIANTS[_PKNIGNORE],
                 )
                 if file_exists(parent / name)
             ]
@@ -163,7 +165,7 @@ def _read_ignore_file(folder: str, name: str) -> tuple[_IgnoreFile, ...]:
                 data.decode("utf-16", "replace") if is_utf16 else data.decode("utf-8-sig", "surrogateescape")
             )
             return (_parse_ignore_file(folder, name, text),)
-        if name in _NAMES_WITH_PLACEHOLDERS and not path.exists():
+        if name in _IGNORE_FILE_NAME_VARIANTS and not path.exists():
             raise read_error(path, "it is only in the cloud, or a broken link")
     except OSError as error:
         return (_IgnoreFile("", name, {}, error),)
@@ -187,12 +189,12 @@ def _spelling_variants(text: str) -> tuple[str, ...]:
     The repeated spellings are for the variants in which the backslashes of `.pknignore` rules are read as
     path separators.
     """
-    composed = normalize("NFC", text)
-    folded = composed.casefold()
-    return text, composed, folded, composed, folded
+    nfc_text = normalize("NFC", text)
+    casefolded_text = nfc_text.casefold()
+    return text, nfc_text, casefolded_text, nfc_text, casefolded_text
 
 
-def _compile_matcher(text: str) -> _Matcher:
+def _compile_matcher(text: str) -> _PathMatcher:
     from pathspec import GitIgnoreSpec
 
     lines = []
@@ -202,4 +204,4 @@ def _compile_matcher(text: str) -> _Matcher:
             lines.append(line)
     spec = GitIgnoreSpec.from_lines(lines)
     # Most variants are equal, and ask for the same path in a row.
-    return lru_cache(_VARIANT_COUNT)(lambda path: spec.check_file(path).include)
+    return lru_cache(_SPELLING_VARIANT_COUNT)(lambda path: spec.check_file(path).include)

@@ -21,7 +21,7 @@ _ASCII_FORMAT_SIGNATURES = (
     (b"{\\rtf", "application/rtf"),
 )
 # puremagic trusts these only together with the right suffix.
-_SHORT_SIGNATURES = (
+_SHORT_FILE_SIGNATURES = (
     (rb"\xff\xd8\xff", "image/jpeg"),
     (rb"BM.{4}\0{4}", "image/bmp"),
     (rb"ID3[\2-\4]\0", "audio/mpeg"),
@@ -47,7 +47,7 @@ _OFFICE_ZIP_ENTRIES = {b"word/document": ".docx", b"ppt/slides/": ".pptx", b"xl/
 _TEXT_CONTROL_BYTES = frozenset(b"\t\n\f\r\x1b")
 _UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 # puremagic guesses from a few bytes. Below this confidence, its guess is too unsure to publish.
-_MIN_CONFIDENCE = 0.4
+_MIN_SIGNATURE_CONFIDENCE = 0.4
 
 
 def is_text(head: bytes, *, is_complete: bool) -> bool:
@@ -137,7 +137,8 @@ def detect_media_type(head: bytes, name: str, *, is_complete: bool) -> str:
         return recording_type
     if detected == OCTET_STREAM:
         return next(
-            (kind for signature, kind in _SHORT_SIGNATURES if re.match(signature, head, re.DOTALL)), detected
+            (kind for signature, kind in _SHORT_FILE_SIGNATURES if re.match(signature, head, re.DOTALL)),
+            detected,
         )
     return detected
 
@@ -153,7 +154,7 @@ def _detect_by_signature(head: bytes, name: str) -> str:
     for match in matches:
         if (
             match.mime_type
-            and match.confidence >= _MIN_CONFIDENCE
+            and match.confidence >= _MIN_SIGNATURE_CONFIDENCE
             and not match.mime_type.startswith("text/")
         ):
             return str(match.mime_type)

@@ -124,7 +124,7 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     data = file.read(size if needs_full_text and is_within_limit else MAX_ANALYSED_BYTES)
     parsed = capture_text(path, data, size) if is_utf8 else _capture_by_reference(path, data, size)
     if needs_full_text and not is_within_limit:
-        return _private_as_precaution(
+        return _make_private_as_precaution(
             parsed, "it seems to have a tag such as #private, and is too large to tell"
         )
     return parsed
@@ -149,7 +149,7 @@ def _may_have_audience_tag(file: IO[bytes]) -> bool:
     return False
 
 
-def _private_as_precaution(parsed: ParsedContent, reason: str) -> ParsedContent:
+def _make_private_as_precaution(parsed: ParsedContent, reason: str) -> ParsedContent:
     """Return a private copy of parsed content, with a warning, for a file whose audience is uncertain."""
     return with_readers(parsed, determine_audience((), parse_error=reason))
 
@@ -209,9 +209,9 @@ def _parse_text(path: Path, text: str) -> ParsedContent:
             return capture_html(text, name=name)
         case kind:
             return capture_data(text, kind, name=name)
-    if parsed.dated is None and (dated := date_in_name(file_stem(path))) is not None:
+    if parsed.dated is None and (file_name_date := date_in_name(file_stem(path))) is not None:
         # An export names files by their titles, and states a date if there is one.
-        return parsed if read_front_matter(text).is_exported else replace(parsed, dated=dated)
+        return parsed if read_front_matter(text).is_exported else replace(parsed, dated=file_name_date)
     return parsed
 
 
@@ -230,7 +230,7 @@ def _capture_by_reference(
     )
     decoded = _decode_non_utf8(head[:HEAD_BYTES])
     if decoded is None:
-        return _restrict_undecodable(parsed, head)
+        return _mark_undecodable_private(parsed, head)
     # The payload is the unchanged file, which is not UTF-8 text, and its first bytes give its media type. The
     # files that it shows are for its readers alone, so its links count.
     full_text = (
@@ -238,7 +238,7 @@ def _capture_by_reference(
     )
     parsed_text = _parse_text(path, full_text)
     if b"\0" in head and comment_spans(full_text, parsed_text.media_type):
-        parsed_text = _private_as_precaution(
+        parsed_text = _make_private_as_precaution(
             parsed_text, "its hidden comments cannot be taken out in this encoding"
         )
     return replace(
@@ -273,7 +273,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
     )
     if may_be_text(data[:HEAD_BYTES]):
         parsed = replace(parsed, warnings=(_NOT_SEARCHED_WARNING,))
-    return _restrict_undecodable(parsed, data)
+    return _mark_undecodable_private(parsed, data)
 
 
 def _decode_non_utf8(data: bytes) -> tuple[str, str] | None:
@@ -281,7 +281,7 @@ def _decode_non_utf8(data: bytes) -> tuple[str, str] | None:
     return None if has_ascii_format_signature(data) else decode_non_utf8(data)
 
 
-def _restrict_undecodable(parsed: ParsedContent, data: bytes) -> ParsedContent:
+def _mark_undecodable_private(parsed: ParsedContent, data: bytes) -> ParsedContent:
     """Mark an undecodable file as private if its bytes seem to have front matter that names an audience."""
     approximate_text = decode_roughly(data[:_FRONT_MATTER_PROBE_BYTES])
     if approximate_text.lstrip()[:1] not in ("-", "+", "{") and "audience" not in approximate_text.lower():
@@ -291,7 +291,7 @@ def _restrict_undecodable(parsed: ParsedContent, data: bytes) -> ParsedContent:
     if readers.audience is None:
         return parsed
     reason = "its front matter may name an audience, but the file is not readable text"
-    return _private_as_precaution(parsed, reason)
+    return _make_private_as_precaution(parsed, reason)
 
 
 def utf8_file_name(path: Path) -> str:
@@ -318,10 +318,10 @@ def title_from_file_name(path: Path) -> str:
     # Logseq percent-encodes some characters in file names, and writes "/" as "___".
     if (
         "%" in stem
-        and (unquoted := unquote(stem, errors="replace")).isprintable()
-        and "\ufffd" not in unquoted
+        and (percent_decoded_stem := unquote(stem, errors="replace")).isprintable()
+        and "\ufffd" not in percent_decoded_stem
     ):
-        stem = unquoted
+        stem = percent_decoded_stem
     return stem.replace("___", "/") or full_stem
 
 

@@ -61,27 +61,29 @@ class ExportManifest:
     """Subfolders of the export. Only the manifest in the top folder lists them."""
 
 
-_DAMAGED_MANIFEST = ExportManifest()
+_DAMAGED_MANIFEST_SENTINEL = ExportManifest()
 
 
 def read_manifest(folder: Path) -> ExportManifest:
     """Read a folder's export manifest. Return an empty one if it is missing or unreadable. Blocking."""
     try:
-        return _read_or_raise(folder / MANIFEST_NAME)
+        return _read_manifest_or_raise(folder / MANIFEST_NAME)
     except OSError:
         return ExportManifest()
 
 
-def _read_or_raise(path: Path) -> ExportManifest:
+def _read_manifest_or_raise(path: Path) -> ExportManifest:
     file_stat = path.stat()
-    if (manifest := _read_cached(path, file_stat.st_mtime_ns, file_stat.st_size)) is _DAMAGED_MANIFEST:
+    if (
+        manifest := _read_cached_manifest(path, file_stat.st_mtime_ns, file_stat.st_size)
+    ) is _DAMAGED_MANIFEST_SENTINEL:
         raise OSError(errno.EIO, "it is damaged", path)
     return manifest
 
 
 @word_cache(maxsize=4)
-def _read_cached(path: Path, mtime_ns: int, size: int) -> ExportManifest:
-    return _DAMAGED_MANIFEST if size > MAX_MANIFEST_BYTES else parse_manifest(path.read_bytes())
+def _read_cached_manifest(path: Path, mtime_ns: int, size: int) -> ExportManifest:
+    return _DAMAGED_MANIFEST_SENTINEL if size > MAX_MANIFEST_BYTES else parse_manifest(path.read_bytes())
 
 
 def parse_manifest(data: bytes) -> ExportManifest:
@@ -89,7 +91,7 @@ def parse_manifest(data: bytes) -> ExportManifest:
     try:
         return from_json(ExportManifest, json.loads(data))
     except (ValueError, RecursionError, BadShape):
-        return _DAMAGED_MANIFEST
+        return _DAMAGED_MANIFEST_SENTINEL
 
 
 def serialise_manifest(manifest: ExportManifest) -> str:
@@ -111,7 +113,9 @@ def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:
     if not os.access(str(path).removesuffix(path.name) + MANIFEST_NAME, os.F_OK):
         return parsed
     manifest = (
-        read_manifest(path.parent) if parsed.audience else _read_or_raise(path.with_name(MANIFEST_NAME))
+        read_manifest(path.parent)
+        if parsed.audience
+        else _read_manifest_or_raise(path.with_name(MANIFEST_NAME))
     )
     entry = manifest.files.get(os.fsencode(path.name).decode("utf-8", "replace"))
     if entry is None or (fields := entry.fields) is None:

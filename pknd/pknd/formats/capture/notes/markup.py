@@ -20,7 +20,7 @@ _ORG_FIELD = re.compile(r"[ \t]*(?:#\+([\w-]+)|:([\w-]+)):[ \t]*([^\n]*?)[ \t\r]
 _ORG_TAG_LIST = re.compile(r"-[ \t]+(tags)[ \t]+::[ \t]*([^\n]*)(?:\n|\Z)")
 _ORG_COMMENT = re.compile(r"[ \t]*#(?: [^\n]*)?(?:\n|\Z)")
 _ORG_HEADING = re.compile(r"^\*[ \t]+([^\n]*)", re.MULTILINE)
-_ORG_HEADING_EXTRAS = re.compile(
+_ORG_HEADING_METADATA = re.compile(
     r"^(?:TODO|NEXT|DONE|WAITING|CANCELLED)\s+|\[#[A-Z]\]\s*|\s+(?P<tags>:[\w@#%:]+:)\s*$"
 )
 _ORG_LINK = re.compile(r"\[\[[^\]]*\]\[([^\]]*)\]\]")
@@ -82,7 +82,7 @@ def _parse_org_header(text: str) -> tuple[list[Field], int, str]:
     title = headings[0][1].strip()
     if tags := re.search(r"\s+(:[\w@#%:]+:)$", title):
         entries.append(Field("filetags", tags[1], _line_number_at(text, offset)))
-    return entries, offset, plain_title(_ORG_LINK.sub(r"\1", _ORG_HEADING_EXTRAS.sub("", title)))
+    return entries, offset, plain_title(_ORG_LINK.sub(r"\1", _ORG_HEADING_METADATA.sub("", title)))
 
 
 def _parse_asciidoc_header(text: str) -> tuple[list[Field], int, str]:

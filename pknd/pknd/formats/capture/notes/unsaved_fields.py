@@ -38,7 +38,7 @@ def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = No
         if line.strip() in ("", "...", "{", "}", *FENCES):
             continue
         is_comment = field is None or line.startswith("#") or without_comments(line) != line
-        attributes = set() if field is None or is_comment else _attributes_set_by(field)
+        attributes = set() if field is None or is_comment else _list_affected_attributes(field)
         if not attributes if overridden is None else attributes.intersection(overridden):
             lines.append(f'"{line.strip()}"')
     if not lines:
@@ -49,7 +49,7 @@ def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = No
     return (f"these fields at the top of the text were not saved: {quoted}{advice}",)
 
 
-def _attributes_set_by(field: Field) -> set[str]:
+def _list_affected_attributes(field: Field) -> set[str]:
     """Return the names of the metadata attributes, such as "title", that a front matter field sets.
 
     The result includes "other" if the field affects the audience or causes a warning.

@@ -15,7 +15,7 @@ _TOKEN_PARAMETER = re.compile(
     re.IGNORECASE,
 )
 _TOKEN_CANDIDATE = re.compile(r"[A-Za-z0-9_-]{20,}")
-_CHAR_CLASS_CHANGE = re.compile(r"(?<=[a-z])[A-Z0-9]|(?<=[A-Z])[A-Z0-9](?=[a-z])|(?<=[0-9])[A-Za-z]")
+_CASE_OR_DIGIT_TRANSITION = re.compile(r"(?<=[a-z])[A-Z0-9]|(?<=[A-Z])[A-Z0-9](?=[a-z])|(?<=[0-9])[A-Za-z]")
 _ACCESS_LINK_PATH = re.compile(
     r"/(?:s|share|invite|reset|token|private|confirm|verify|unsubscribe)[/-](?=[a-z-]*[A-Z0-9])"
     r"(?:[A-Za-z0-9]{15,}|[0-9a-f-]{36})"
@@ -48,6 +48,6 @@ def _looks_random(candidate: str) -> bool:
     """Tell whether a string looks like a base64 key, rather than words or a hexadecimal id."""
     upper_count = sum(map(str.isupper, candidate))
     lower_count = sum(map(str.islower, candidate))
-    return min(upper_count, lower_count, len(_CHAR_CLASS_CHANGE.findall(candidate))) * 5 >= len(
+    return min(upper_count, lower_count, len(_CASE_OR_DIGIT_TRANSITION.findall(candidate))) * 5 >= len(
         candidate
     ) and any(map(str.isdigit, candidate))

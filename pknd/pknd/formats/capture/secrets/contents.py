@@ -61,7 +61,7 @@ def find_secret_in_content(name: str, head: bytes, read_all: Callable[[], bytes]
     is_long_note = (
         suffix in _PROSE_SUFFIXES
         and len(head) > _MAX_SEED_CHARS
-        and not head.startswith(_POSSIBLE_SECRET_PREFIXES)
+        and not head.startswith(_POSSIBLE_SECRET_FILE_STARTS)
     )
     if is_long_note and not any(marker in head for marker in _SECRET_MARKERS):
         return None
@@ -87,7 +87,7 @@ def find_secret_in_content(name: str, head: bytes, read_all: Callable[[], bytes]
 
 
 _UTF16_BOMS = (b"\xff\xfe", b"\xfe\xff")
-_POSSIBLE_SECRET_PREFIXES = (*_UTF16_BOMS, b"http", b"otpauth", b"{", b"[")
+_POSSIBLE_SECRET_FILE_STARTS = (*_UTF16_BOMS, b"http", b"otpauth", b"{", b"[")
 _SECRET_MARKERS = (b"PRIVATE KEY", b"SECRET-KEY-", b"secret key", b"HTTP Cookie File", b"PuTTY-User-Key")
 # Keys and passwords are often saved as plain text, and `.asc` is also the suffix of PGP keys.
 _PROSE_SUFFIXES = {suffix[1:] for suffix in NOTE_SUFFIXES} - {"txt", "text", "asc", "rest"} | {
@@ -132,7 +132,7 @@ def _find_secret_in_note(head: bytes, read_all: Callable[[], bytes]) -> str | No
     text = _decode_text(head)
     if "PRIVATE KEY" in text or "SECRET-KEY-" in text:
         text = _decode_text(read_all())
-        if _has_only_key(text):
+        if _is_key_without_prose(text):
             return PRIVATE_KEY
     first_line = text.lstrip().partition("\n")[0]
     if first_line.startswith("PuTTY-User-Key-File-") or _MINISIGN_HEADER.match(first_line):
@@ -149,7 +149,7 @@ def _has_private_key(text: str) -> bool:
     return any(len(re.findall(r"[A-Za-z0-9+/]", block)) >= _MIN_KEY_CHARS for block in blocks)
 
 
-def _has_only_key(text: str) -> bool:
+def _is_key_without_prose(text: str) -> bool:
     if not _has_private_key(text) and not _KEY_WITH_KNOWN_PREFIX.search(text):
         return False
     rest = _KEY_WITH_KNOWN_PREFIX.sub("", _ARMOURED_BLOCK.sub("", text))
@@ -179,13 +179,13 @@ def _find_short_secret(text: str) -> str | None:
             return PASSWORDS
     if len(text) <= _MAX_SEED_CHARS:
         words = re.sub(r"\d+[.):]?", " ", text).split()
-        if len(words) in _SEED_WORD_COUNTS and _seed_validator().check(" ".join(words).lower()):
+        if len(words) in _SEED_WORD_COUNTS and _load_seed_phrase_validator().check(" ".join(words).lower()):
             return RECOVERY_WORDS
     return None
 
 
 @cache
-def _seed_validator() -> Mnemonic:
+def _load_seed_phrase_validator() -> Mnemonic:
     """Return a validator for the recovery phrases of crypto wallets."""
     return Mnemonic("english")  # BIP-39: a checksum tells such phrases from prose.
 
@@ -250,7 +250,7 @@ _JSON_SECRET_RULES = (
 
 A rule applies if all its patterns match. To keep the search fast, no pattern may look far ahead.
 """
-_JSON_PATTERNS = tuple(
+_COMPILED_JSON_SECRET_RULES = tuple(
     (tuple(re.compile(pattern, re.IGNORECASE) for pattern in patterns), reason)
     for patterns, reason in _JSON_SECRET_RULES
 )
@@ -258,15 +258,17 @@ _JSON_PATTERNS = tuple(
 
 def _find_secret_in_json(text: str) -> str | None:
     reasons = (
-        reason for patterns, reason in _JSON_PATTERNS if all(pattern.search(text) for pattern in patterns)
+        reason
+        for patterns, reason in _COMPILED_JSON_SECRET_RULES
+        if all(pattern.search(text) for pattern in patterns)
     )
     return next(reasons, None)
 
 
 _SETTING_LINE = re.compile(r"""(?:export |set |- )?\s*["']?([\w./@-]+)["']?\s*([:=])(.*)""")
-_OTHER_CONFIG_LINE = re.compile(r"[#;!].*|\[.*\]|---|[{}\]],?|<.*>|-\s+\S+|")
+_NON_SETTING_CONFIG_LINE = re.compile(r"[#;!].*|\[.*\]|---|[{}\]],?|<.*>|-\s+\S+|")
 _NPM_CREDENTIAL = re.compile(r"^//[^\s:]+:_(?:authToken|password|auth)\s*=\s*[^\s$]", re.MULTILINE)
-_PASSWORD_NAME = re.compile(
+_PASSWORD_SETTING_NAME = re.compile(
     r"(?:password|passwd|passphrase|pwd|secret|token|client-key-data|_key|_pass"
     r"|(?:api|private|access|secret|encryption|preshared)-?key|(?:^|[_./-])(?:pass|auth))$",
     re.IGNORECASE,
@@ -275,7 +277,7 @@ _PLACEHOLDER_VALUE = re.compile(
     r"[<$%{].*|.*\s.*|x+|\*+|\.+|(?:your|change|replace|insert)[-_]?.*|example.*|null|none|true|false|yes|no|",
     re.IGNORECASE,
 )
-_MIN_VALUE_CHARS = 4
+_MIN_PASSWORD_CHARS = 4
 
 
 def _find_secret_in_settings(text: str, *, is_truncated: bool, separators: str) -> str | None:
@@ -294,7 +296,7 @@ def _find_secret_in_settings(text: str, *, is_truncated: bool, separators: str) 
     for line in text.splitlines()[: -1 if is_truncated else None]:
         match = _SETTING_LINE.fullmatch(line.strip())
         if match is None or match[2] not in separators:
-            if not _OTHER_CONFIG_LINE.fullmatch(line.strip()):
+            if not _NON_SETTING_CONFIG_LINE.fullmatch(line.strip()):
                 return None
             continue
         has_secret = has_secret or _is_password(match[1], match[3].strip(" \t,\"'"))
@@ -303,9 +305,9 @@ def _find_secret_in_settings(text: str, *, is_truncated: bool, separators: str) 
 
 def _is_password(name: str, value: str) -> bool:
     if (
-        len(value) < _MIN_VALUE_CHARS
+        len(value) < _MIN_PASSWORD_CHARS
         or _PLACEHOLDER_VALUE.fullmatch(value)
-        or not _PASSWORD_NAME.search(name)
+        or not _PASSWORD_SETTING_NAME.search(name)
     ):
         return False
     # A number of tokens is no token.

@@ -26,17 +26,17 @@ _MKDOCS_BLOCK_START = re.compile(
     r'(?P<mark>!!!|\?\?\?\+?) *(?P<kind>[\w-]+)(?:[\w -]*"(?P<title>.*)"|(?: inline(?: end)?)?(?P<bare>.*))'
     r'|===[!+]{0,2} +"(?P<tab>.*)"'
 )
-_HINT_START = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
-_HINT_END = re.compile(r"\{% *endhint *%\}$")
+_GITBOOK_HINT_START = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
+_GITBOOK_HINT_END = re.compile(r"\{% *endhint *%\}$")
 _CALLOUT_CLASS = re.compile(r"\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
 _BLOCK_START = re.compile(r"\s*(?:$|#+ |[-*+] |\d+[.)] |\0)")
 _ATTRIBUTE_LIST = r"""\{:? ?(?>(?:\.[\w-]+|(?!id=)[\w-]+=(?:"[^"\n{}]*"|[\w%]+)) ?){1,12}\}"""
-_CLASS_LINE = re.compile(rf"^[ \t>]*+(?=\{{:? ?\.){_ATTRIBUTE_LIST}[ \t]*(?:\n|\Z)", re.MULTILINE)
-_CLASS_AFTER_ELEMENT = re.compile(
+_CSS_CLASS_LINE = re.compile(rf"^[ \t>]*+(?=\{{:? ?\.){_ATTRIBUTE_LIST}[ \t]*(?:\n|\Z)", re.MULTILINE)
+_CSS_CLASS_AFTER_ELEMENT = re.compile(
     rf"(\]\([^()\n]{{0,999}}\)|[*\0]){_ATTRIBUTE_LIST}|^(#+ .*) {_ATTRIBUTE_LIST} *$", re.MULTILINE
 )
-_CLASS_AT_END = re.compile(rf" ?(?=\{{\.){_ATTRIBUTE_LIST} *$", re.MULTILINE)
-_TAB_SET = re.compile(r"^#+ .*\{\.tabset\} *$", re.MULTILINE)
+_TRAILING_CSS_CLASS = re.compile(rf" ?(?=\{{\.){_ATTRIBUTE_LIST} *$", re.MULTILINE)
+_TAB_SET_HEADING = re.compile(r"^#+ .*\{\.tabset\} *$", re.MULTILINE)
 _SIZED_PICTURE = re.compile(r"!\[([^\[\]\n]{0,400})\]\(((?>[^()\n]|\([^()\n]*\)){1,999}?) =(\d*%?)x\d*%? *\)")
 _FIGURE = re.compile(
     r'^<figure><img src="([^"\n]+)" alt="([^"\n]*)"(?: width="(\d+)")?>'
@@ -61,21 +61,22 @@ def convert_dialect(text: str, page: SourcePage) -> str:
     converted = "\n".join(_convert_blocks(text.split("\n"), 0))
     if page.site.generator is Generator.WIKI_JS:
         # Wiki.js does not show the heading above a set of tabs.
-        converted = _CLASS_AT_END.sub("", _CLASS_LINE.sub("", _TAB_SET.sub("", converted)))
+        converted = _TRAILING_CSS_CLASS.sub("", _CSS_CLASS_LINE.sub("", _TAB_SET_HEADING.sub("", converted)))
     if page.site.layout.is_azure:
         converted = _HEADING_WITHOUT_SPACE.sub(r"\g<0> ", converted)
     converted = _FIGURE.sub(_convert_figure, _SIZED_PICTURE.sub(_convert_sized_picture, converted))
     if "{" in converted:
-        converted = _CLASS_AFTER_ELEMENT.sub(r"\1\2", _CLASS_LINE.sub("", converted))
+        converted = _CSS_CLASS_AFTER_ELEMENT.sub(r"\1\2", _CSS_CLASS_LINE.sub("", converted))
     # Within a quotation, a hidden comment may end elsewhere.
     return (
         converted
-        if converted == text or _comment_words(converted, page) == _comment_words(text, page)
+        if converted == text
+        or _list_words_per_comment(converted, page) == _list_words_per_comment(text, page)
         else text
     )
 
 
-def _comment_words(masked: str, page: SourcePage) -> list[list[str]]:
+def _list_words_per_comment(masked: str, page: SourcePage) -> list[list[str]]:
     text = page.unmask(masked)
     return [re.findall(r"\w+", text[begin:end]) for begin, end in comment_spans(text, MARKDOWN)]
 
@@ -111,13 +112,13 @@ def _convert_blocks(lines: Sequence[str], level: int) -> list[str]:
                 output.append(line)
                 index = end
                 continue
-            quoted = [*output[quote_start:], stripped[: callout_class.start()]]
+            blockquote_lines = [*output[quote_start:], stripped[: callout_class.start()]]
             margin = _leading_whitespace(output[quote_start]) if quote_start < len(output) else margin
             del output[quote_start:]
             block = _format_callout(
                 callout_class[1] or callout_class[2],
                 "",
-                "\n".join(re.sub(r"^\s*> ?", "", quoted_line) for quoted_line in quoted),
+                "\n".join(re.sub(r"^\s*> ?", "", quoted_line) for quoted_line in blockquote_lines),
             )
         output += indent(block, margin).split("\n")
         index = end
@@ -129,7 +130,7 @@ def _match_closing_lines(lines: Sequence[str]) -> dict[int, int]:
     """Map each line that opens a block, such as `:::tip` or `{% hint %}`, to the line that closes it."""
     closing_lines: dict[int, int] = {}
     open_colon_blocks: list[int] = []
-    open_hints: list[int] = []
+    open_hint_line_indexes: list[int] = []
     for index, stripped in enumerate(map(str.strip, lines)):
         if stripped.startswith(":::"):
             if stripped.strip(":"):
@@ -138,10 +139,10 @@ def _match_closing_lines(lines: Sequence[str]) -> dict[int, int]:
                 lines[opening_index := open_colon_blocks.pop()].strip()
             ):
                 closing_lines[opening_index] = index
-        if _HINT_START.match(stripped):
-            open_hints.append(index)
-        if open_hints and _HINT_END.search(stripped):
-            closing_lines[open_hints.pop()] = index
+        if _GITBOOK_HINT_START.match(stripped):
+            open_hint_line_indexes.append(index)
+        if open_hint_line_indexes and _GITBOOK_HINT_END.search(stripped):
+            closing_lines[open_hint_line_indexes.pop()] = index
     return closing_lines
 
 
@@ -160,8 +161,10 @@ def _convert_enclosed_block(opening: str, rest: Sequence[str], level: int) -> st
             _convert_block_body(rest[:-1], level),
             fold_mark,
         )
-    body = _HINT_START.sub(r"\2", opening).strip() + "\n" + _convert_block_body(rest, level)
-    return _format_callout(_HINT_START.sub(r"\1", opening) or "info", "", _HINT_END.sub("", body.rstrip()))
+    body = _GITBOOK_HINT_START.sub(r"\2", opening).strip() + "\n" + _convert_block_body(rest, level)
+    return _format_callout(
+        _GITBOOK_HINT_START.sub(r"\1", opening) or "info", "", _GITBOOK_HINT_END.sub("", body.rstrip())
+    )
 
 
 def _convert_indented_block(opening: re.Match[str], body: str) -> str:

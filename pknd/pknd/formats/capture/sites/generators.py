@@ -31,10 +31,10 @@ WIKI_LAYOUT_FILES = frozenset({"_sidebar.md", "_footer.md", "_header.md"})
 _DOCUSAURUS_CONFIG_NAMES = tuple(f"docusaurus.config{suffix}" for suffix in SCRIPT_SUFFIXES)
 _SIDEBAR_CONFIG_NAMES = tuple(f"sidebars{suffix}" for suffix in SCRIPT_SUFFIXES)
 _SPHINX_SETTING = re.compile(r"^(?:extensions|project|html_theme|master_doc|root_doc)\s*=", re.MULTILINE)
-_WIKI_REMOTE = re.compile(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
+_GITHUB_WIKI_REMOTE_URL = re.compile(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
 _WIKI_JS_FIELDS = re.compile(r"---\ntitle:.*\ndescription:.*\npublished: \w+\ndate: \S+Z\ntags:")
-_SAMPLE_PAGES = 3
-_SAMPLE_BYTES = 2048
+_SAMPLED_PAGE_COUNT = 3
+_SAMPLED_BYTES_PER_PAGE = 2048
 _DOCS_PATH_SETTING = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
 
 
@@ -88,7 +88,9 @@ def detect_layout(
         return _read_mkdocs_layout(config, folder)
     if readthedocs_config := _first_listed_path(folder, names, ".readthedocs.yaml", ".readthedocs.yml"):
         settings = read_site_settings(readthedocs_config, strict=True)
-        config = _join_within(folder, as_text(as_mapping(settings.get("mkdocs")).get("configuration")))
+        config = _join_inside_top_folder(
+            folder, as_text(as_mapping(settings.get("mkdocs")).get("configuration"))
+        )
         if read_site_file(config, strict=True):
             return replace(_read_mkdocs_layout(config, folder), was_plain_folder=True)
     if config := _first_listed_path(
@@ -101,7 +103,7 @@ def detect_layout(
         return sphinx_layout
     if ".gitbook.yaml" in names:
         settings = read_site_settings(folder / ".gitbook.yaml", strict=True)
-        docs_folder = _join_within(folder, as_text(settings.get("root")))
+        docs_folder = _join_inside_top_folder(folder, as_text(settings.get("root")))
         return SiteLayout(
             Generator.GITBOOK, folder, docs_folder, redirects=as_mapping(settings.get("redirects"))
         )
@@ -137,7 +139,7 @@ def _detect_sphinx(top_folder: Path, docs_folder: Path, names: AbstractSet[str])
     exclude_setting = re.search(
         r"^exclude_patterns\s*=\s*\[([^\]]*)", re.sub("#.*", "", source), re.MULTILINE
     )
-    excluded = tuple(
+    exclude_patterns = tuple(
         f"/{pattern}"
         for pattern in re.findall(r"""["']([^"'\n]+)["']""", exclude_setting[1] if exclude_setting else "")
     )
@@ -147,14 +149,14 @@ def _detect_sphinx(top_folder: Path, docs_folder: Path, names: AbstractSet[str])
         docs_folder,
         root_page,
         _find_setting(source, "html_baseurl"),
-        exclude_patterns=excluded,
+        exclude_patterns=exclude_patterns,
     )
 
 
 def _is_wiki_js(folder: Path, names: AbstractSet[str]) -> bool:
     """Tell whether a folder holds Wiki.js pages, by their front matter. Wiki.js has no settings file."""
     pages = sorted(name for name in names if name.endswith(".md") and not name[:-3].isupper())
-    heads = (read_site_file(folder / name, _SAMPLE_BYTES) for name in pages[:_SAMPLE_PAGES])
+    heads = (read_site_file(folder / name, _SAMPLED_BYTES_PER_PAGE) for name in pages[:_SAMPLED_PAGE_COUNT])
     return bool(pages) and all(map(_WIKI_JS_FIELDS.match, heads))
 
 
@@ -164,22 +166,22 @@ def _read_mkdocs_layout(config: Path, top_folder: Path) -> SiteLayout:
     redirects: dict[str, Value] = {}
     for plugin in as_list(plugins) or [plugins]:
         redirects |= as_mapping(as_mapping(as_mapping(plugin).get("redirects")).get("redirect_maps"))
-    docs_folder = _join_within(
+    docs_folder = _join_inside_top_folder(
         top_folder, f"{config.parent.relative_to(top_folder)}/{as_text(settings.get('docs_dir')) or 'docs'}"
     )
     if config.parent != top_folder and not list_folder_names(docs_folder, strict=True):
         docs_folder = top_folder  # The build makes that folder, as a link to the repository.
     lines = (line for key in EXCLUDE_SETTINGS for line in as_text(settings.get(key)).split("\n"))
-    excluded = tuple(filter(None, (line.partition(" #")[0].strip() for line in lines)))
+    exclude_patterns = tuple(filter(None, (line.partition(" #")[0].strip() for line in lines)))
     address = as_text(settings.get("site_url"))
-    return SiteLayout(Generator.MKDOCS, top_folder, docs_folder, config, address, redirects, excluded)
+    return SiteLayout(Generator.MKDOCS, top_folder, docs_folder, config, address, redirects, exclude_patterns)
 
 
 def _read_docusaurus_layout(config: Path) -> SiteLayout:
     config_folder = config.parent
     source = read_site_file(config, strict=True) if config.name in _DOCUSAURUS_CONFIG_NAMES else ""
     docs_setting = _DOCS_PATH_SETTING.search(source)
-    docs_folder = _join_within(
+    docs_folder = _join_inside_top_folder(
         config_folder.parent, f"{config_folder.name}/{docs_setting[1] if docs_setting else 'docs'}"
     )
     url = _find_setting(source, "url")
@@ -200,13 +202,17 @@ def _detect_wiki(folder: Path, names: AbstractSet[str], *, guess_from_names: boo
     if ".obsidian" in names or "logseq" in names:
         return None
     layout_files = {name.lower(): name for name in names if name.lower() in WIKI_LAYOUT_FILES}
-    git_remote = _WIKI_REMOTE.search(read_site_file(folder / ".git" / "config")) if ".git" in names else None
+    git_remote = (
+        _GITHUB_WIKI_REMOTE_URL.search(read_site_file(folder / ".git" / "config"))
+        if ".git" in names
+        else None
+    )
     # A wiki without a sidebar has only its front page, and hyphens for the spaces in its names.
     pages = (
         [name for name in names if name.endswith(".md")] if guess_from_names and "Home.md" in names else []
     )
     has_wiki_names = any(re.match(r"[A-Z]\w*-[^\W\d]", name) for name in pages) and " " not in "".join(pages)
-    is_azure = ".order" in names and (".attachments" in names or _is_outermost_order_folder(folder, names))
+    is_azure = ".order" in names and (".attachments" in names or _has_outermost_order_file(folder, names))
     has_wiki_signs = (
         layout_files
         or git_remote
@@ -230,7 +236,7 @@ def _detect_wiki(folder: Path, names: AbstractSet[str], *, guess_from_names: boo
     )
 
 
-def _is_outermost_order_folder(folder: Path, names: AbstractSet[str]) -> bool:
+def _has_outermost_order_file(folder: Path, names: AbstractSet[str]) -> bool:
     """Tell whether a folder has an `.order` file that lists pages, while its parent has no `.order` file.
 
     Wikis of Azure DevOps use such files to order their pages.
@@ -243,7 +249,7 @@ def _first_listed_path(folder: Path, names: AbstractSet[str], *candidates: str) 
     return next((folder / name for name in candidates if name in names), None)
 
 
-def _join_within(top_folder: Path, relative: str) -> Path:
+def _join_inside_top_folder(top_folder: Path, relative: str) -> Path:
     """Join `top_folder` and a relative path from a site's settings.
 
     If the joined path would lie outside `top_folder`, return `top_folder` itself.

@@ -19,18 +19,18 @@ from pknd.formats.capture.sites.source_page import SourcePage, escape_link_targe
 from pknd.formats.capture.sites.sources import join_normalised
 from pknd.formats.capture.syntax.links import LinkForm, find_links
 
-UNMATCHED_LINK = OmissionKind(
+UNMATCHED_LINK_OMISSION = OmissionKind(
     "link to the former address",
     "links to the former address",
     "no imported page matches, so they still lead there",
 )
-POSSIBLE_FORMER_ADDRESS = OmissionKind(
+POSSIBLE_OLD_ADDRESS_OMISSION = OmissionKind(
     "link to a site with the same pages",
     "links to a site with the same pages",
     "they still lead to the web",
     "if that is the wiki's former address, import again with --former-address",
 )
-REMOTE_PICTURE = OmissionKind(
+REMOTE_PICTURE_OMISSION = OmissionKind(
     "picture from the web",
     "pictures from the web",
     "shown as links, since pkn loads nothing from other sites",
@@ -68,8 +68,8 @@ def convert_wiki_links(text: str, page: SourcePage) -> str:
             link_text, target = target, link_text
         if (path := find_page(target)) is not None:
             return page.format_link(path, link_text, escape_link_target(target.partition("#")[2]))
-        bar = "\\|" if "\\|" in match[1] else "|"
-        return match[0] if len(parts) == 1 else f"[[{target}{bar}{link_text}]]"
+        pipe_separator = "\\|" if "\\|" in match[1] else "|"
+        return match[0] if len(parts) == 1 else f"[[{target}{pipe_separator}{link_text}]]"
 
     def find_page(target: str) -> Path | None:
         name = target.partition("#")[0]
@@ -86,7 +86,7 @@ def rewrite_site_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
     """Rewrite each link to one of the site's files as a relative path."""
     site = page.site
     if is_myst or site.generator is Generator.GITBOOK:
-        text = _INLINE_LINK.sub(partial(_complete_link, page=page, is_myst=is_myst), text)
+        text = _INLINE_LINK.sub(partial(_fill_in_link_details, page=page, is_myst=is_myst), text)
     if site.addresses:
         text = _BARE_URL.sub(lambda match: _convert_bare_url(match, page), text)
     parts = []
@@ -102,11 +102,11 @@ def rewrite_site_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
             ]
             offset = link.end
     text = "".join([*parts, text[offset:]])
-    page.omissions += [(REMOTE_PICTURE, "")] * len(_WEB_PICTURE.findall(text))
+    page.omissions += [(REMOTE_PICTURE_OMISSION, "")] * len(_WEB_PICTURE.findall(text))
     return text
 
 
-def _complete_link(match: re.Match[str], page: SourcePage, is_myst: bool) -> str:
+def _fill_in_link_details(match: re.Match[str], page: SourcePage, is_myst: bool) -> str:
     """Complete a MyST or GitBook link: an empty link such as `[](setup.md)` gets the title of its target.
 
     In MyST the target may also be a label (a named anchor). The link then points to where the label is
@@ -142,7 +142,7 @@ def _resolve_target(href: str, page: SourcePage) -> Path | None:
             _report_former_address(strip_scheme(name), page)
             return None
         if (path := site.find_by_route(route)) is None:
-            page.omissions.append((UNMATCHED_LINK, name))
+            page.omissions.append((UNMATCHED_LINK_OMISSION, name))
         return path
     is_plain_folder = site.generator is Generator.NONE and not name.startswith("@site/")
     if is_plain_folder or not name or _SCHEME.match(name) or "\0" in name:
@@ -158,11 +158,11 @@ def _report_former_address(address: str, page: SourcePage) -> None:
     """
     site = page.site
     host, separator, route = address.partition("/wiki/" if site.generator is Generator.WIKI else "/")
-    is_distinctive = "/" in route.strip("/") or site.generator is Generator.WIKI
-    if site.generator is Generator.NONE or site.addresses or not route or not is_distinctive:
+    is_route_distinctive = "/" in route.strip("/") or site.generator is Generator.WIKI
+    if site.generator is Generator.NONE or site.addresses or not route or not is_route_distinctive:
         return
     if separator == "/" and route.partition("/")[0] not in site.path_parts:
         return
     path = site.find_by_route(route) if "wikipedia" not in host else None
     if path in site.pages and path and (separator != "/" or route.partition("/")[0] in path.parts):
-        page.omissions.append((POSSIBLE_FORMER_ADDRESS, f"https://{host}{separator.rstrip('/')}"))
+        page.omissions.append((POSSIBLE_OLD_ADDRESS_OMISSION, f"https://{host}{separator.rstrip('/')}"))

@@ -24,20 +24,20 @@ from pknd.formats.capture.sites.source_page import (
 )
 from pknd.formats.capture.syntax.entities import unescape
 
-_IMPORT = re.compile(
+_IMPORT_STATEMENT = re.compile(
     r"""^import\s+(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""", re.MULTILINE
 )
-_EXPORT = re.compile(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
-_EXPORT_END = re.compile(r"\n\n(?=[^\s})\]])|\Z")
+_EXPORT_STATEMENT_START = re.compile(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
+_EXPORT_STATEMENT_END = re.compile(r"\n\n(?=[^\s})\]])|\Z")
 _WRAPPER_FENCE_LANGUAGE = "mdx-code-block"
-_BRACES = r"\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}"
-_ATTRIBUTE = re.compile(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BRACES}))?""")
+_BALANCED_BRACES = r"\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}"
+_ATTRIBUTE = re.compile(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BALANCED_BRACES}))?""")
 _TAG = re.compile(
-    rf"""<(/?)([A-Za-z][\w.]*)((?:\s(?>[^<>"'{{}}]++|"[^"]*+"|'[^']*+'|{_BRACES}){{0,99}}+)?/?)>"""
+    rf"""<(/?)([A-Za-z][\w.]*)((?:\s(?>[^<>"'{{}}]++|"[^"]*+"|'[^']*+'|{_BALANCED_BRACES}){{0,99}}+)?/?)>"""
 )
 _STRING_IN_EXPRESSION = re.compile(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
-_TAB_ENTRY = re.compile(r"""\{[^{}]*\}""")
-_EXPRESSION = re.compile(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
+_TAB_VALUES_OBJECT = re.compile(r"""\{[^{}]*\}""")
+_VARIABLE_EXPRESSION = re.compile(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
 _CONTAINER_COMPONENTS = (
     "Tabs",
     "BrowserOnly",
@@ -86,11 +86,13 @@ def convert_mdx(text: str, page: SourcePage) -> str:
 
     Call `page.mask_code_and_comments` first, so that code samples stay unchanged.
     """
-    imports = dict(_IMPORT.findall(text))
-    text = replace_between(_IMPORT.sub("", text), _EXPORT, _EXPORT_END, lambda *_: "")
+    imports = dict(_IMPORT_STATEMENT.findall(text))
+    text = replace_between(
+        _IMPORT_STATEMENT.sub("", text), _EXPORT_STATEMENT_START, _EXPORT_STATEMENT_END, lambda *_: ""
+    )
     parts: list[str] = []
     open_components: list[_OpenComponent] = []
-    open_counts = Counter[str]()
+    open_count_by_name = Counter[str]()
     offset = 0
     for tag in _TAG.finditer(text):
         parts.append(text[offset : tag.start()])
@@ -103,10 +105,10 @@ def convert_mdx(text: str, page: SourcePage) -> str:
             parts.append(_format_html_tag(name, attributes) if "={" in tag[3] else tag[0])
         elif tag[3].endswith("/"):
             parts.append(_indent_like_tag(_convert_component(name, attributes, "", imports, page), parts))
-        elif tag[1] and open_counts[name]:
+        elif tag[1] and open_count_by_name[name]:
             while (component := open_components.pop()).name != name:
-                open_counts[component.name] -= 1
-            open_counts[name] -= 1
+                open_count_by_name[component.name] -= 1
+            open_count_by_name[name] -= 1
             first_line, newline, rest = "".join(parts[component.part_index + 1 :]).partition("\n")
             del parts[component.part_index :]
             if name == "TabItem" and open_components and "label" not in component.attributes:
@@ -121,10 +123,10 @@ def convert_mdx(text: str, page: SourcePage) -> str:
             # A tag that is never closed stays as written, like <Name> in prose.
             if not tag[1] and len(open_components) < _MAX_DEPTH:
                 open_components.append(_OpenComponent(name, attributes, len(parts)))
-                open_counts[name] += 1
+                open_count_by_name[name] += 1
             parts.append(tag[0])
     text = "".join([*parts, text[offset:]]).replace("{' '}", " ").replace('{" "}', " ")
-    page.omissions += [(TEMPLATE_OMISSION, expression) for expression in _EXPRESSION.findall(text)]
+    page.omissions += [(TEMPLATE_OMISSION, expression) for expression in _VARIABLE_EXPRESSION.findall(text)]
     return text
 
 
@@ -155,7 +157,7 @@ def _find_tab_attributes(
 
     Return `item_attributes` if the list has no matching entry.
     """
-    for entry in _TAB_ENTRY.findall(tabs_attributes.get("values", "")):
+    for entry in _TAB_VALUES_OBJECT.findall(tabs_attributes.get("values", "")):
         attributes = dict(re.findall(r"""(\w+)\s*:\s*["']([^"']*)""", entry))
         if attributes.get("value") == item_attributes.get("value"):
             return attributes

@@ -73,12 +73,14 @@ _MYST_SYNTAX = re.compile(
     re.MULTILINE,
 )
 _DIRECTIVE = re.compile(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
-_OPTION = re.compile(r":([\w-]+):(?: +(.*))?")
-_ROLE = re.compile(rf"{ROLE_PATTERN}(\0[0-9]+\0)")
+_DIRECTIVE_OPTION_LINE = re.compile(r":([\w-]+):(?: +(.*))?")
+_MASKED_INLINE_ROLE = re.compile(rf"{ROLE_PATTERN}(\0[0-9]+\0)")
 """Pattern for a MyST role such as {ref}`intro`, after its quoted part was swapped for a placeholder."""
-_LABEL_LINES = re.compile(r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE)
+_ANCHOR_LABEL_LINES = re.compile(
+    r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE
+)
 _COMMENT = re.compile(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
-_BLOCK_BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
+_BLOCK_SEPARATOR_LINE = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
 _HTML_TAG_BY_ROLE = {
     "kbd": "kbd",
     "sub": "sub",
@@ -110,10 +112,10 @@ def convert_directives(text: str, page: SourcePage, level: int = 0) -> str:
     if level >= _MAX_DEPTH or not any(directives):
         return text
     # With a backtick in its title, a directive would be no fence.
-    untitled_lines = (
+    lines_without_arguments = (
         line[: match.start(4)] if match else line for line, match in zip(lines, directives, strict=True)
     )
-    blocks = find_fenced_blocks("\n".join(untitled_lines))
+    blocks = find_fenced_blocks("\n".join(lines_without_arguments))
     while index < len(lines):
         body_end, block_end = blocks.get(index, (index, index + 1))
         if directive := directives[index]:
@@ -163,8 +165,8 @@ def convert_roles(text: str, page: SourcePage) -> str:
         )
 
     text = _COMMENT.sub(lambda match: page.drop_comment(match[0]), text)
-    text = _ROLE.sub(convert_role, text)
-    return _LABEL_LINES.sub(convert_labels, _BLOCK_BREAK.sub("", text))
+    text = _MASKED_INLINE_ROLE.sub(convert_role, text)
+    return _ANCHOR_LABEL_LINES.sub(convert_labels, _BLOCK_SEPARATOR_LINE.sub("", text))
 
 
 def link_to_label(label: str, link_text: str, page: SourcePage) -> str | None:
@@ -188,7 +190,7 @@ def _split_options(lines: Sequence[str]) -> tuple[dict[str, str], str]:
         return {name.strip(): value.strip() for name, _, value in pairs}, "\n".join(lines[end + 1 :])
     options = {}
     for index, line in enumerate(lines):
-        if option := _OPTION.fullmatch(line.strip()):
+        if option := _DIRECTIVE_OPTION_LINE.fullmatch(line.strip()):
             options[option[1]] = (option[2] or "").strip()
         elif line.strip() or options:
             return options, "\n".join(lines[index:])
@@ -199,7 +201,7 @@ def _convert_directive(
     name: str, argument: str, options: Mapping[str, str], body: str, page: SourcePage, level: int
 ) -> str:
     """Convert one MyST directive to Markdown. `argument` is the text after `{name}` on the opening line."""
-    if (converted := _convert_verbatim(name, argument, options, body, page)) is not None:
+    if (converted := _convert_verbatim_directive(name, argument, options, body, page)) is not None:
         return converted
     body = convert_directives(body, page, level).strip("\n")
     classes = options.get("class", "").split()
@@ -234,7 +236,7 @@ def _convert_directive(
     )
 
 
-def _convert_verbatim(
+def _convert_verbatim_directive(
     name: str, argument: str, options: Mapping[str, str], body: str, page: SourcePage
 ) -> str | None:
     """Convert a directive whose body is not Markdown, such as code or math.

@@ -48,12 +48,12 @@ _TOCTREE = re.compile(
 _SIDEBAR_LINK = re.compile(
     r"\[\[([^\[\]\n]{1,999})\]\]|\]\(<?((?>[^()\s<>]|\([^()\s]*\)){1,999})|href=[\"']([^\"'\n]{1,999})"
 )
-_LINE_START = re.compile(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
+_SIDEBAR_LINE_PREFIX = re.compile(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
 _WIKI_ADDRESS = re.compile(r"(https?://[\w./-]{1,200}?)/wiki/")
 _MAX_LABEL_CHARS = 60
 """Maximum length of a section title in a sidebar. A longer line is treated as prose."""
 _MAX_DEPTH = 40
-_MAX_STEPS = 200_000
+_MAX_MENU_READING_STEPS = 200_000
 """Work limit for reading a site's menu, since YAML aliases can repeat a list any number of times."""
 
 
@@ -96,7 +96,7 @@ class _MenuReader:
 
     def __init__(self, site: Site) -> None:
         self._site = site
-        self._steps = 0
+        self._steps_taken = 0
         self._listed_paths: set[Path] = set()
 
     def entries(self) -> Iterator[MenuEntry]:
@@ -129,8 +129,8 @@ class _MenuReader:
 
     def _exceeds_limits(self, depth: int) -> bool:
         """Count one step of work, and tell whether the depth limit or the step limit is exceeded."""
-        self._steps += 1
-        return depth > _MAX_DEPTH or self._steps > _MAX_STEPS
+        self._steps_taken += 1
+        return depth > _MAX_DEPTH or self._steps_taken > _MAX_MENU_READING_STEPS
 
     def _page_entry(self, page: Path | None, label: str, depth: int) -> Iterator[MenuEntry]:
         """Yield a table of contents entry for a page, unless the page is already listed."""
@@ -143,13 +143,13 @@ class _MenuReader:
 
         A line without a link is the title of a section.
         """
-        may_quote = PageHeader(file).title is not None
+        may_quote_labels = PageHeader(file).title is not None
         for line in without_comments(read_front_matter(read_site_file(file)).body).expandtabs(4).split("\n"):
-            start = _LINE_START.match(line)
+            start = _SIDEBAR_LINE_PREFIX.match(line)
             margin, heading_marks, bullet = start.groups() if start else ("", "", "")
             depth = len(heading_marks) - 8 if heading_marks else len(margin) if bullet else -1
             links = list(_SIDEBAR_LINK.finditer(line))
-            label = plain_title(line[start.end() if start else 0 :]).rstrip(":") if may_quote else ""
+            label = plain_title(line[start.end() if start else 0 :]).rstrip(":") if may_quote_labels else ""
             if not links and re.search(r"\w", label) and len(label) <= _MAX_LABEL_CHARS:
                 yield MenuEntry(depth, label)
             for link in links:
@@ -187,8 +187,8 @@ class _MenuReader:
         if self._exceeds_limits(depth):
             return
         if isinstance(value, dict):
-            for key, nested in value.items():
-                yield from self._read_mkdocs_nav(nested, folder, depth, key)
+            for key, nested_value in value.items():
+                yield from self._read_mkdocs_nav(nested_value, folder, depth, key)
         elif isinstance(value, list):
             if label:
                 yield MenuEntry(depth, label)
@@ -270,9 +270,9 @@ class _MenuReader:
         children = defaultdict[Path, dict[Path, None]](dict)
         for path in self._site.pages:
             while path != self._site.docs_folder and path.is_relative_to(self._site.docs_folder):
-                is_known = path.parent in children
+                is_parent_known = path.parent in children
                 children[path.parent][path] = None
-                path = self._site.docs_folder if is_known else path.parent
+                path = self._site.docs_folder if is_parent_known else path.parent
         return dict(children)
 
     def _read_page_or_folder(self, path: Path, label: str, depth: int) -> Iterator[MenuEntry]:

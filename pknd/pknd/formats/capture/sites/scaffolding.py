@@ -12,14 +12,14 @@ from pknd.formats.capture.sites.navigation import FOLDER_ORDER_FILES
 from pknd.formats.capture.sites.site import MARKDOWN_SUFFIXES
 from pknd.formats.capture.sites.sources import first_existing_path, list_folder_names, read_site_file
 
-_BUILD_FILE = re.compile(
+_BUILD_CONFIG_FILE_NAME = re.compile(
     r"package(?:-lock)?\.json|npm-shrinkwrap\.json|pnpm-(?:lock|workspace)\.yaml|bun\.lockb?|[tj]sconfig\.json"
     r"|(?:yarn|poetry|uv|Gemfile|Pipfile)\.lock|Gemfile|Pipfile|pyproject\.toml|go\.(?:mod|sum)"
     r"|[\w-]+\.config\.[cm]?[jt]s|(?:book|hugo|netlify|vercel|renovate|docfx)\.(?:json|toml|yaml)"
     r"|(?:_config|mkdocs)\.ya?ml|_redirects|_headers|CODEOWNERS|CNAME|robots\.txt|favicon\.ico"
 )
 """Pattern for file names that only tools use, whichever generator builds the site."""
-_TOOL_FILE = re.compile(
+_BUILD_SCRIPT_FILE_NAME = re.compile(
     r"(?i:build|deploy|lint|gulpfile|gruntfile|noxfile)\.(?:[cm]?[jt]s|sh|py|rb|bat|ps1)|tox\.ini"
     r"|(?:Make|Brew|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
 )
@@ -75,7 +75,7 @@ def is_scaffolding(path: Path, layout: SiteLayout, *, as_pages: bool) -> bool:
     suffix = path.suffix.lower()
     if layout.generator is Generator.WIKI and name.lower() in WIKI_LAYOUT_FILES:
         return True
-    if _BUILD_FILE.fullmatch(name) and (
+    if _BUILD_CONFIG_FILE_NAME.fullmatch(name) and (
         layout.generator is not Generator.NONE or (as_pages and _is_repository_root(path.parent, layout))
     ):
         return True
@@ -90,10 +90,10 @@ def is_scaffolding(path: Path, layout: SiteLayout, *, as_pages: bool) -> bool:
     folders = path.relative_to(layout.top_folder).parts[:-1]
     if suffix in MARKDOWN_SUFFIXES:
         # Docusaurus makes no page of a partial. Drafts come along, and stay private.
-        is_partial = any(
+        has_underscore_prefix = any(
             part.startswith("_") for part in (*folders, name) if part not in ("_drafts", "_private")
         )
-        return layout.generator is Generator.DOCUSAURUS and is_partial
+        return layout.generator is Generator.DOCUSAURUS and has_underscore_prefix
     is_outside = not path.is_relative_to(layout.docs_folder)
     is_theme = any(
         folder in _THEME_FOLDER_NAMES and (is_outside or folder[0] == "_" or folder == "overrides")
@@ -130,10 +130,10 @@ def _is_repository_root(folder: Path, layout: SiteLayout) -> bool:
     A project in a subfolder does not count, since it may be an example.
     """
     # A zip file or a drag and drop wraps the repository in one more folder.
-    is_top = folder == layout.top_folder or (
+    is_top_folder = folder == layout.top_folder or (
         folder.parent == layout.top_folder and len(list_folder_names(layout.top_folder)) == 1
     )
-    return is_top and first_existing_path(folder, _REPOSITORY_MARKERS) is not None
+    return is_top_folder and first_existing_path(folder, _REPOSITORY_MARKERS) is not None
 
 
 def _is_tool_file(path: Path, layout: SiteLayout) -> bool:
@@ -142,15 +142,15 @@ def _is_tool_file(path: Path, layout: SiteLayout) -> bool:
     A file counts if it has a typical name, such as `Makefile`. A script also counts if a `package.json` runs
     it, from the same folder or from the parent folder.
     """
-    if _TOOL_FILE.fullmatch(path.name) and _is_repository_root(path.parent, layout):
+    if _BUILD_SCRIPT_FILE_NAME.fullmatch(path.name) and _is_repository_root(path.parent, layout):
         return True
     return path.suffix in _SCRIPT_SUFFIXES and any(
-        _is_repository_root(top, layout) and path.relative_to(top).as_posix() in _package_script_words(top)
+        _is_repository_root(top, layout) and path.relative_to(top).as_posix() in _read_npm_script_words(top)
         for top in path.parents[:2]
     )
 
 
-def _package_script_words(folder: Path) -> set[str]:
+def _read_npm_script_words(folder: Path) -> set[str]:
     """Return the words, such as file paths, in the `scripts` commands of a folder's `package.json`."""
     try:
         commands = " ".join(json.loads(read_site_file(folder / "package.json"))["scripts"].values())

@@ -33,7 +33,7 @@ class _ScriptParser:
         self._position = 0
         self._variables: dict[str, Value] = {}
         # Spreading a list into the next one twice, again and again, would fill the memory.
-        self._spread_budget = len(self._tokens)
+        self._spread_entries_left = len(self._tokens)
 
     def parse_export(self) -> Value:
         if self._peek() in ("{", "["):
@@ -89,8 +89,8 @@ class _ScriptParser:
     def _parse_spread(self, level: int) -> Value:
         self._next_token()
         value = self._parse_value(level)
-        self._spread_budget -= len(value or ())
-        return value if self._spread_budget >= 0 else None
+        self._spread_entries_left -= len(value or ())
+        return value if self._spread_entries_left >= 0 else None
 
     def _skip_to_next_entry(self) -> None:
         """Skip the rest of the current JavaScript array item or object property, including its comma."""

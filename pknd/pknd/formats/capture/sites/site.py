@@ -34,7 +34,7 @@ _LABEL_DEFINITION = re.compile(
     re.MULTILINE,
 )
 _GITHUB_WIKI = re.compile(r"github\.com/([^/]+/[^/]+)/wiki")
-_WEB_PREFIX = re.compile(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
+_SCHEME_AND_WWW_PREFIX = re.compile(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
 _MAX_SAME_NAME_PAGES = 50
 """Limit on the candidates when a link is resolved by file name alone.
 
@@ -123,13 +123,13 @@ class Site:
         )
 
     @cached_property
-    def _exclusions(self) -> IgnoreRules:
+    def _exclusion_rules(self) -> IgnoreRules:
         return rules_from_settings(self.docs_folder, "\n".join(self.layout.exclude_patterns))
 
     def excludes(self, page: Path) -> bool:
         """Tell whether the site's configuration excludes a page from publication."""
         rules_apply = self.layout.exclude_patterns and page.is_relative_to(self.docs_folder)
-        return bool(rules_apply and self._exclusions.excluding_file(str(page), is_folder=False))
+        return bool(rules_apply and self._exclusion_rules.excluding_file(str(page), is_folder=False))
 
     def link_title(self, path: Path) -> str:
         """Return the text for a link to the file `path`, which is usually the page's title.
@@ -201,8 +201,8 @@ class Site:
         parts = [part for part in route.split("/") if part]
         if not parts and self.generator is Generator.WIKI:
             parts = ["Home"]
-        for skipped in range(min(len(parts), 4) or 1):
-            rest = "/".join(parts[skipped:])
+        for skipped_part_count in range(min(len(parts), 4) or 1):
+            rest = "/".join(parts[skipped_part_count:])
             candidates = (
                 join_normalised(base, rest)
                 for base in (self.docs_folder, self._config_folder / "static", self.layout.top_folder)
@@ -267,11 +267,11 @@ class Site:
             routes |= {
                 _lookup_key(self._docusaurus_route(path)): path for path in self._pages_in_docs_folder()
             }
-        for old, new in self.layout.redirects.items():
+        for old_route, new_path in self.layout.redirects.items():
             if redirect_target := self._find_file(
-                join_normalised(self.docs_folder, as_text(new).partition("#")[0])
+                join_normalised(self.docs_folder, as_text(new_path).partition("#")[0])
             ):
-                routes.setdefault(_lookup_key(old), redirect_target)
+                routes.setdefault(_lookup_key(old_route), redirect_target)
         return routes
 
     def _pages_in_docs_folder(self) -> Iterator[Path]:
@@ -312,7 +312,7 @@ class Site:
 
 def strip_scheme(url: str) -> str:
     """Remove the scheme and `www.` from a web address."""
-    return url[match.end() :] if (match := _WEB_PREFIX.match(url)) else url
+    return url[match.end() :] if (match := _SCHEME_AND_WWW_PREFIX.match(url)) else url
 
 
 def relative_href(target: Path, page: Path) -> str:

@@ -25,7 +25,7 @@ COMPONENT_OMISSION = OmissionKind(
 COMMENT_OMISSION = OmissionKind("template comment", "template comments", "left out, as on the site")
 
 ROLE_PATTERN = r"\{([a-z][\w:+-]{0,40})\}"
-_ROLE_AT_END = re.compile(rf"{ROLE_PATTERN}\Z")
+_TRAILING_MYST_ROLE = re.compile(rf"{ROLE_PATTERN}\Z")
 _CODE_ELEMENT_DELIMITERS = re.compile(r"<(?:pre|code)[\s>]"), re.compile(r"</(?:pre|code)>")
 _RAW_BLOCK_DELIMITERS = re.compile(r"\{%-?\s*raw\s*-?%\}"), re.compile(r"\{%-?\s*endraw\s*-?%\}")
 _TAG_START = re.compile(r"(?m)^([ \t>]*+)<")
@@ -81,10 +81,12 @@ class SourcePage:
         lines = []
         for line in text.split("\n"):
             stripped = line.lstrip()
-            lines.append(line[: -len(stripped)] + self._mask_as_one(stripped) if stripped else line)
+            lines.append(
+                line[: -len(stripped)] + self._mask_with_one_placeholder(stripped) if stripped else line
+            )
         return "\n".join(lines)
 
-    def _mask_as_one(self, text: str) -> str:
+    def _mask_with_one_placeholder(self, text: str) -> str:
         self._masked_texts.append(self.unmask(text))
         return f"\0{len(self._masked_texts) - 1}\0"
 
@@ -111,18 +113,18 @@ class SourcePage:
         text = "".join([*parts, text[offset:]])
         parts = []
         offset = 0
-        for begin, end, kind in _find_site_code(text, has_indented_code=has_indented_code):
+        for begin, end, kind in _find_code_like_generator(text, has_indented_code=has_indented_code):
             if kind is StretchKind.FENCED and text.endswith(":::", begin, end):
                 # The marks of Azure DevOps around a diagram are translated.
                 begin, end = text.find("\n", begin) + 1, text.rfind("\n", begin, end)
             if offset <= begin < end:
                 # The content of a MyST role such as {ref}`intro` stays in one piece across lines.
-                is_role = kind is StretchKind.INLINE_CODE and _ROLE_AT_END.search(
+                is_role = kind is StretchKind.INLINE_CODE and _TRAILING_MYST_ROLE.search(
                     text, max(begin - 50, 0), begin
                 )
                 parts += [
                     text[offset:begin],
-                    (self._mask_as_one if is_role else self._mask_code)(text[begin:end]),
+                    (self._mask_with_one_placeholder if is_role else self._mask_code)(text[begin:end]),
                 ]
                 offset = end
         text = "".join([*parts, text[offset:]])
@@ -140,7 +142,7 @@ class SourcePage:
         return "\n".join(lines)
 
 
-def _find_site_code(text: str, *, has_indented_code: bool) -> list[Stretch]:
+def _find_code_like_generator(text: str, *, has_indented_code: bool) -> list[Stretch]:
     """List the ranges of a page that a site generator treats as code.
 
     Unlike pkn's renderer, a generator reads the text inside HTML and template tags as Markdown, even if that
@@ -171,7 +173,7 @@ def find_fenced_blocks(text: str) -> dict[int, tuple[int, int]]:
     blocks = {}
     opening_line = 0
     offset = 0
-    for begin, end, kind in _find_site_code(text, has_indented_code=False):
+    for begin, end, kind in _find_code_like_generator(text, has_indented_code=False):
         if kind in (StretchKind.FENCED, StretchKind.UNCLOSED):
             opening_line = opening_line + text.count("\n", offset, begin)
             offset = begin
@@ -191,9 +193,9 @@ def replace_between(
     parts = []
     offset = 0
     while (opening := begin.search(text, offset)) and (closing := end.search(text, opening.end())):
-        outer = text[opening.start() : closing.end()]
-        inner = text[opening.end() : closing.start()]
-        parts += [text[offset : opening.start()], replace(outer, inner)]
+        delimited_text = text[opening.start() : closing.end()]
+        inner_text = text[opening.end() : closing.start()]
+        parts += [text[offset : opening.start()], replace(delimited_text, inner_text)]
         offset = closing.end()
     return "".join([*parts, text[offset:]])
 

@@ -30,7 +30,7 @@ _COMMENT_DELIMITERS = [
     )
 ]
 _TEMPLATE_TAG = re.compile(r"\{%-?\s*([\w-]+)((?>[^%{]|%(?!\})|\{(?!%)){0,2000}+)%\}")
-_CAPTIONED_TAG = re.compile(
+_LINK_TAG_WITH_CAPTION = re.compile(
     r"\{% *(embed|file|content-ref) ((?>[^%\n]|%(?!\})){0,2000}+)%\}((?>[^{]|\{(?!%))*+)\{% *end\1 *%\}"
 )
 _ATTRIBUTE = re.compile(r"""([\w-]+)=(?:"([^"]*)"|'([^']*)')""")
@@ -55,7 +55,9 @@ def remove_template_comments(text: str, page: SourcePage) -> str:
 
 def convert_template_tags(text: str, page: SourcePage) -> str:
     """Convert template tags such as `{% embed … %}` to Markdown. List unknown ones in the import's report."""
-    text = _CAPTIONED_TAG.sub(lambda match: _convert_link_tag(match[1], match[2], match[3], page), text)
+    text = _LINK_TAG_WITH_CAPTION.sub(
+        lambda match: _convert_link_tag(match[1], match[2], match[3], page), text
+    )
     return _TEMPLATE_TAG.sub(partial(_convert_tag, page=page), text)
 
 
@@ -81,9 +83,9 @@ def convert_mkdocs_extensions(text: str, page: SourcePage) -> str:
         title = match[3] or ""
         if not kind:
             return margin + closing_marks.pop() if closing_marks else match[0]
-        is_plain = kind in ("tab", "html", "define") or kind.endswith("caption")
-        closing_marks.append("" if is_plain else ":::")
-        if is_plain:
+        is_not_callout = kind in ("tab", "html", "define") or kind.endswith("caption")
+        closing_marks.append("" if is_not_callout else ":::")
+        if is_not_callout:
             return indent(format_bold_label(title if kind == "tab" else ""), margin)
         return f"{margin}:::{'note' if kind == 'admonition' else kind} {title}".rstrip()
 
@@ -100,9 +102,9 @@ def include_snippets(text: str, page: SourcePage) -> str:
     """
 
     def include_snippet(match: re.Match[str]) -> str:
-        if (included := page.include(match[2])) is None:
+        if (included_text := page.include(match[2])) is None:
             page.omissions.append((TEMPLATE_OMISSION, "--8<--"))
-        return match[0] if included is None else indent(included, match[1])
+        return match[0] if included_text is None else indent(included_text, match[1])
 
     return _SNIPPET_INCLUDE.sub(include_snippet, text)
 
@@ -120,9 +122,9 @@ def _convert_tag(match: re.Match[str], page: SourcePage) -> str:
     if name.removeprefix("end") in _LAYOUT_TAGS:
         return format_bold_label(escape_markdown(_parse_attributes(arguments).get("title", "")))
     if name in ("include", "include_relative", "include-markdown"):
-        included = page.include(arguments.strip(" -").strip("\"'"))
-        if included is not None:
-            return included
+        included_text = page.include(arguments.strip(" -").strip("\"'"))
+        if included_text is not None:
+            return included_text
     if name not in _SUPPORTED_TAGS and not name.startswith("end"):
         page.omissions.append((TEMPLATE_OMISSION, f"{{% {name} %}}"))
     return match[0]

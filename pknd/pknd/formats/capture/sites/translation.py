@@ -173,12 +173,12 @@ def _with_converted_text(
         *(href for comment in comments for href in possible_links(comment)),
     }
     data = text.encode()
-    is_from_heading = not parsed.stated_title and parsed.heading
+    is_title_from_heading = not parsed.stated_title and parsed.heading
     return replace(
         parsed,
         title=parsed.stated_title
         or reparsed.heading
-        or (Path(parsed.name or "").stem if is_from_heading else parsed.title),
+        or (Path(parsed.name or "").stem if is_title_from_heading else parsed.title),
         heading=reparsed.heading,
         text=text,
         excerpt=None,

@@ -40,7 +40,7 @@ class Stretch(NamedTuple):
     kind: StretchKind
 
 
-_QUOTE_MARK, _LIST_ITEM_MARK, _ADMONITION_MARK, _DESCRIPTION_MARK, _OTHER_CONTAINER_MARK = ">-!: "
+_QUOTE_MARK, _LIST_ITEM_MARK, _ADMONITION_MARK, _DEFINITION_LIST_MARK, _OTHER_CONTAINER_MARK = ">-!: "
 FENCE = r"`{3,}+(?=[^`]*$)|~{3,}"
 _LIST_NUMBER = r"[0-9]{1,9}[.)]"
 _BLOCK_OPENING = lazy_pattern(
@@ -52,7 +52,7 @@ _BLOCK_OPENING = lazy_pattern(
     r"|(?P<html><)|(?P<callout>:::|\{% *(?:end)?hint)|(?P<formula>\$\$)|(?P<description>[:~] )"
 )
 _HEADING_UNDERLINE = re.compile(r"=+|-+")
-_TABLE_RULE = re.compile(r"(?!- |-$)\|?+ *+:?-++:? *+(?>\| *:?-+:? *)*+\|?")
+_TABLE_DELIMITER_ROW = re.compile(r"(?!- |-$)\|?+ *+:?-++:? *+(?>\| *:?-+:? *)*+\|?")
 _CELL_SEPARATOR = re.compile(r"\|(?<!\\\|)")
 _LINK_DEFINITION = re.compile(
     r"""\[(?>[^\[\]\\]|\\.){1,999}+\]:\s*+(?:<[^<>]*>|[^\s<]\S*+)"""
@@ -62,7 +62,7 @@ _LINK_DEFINITION = re.compile(
 _RAW_HTML_START = re.compile(r"<(?:script|pre|style|textarea)(?=[\s>]|$)", re.IGNORECASE)
 _RAW_HTML_END = re.compile(r"</(?:script|pre|style|textarea)>", re.IGNORECASE)
 _COMMENT_END = re.compile("-->")
-_DECLARATION_END = re.compile(">")
+_HTML_DECLARATION_END = re.compile(">")
 _BLANK_LINE = re.compile("^$")
 _FORMULA_END = re.compile(r"\$\$(?: *\([^)$]+\))?$")
 _DIAGRAM_END = re.compile(r"^ *:{3,}$")
@@ -77,7 +77,7 @@ _MAX_HEADING_LINES = 4
 
 With such an underline, the supposed term is really a heading.
 """
-_MAX_FAILED_SEARCHES = 8
+_MAX_FAILED_END_SEARCHES = 8
 """Limit on the failed searches for a block's closing line, since each search may read the whole text."""
 
 
@@ -108,12 +108,12 @@ class _BlockReader:
             *accumulate((len(line) + 1 for line in lines), initial=int(text[:1] == "\ufeff"))
         ]
         self._lines = [line.expandtabs(4).rstrip(" ") for line in lines]
-        self._containers = ""
+        self._open_container_marks = ""
         """One character for each open container, such as a quotation or list item, outermost first."""
-        self._margins = [0]
+        self._content_column_by_depth = [0]
         """For each nesting depth, the column at which the content begins."""
         self._open_callouts = self._failed_searches = 0
-        self._description_line = -1
+        self._description_start_index = -1
         """Index of the line on which the `: description` of a definition list may begin."""
 
     def blocks(self) -> Iterator[Stretch]:
@@ -122,10 +122,13 @@ class _BlockReader:
         yield from (self._stretch_of_lines(line, line + 1, StretchKind.PROSE) for line in range(line_index))
         while line_index < len(self._lines):
             depth, rest = self._match_containers(line_index)
-            if depth < len(self._containers):
-                if self._containers[depth] == _DESCRIPTION_MARK:
-                    self._description_line = line_index
-                self._containers, self._margins = self._containers[:depth], self._margins[: depth + 1]
+            if depth < len(self._open_container_marks):
+                if self._open_container_marks[depth] == _DEFINITION_LIST_MARK:
+                    self._description_start_index = line_index
+                self._open_container_marks, self._content_column_by_depth = (
+                    self._open_container_marks[:depth],
+                    self._content_column_by_depth[: depth + 1],
+                )
             if not rest or not (rest := self._open_containers(line_index, rest)):
                 line_index += 1
             elif self._begins_table(line_index, rest):
@@ -141,8 +144,8 @@ class _BlockReader:
         return Stretch(self._line_starts[first], self._line_starts[end] - 1, kind)
 
     def _push_container(self, mark: str, width: int = 2) -> None:
-        self._containers += mark
-        self._margins.append(self._margins[-1] + width)
+        self._open_container_marks += mark
+        self._content_column_by_depth.append(self._content_column_by_depth[-1] + width)
 
     def _match_containers(self, line_index: int) -> tuple[int, str]:
         """Return how many of the open containers a line continues, and the rest of the line.
@@ -152,18 +155,20 @@ class _BlockReader:
         """
         rest = self._lines[line_index]
         # Each turn takes characters off the line, so the work is bounded by its length.
-        for depth, mark in enumerate(self._containers):
+        for depth, mark in enumerate(self._open_container_marks):
             if not rest:
                 return self._blank_line_depth(line_index, depth), rest
             if mark == _QUOTE_MARK:
                 if not (content := rest.lstrip(" ")).startswith(">"):
                     return depth, rest
                 rest = content[1:].removeprefix(" ")
-            elif rest[: (width := self._margins[depth + 1] - self._margins[depth])].strip(" "):
+            elif rest[
+                : (width := self._content_column_by_depth[depth + 1] - self._content_column_by_depth[depth])
+            ].strip(" "):
                 return depth, rest
             else:
                 rest = rest[width:]
-        return len(self._containers), rest
+        return len(self._open_container_marks), rest
 
     def _blank_line_depth(self, line_index: int, depth: int) -> int:
         """Return how many containers stay open across a blank line.
@@ -171,8 +176,8 @@ class _BlockReader:
         The line has the prefixes, such as `>`, of the first `depth` containers, and nothing else. It ends any
         quotation that is nested more deeply.
         """
-        continued_depth = (self._containers + _QUOTE_MARK).index(_QUOTE_MARK, depth)
-        if _ADMONITION_MARK not in self._containers or self._lines[line_index - 1].strip("> "):
+        continued_depth = (self._open_container_marks + _QUOTE_MARK).index(_QUOTE_MARK, depth)
+        if _ADMONITION_MARK not in self._open_container_marks or self._lines[line_index - 1].strip("> "):
             return continued_depth
         # Two blank lines end an admonition, unless one is indented as far as its text.
         lines = (
@@ -180,20 +185,22 @@ class _BlockReader:
             .expandtabs(4)
             .splitlines()
         )
-        indented_depth = bisect_right(self._margins, max(map(len, lines), default=0)) - 1
+        indented_depth = bisect_right(self._content_column_by_depth, max(map(len, lines), default=0)) - 1
         return min(
             continued_depth,
-            (self._containers + _ADMONITION_MARK).index(_ADMONITION_MARK, max(depth, indented_depth)),
+            (self._open_container_marks + _ADMONITION_MARK).index(
+                _ADMONITION_MARK, max(depth, indented_depth)
+            ),
         )
 
     def _line_in_container(self, line_index: int) -> str | None:
         """Return a line without its container prefixes, such as `> `, or None if it leaves a container."""
         if line_index >= len(self._lines):
             return None
-        if not self._containers:
+        if not self._open_container_marks:
             return self._lines[line_index]
         depth, rest = self._match_containers(line_index)
-        return rest if depth == len(self._containers) else None
+        return rest if depth == len(self._open_container_marks) else None
 
     def _strip_indent(self, rest: str) -> str:
         """Remove a line's indentation, unless it is deep enough to make the line code."""
@@ -205,7 +212,7 @@ class _BlockReader:
 
         Return the rest of the line, after the prefixes of those containers.
         """
-        while len(self._containers) < _MAX_DEPTH and (
+        while len(self._open_container_marks) < _MAX_DEPTH and (
             opening := _BLOCK_OPENING.match(content := self._strip_indent(rest))
         ):
             name = opening.lastgroup
@@ -220,12 +227,12 @@ class _BlockReader:
                     self._push_container(_LIST_ITEM_MARK, indent + max(opening.end(), opening.end(name) + 1))
             elif name == "footnote":
                 self._push_container(_OTHER_CONTAINER_MARK, 4)
-            elif name == "description" and line_index == self._description_line:
-                if self._containers.endswith(_QUOTE_MARK):
+            elif name == "description" and line_index == self._description_start_index:
+                if self._open_container_marks.endswith(_QUOTE_MARK):
                     # The renderer counts these tabs from the margin of the quotation.
                     raw_line = self._text[self._line_starts[line_index] : self._line_starts[line_index + 1]]
                     content = raw_line.lstrip("> \t").rstrip().expandtabs(4)
-                self._push_container(_DESCRIPTION_MARK, indent + 2)
+                self._push_container(_DEFINITION_LIST_MARK, indent + 2)
             else:
                 break
             rest = content[opening.end() :]
@@ -289,9 +296,9 @@ class _BlockReader:
             )
         if name == "callout" and self._is_callout_mark(content):
             self._open_callouts += 0 if content[0] == "{" else 1 if content.strip(":") else -1
-        elif name == "admonition" and len(self._containers) < _MAX_DEPTH:
+        elif name == "admonition" and len(self._open_container_marks) < _MAX_DEPTH:
             self._push_container(_ADMONITION_MARK, 3 + len(opening[name]))
-        elif name == "tab" and len(self._containers) < _MAX_DEPTH:
+        elif name == "tab" and len(self._open_container_marks) < _MAX_DEPTH:
             first_line = self._line_in_container(self._next_nonblank_line(end)) or ""
             if (width := len(first_line) - len(first_line.lstrip(" "))) > (
                 indent := len(rest) - len(content)
@@ -314,7 +321,7 @@ class _BlockReader:
         if not is_markup(content, 0, self._closed_tags):
             return None
         if content[1] == "!":
-            return _COMMENT_END if content[2] == "-" else _DECLARATION_END
+            return _COMMENT_END if content[2] == "-" else _HTML_DECLARATION_END
         if _RAW_HTML_START.match(content):
             return _RAW_HTML_END
         return (
@@ -327,8 +334,8 @@ class _BlockReader:
         return content[0] == "{" or (self._open_callouts > 0 and not content.strip(":"))
 
     def _paragraph_end(self, line_index: int) -> int:
-        following = self._lines[line_index + 1 : line_index + 3]
-        if following[:1] == [""] and not following[-1].lstrip(" ").startswith((":", "~")):
+        next_two_lines = self._lines[line_index + 1 : line_index + 3]
+        if next_two_lines[:1] == [""] and not next_two_lines[-1].lstrip(" ").startswith((":", "~")):
             return line_index + 1  # Most paragraphs are one line.
         next_index = line_index + 2 if self._line_in_container(line_index + 1) == "" else line_index + 1
         is_term = (self._line_in_container(next_index) or "").lstrip(" ").startswith((": ", "~ "))
@@ -338,7 +345,7 @@ class _BlockReader:
         if _HEADING_UNDERLINE.fullmatch(self._strip_indent(self._line_in_container(last + 1) or "")):
             return last + 2
         if is_term:
-            self._description_line = next_index
+            self._description_start_index = next_index
             last = line_index
         return last + 1
 
@@ -351,13 +358,13 @@ class _BlockReader:
         if (line_index := line_index + 1) >= len(self._lines) or not self._lines[line_index]:
             return True
         if (
-            not self._containers
+            not self._open_container_marks
             and self._lines[line_index][0].isalpha()
             and "|" not in self._lines[line_index]
         ):
             return False  # No other block begins with a letter.
         depth, rest = self._match_containers(line_index)
-        exited_containers = self._containers[depth:]
+        exited_containers = self._open_container_marks[depth:]
         if not rest or _ADMONITION_MARK in exited_containers:
             return True
         content = (
@@ -384,18 +391,18 @@ class _BlockReader:
         if opening.lastgroup == "callout":
             return self._is_callout_mark(opening.string)
         if opening.lastgroup == "description":
-            return _DESCRIPTION_MARK in self._containers
+            return _DEFINITION_LIST_MARK in self._open_container_marks
         return opening.lastgroup in ("fence", "quote", "line", "item", "admonition")
 
     def _begins_table(self, line_index: int, rest: str) -> bool:
-        if "|" not in rest or not _TABLE_RULE.fullmatch(
-            rule := self._strip_indent(self._line_in_container(line_index + 1) or "")
+        if "|" not in rest or not _TABLE_DELIMITER_ROW.fullmatch(
+            delimiter_row := self._strip_indent(self._line_in_container(line_index + 1) or "")
         ):
             return False
         header = self._strip_indent(rest)
-        return " " not in (header[0], rule[0]) and len(_CELL_SEPARATOR.findall(header[:-1], 1)) == rule[
-            1:-1
-        ].count("|")
+        return " " not in (header[0], delimiter_row[0]) and len(
+            _CELL_SEPARATOR.findall(header[:-1], 1)
+        ) == delimiter_row[1:-1].count("|")
 
     def _table_end(self, line_index: int) -> int:
         line_index += 2
@@ -423,7 +430,7 @@ class _BlockReader:
         Return None if no line matches.
         """
         while (
-            self._failed_searches < _MAX_FAILED_SEARCHES
+            self._failed_searches < _MAX_FAILED_END_SEARCHES
             and (line := self._line_in_container(line_index)) is not None
         ):
             line_index += 1

@@ -27,7 +27,7 @@ CODE_KINDS = (
     StretchKind.INLINE_CODE,
 )
 CODE_MARKS = ("`", "~~~", "$", ":::")
-_CODE_HINTS = (*CODE_MARKS, "    ", "\t")
+_POSSIBLE_CODE_MARKS = (*CODE_MARKS, "    ", "\t")
 _INLINE_SPECIAL_CHAR = re.compile(r"[\\`$<\[\]]")
 _PLAIN_PROSE = re.compile(r"(?>[^\\`$<\[\]]++|\[[^\\`$<\[\]]*+\])*+")
 """Pattern for prose that needs no scan, because its only markup is simple links. Most prose matches it."""
@@ -82,7 +82,7 @@ def _scan_non_prose(raw_text: str, has_indented_code: bool) -> list[Stretch]:
 
 def find_code(text: str, *, has_indented_code: bool = True) -> list[Stretch]:
     """List the code and the formulas of a Markdown text, in order."""
-    if not any(marker in text for marker in _CODE_HINTS):
+    if not any(marker in text for marker in _POSSIBLE_CODE_MARKS):
         return []
     return [
         stretch
@@ -113,7 +113,7 @@ def without_code(text: str, code: Iterable[Stretch] | None = None, *, keep_html_
         _NON_MARKDOWN_CODE_SECTIONS if keep_html_code else _NON_MARKDOWN_CODE_SECTIONS + _HTML_CODE_ELEMENTS
     ):
         if marker in text:
-            text = blank_stretches(text, _find_sections(text, begin, end))
+            text = blank_stretches(text, _find_delimited_sections(text, begin, end))
     return f" {text[1:]}" if text.startswith("\ufeff") else text
 
 
@@ -138,7 +138,7 @@ def _is_html(text: str) -> bool:
     return bool(match["document"]) or (text.rstrip().endswith(">") and "</" in text and not is_markdown)
 
 
-def _find_sections(text: str, begin: re.Pattern[str], end: re.Pattern[str]) -> Iterator[Stretch]:
+def _find_delimited_sections(text: str, begin: re.Pattern[str], end: re.Pattern[str]) -> Iterator[Stretch]:
     offset = 0
     while (opening := begin.search(text, offset)) and (closing := end.search(text, opening.end())):
         yield Stretch(opening.start(), offset := closing.end(), StretchKind.FENCED)
@@ -153,9 +153,9 @@ def _scan_paragraph(text: str, block: Stretch, closed_tags: frozenset[str]) -> I
     """
     offset = block.begin
     end = block.end
-    run_ends_by_length = defaultdict[int, list[int]](list)
-    for run in _BACKTICKS.finditer(text, offset, end):
-        run_ends_by_length[len(run[0])].append(run.end())
+    backtick_ends_by_length = defaultdict[int, list[int]](list)
+    for backtick_run in _BACKTICKS.finditer(text, offset, end):
+        backtick_ends_by_length[len(backtick_run[0])].append(backtick_run.end())
     open_brackets = list[int]()
     last_link = -1
     while match := _INLINE_SPECIAL_CHAR.search(text, offset, end):
@@ -165,9 +165,9 @@ def _scan_paragraph(text: str, block: Stretch, closed_tags: frozenset[str]) -> I
             kind = StretchKind.LITERAL if text.startswith(("[", "]", "<"), begin + 1) else None
         elif char == "`" and (backticks := _BACKTICKS.match(text, begin, end)):
             offset = backticks.end()
-            ends = run_ends_by_length[len(backticks[0])]
-            if (index := bisect_left(ends, offset + 1)) < len(ends):
-                offset = ends[index]
+            same_length_run_ends = backtick_ends_by_length[len(backticks[0])]
+            if (index := bisect_left(same_length_run_ends, offset + 1)) < len(same_length_run_ends):
+                offset = same_length_run_ends[index]
                 kind = StretchKind.INLINE_CODE
         elif char == "$":
             if formula := _match_formula(text, begin, end):

@@ -29,13 +29,13 @@ COMMENT_OPENERS = ("%%", "<!--")
 Span = tuple[int, int]
 
 _BULLET = r"(?:[-*+]|\d{1,9}[.)]|\[\^[^\]\n]{1,99}\]:|:|!!!|\?\?\?\+?|===)[ \t]"
-_MARGIN = rf"(?>[ \t>\ufeff]|{_BULLET})*+"
+_INDENT_AND_BULLETS = rf"(?>[ \t>\ufeff]|{_BULLET})*+"
 # Four in a row end one comment and begin the next. Other runs are ornaments.
 _PERCENT_DELIMITER = r"(?<!%)%%(?!%)|(?<=[^%\n])%%(?=%%[^%\n])|(?<=[^%\n]%%)%%(?=[^%\n])"
-_TOKEN = lazy_pattern(
+_COMMENT_OR_CODE_TOKEN = lazy_pattern(
     # The lookahead spares most characters the other alternatives.
     r"(?:^|(?=[\\\]`<{%]))(?:"
-    rf"^(?P<margin>{_MARGIN})(?P<fence>`{{3,}}+(?=[^`\n]*$)|~{{3,}}|:::(?= ?mermaid))"
+    rf"^(?P<margin>{_INDENT_AND_BULLETS})(?P<fence>`{{3,}}+(?=[^`\n]*$)|~{{3,}}|:::(?= ?mermaid))"
     r"|^(?P<indent>[ \t]++)(?=\S)"
     r"|\\[\\`<%]|\]\([^\s()]*+\)"
     r"|(?P<ticks>`+)"
@@ -50,7 +50,7 @@ _HTML_TOKEN = re.compile(
     r"""|<[a-z](?>[^>=]++|=\s*+(?:"[^"]*+"?|'[^']*+'?)?)*+""",
     re.IGNORECASE | re.DOTALL,
 )
-_LINE_MARGIN = re.compile(_MARGIN)
+_LINE_MARGIN = re.compile(_INDENT_AND_BULLETS)
 _BLANK_LINE = r"\n[ \t\r>]*(?=\n)"
 # A span of code ends with its paragraph, and these lines begin another block.
 _BLOCK_END = rf"{_BLANK_LINE}|\n[ \t>]*(?:{_BULLET}|#+ |<!--|%%|```|~~~)"
@@ -60,9 +60,9 @@ _FORMAT_STRING_PREFIX = re.compile(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
 # `for %%i in (*) do echo %%~ni` is a loop of a Windows batch file.
 _BATCH_LOOP_START = re.compile(r"""\bfor(?: +/\w(?: +(?:"[^"\n]*"|[^\s"/]\S*))?){0,2} +\Z""", re.IGNORECASE)
 _BATCH_LOOP_VARIABLE = re.compile(r"%%[a-z] +in +\(", re.IGNORECASE)
-_NON_VARIABLE_PERCENTS = r"(?i)%%(?!(?:~[a-z]*)?[a-z](?![a-z]))"
-_LONE_RETURN = re.compile(r"\r(?!\n)")
-_MAX_PASSES = 8
+_PERCENTS_NOT_BATCH_VARIABLE = r"(?i)%%(?!(?:~[a-z]*)?[a-z](?![a-z]))"
+_LONE_CARRIAGE_RETURN = re.compile(r"\r(?!\n)")
+_MAX_SCAN_PASSES = 8
 """Work limit for finding the ends of comments, in passes over the text. Texts from peers may be hostile."""
 _LOOKBEHIND_CHARS = 80
 """Number of characters to look back in a line.
@@ -85,7 +85,7 @@ def comment_spans(text: str, media_type: str | None) -> list[Span]:
 
 
 def _markdown_comment_spans(text: str) -> list[Span]:
-    text = _LONE_RETURN.sub("\n", text)
+    text = _LONE_CARRIAGE_RETURN.sub("\n", text)
     spans = _spans_to_remove(text, _CommentScanner(text).find_comments())
     if not _has_comment_opener(rest := without_spans(text, spans)) or not _has_comment_opener(
         prose := without_code(rest)
@@ -96,17 +96,17 @@ def _markdown_comment_spans(text: str) -> list[Span]:
     closed_spans = (span for span in candidates if rest.endswith(("%%", "-->"), span[0] + 2, span[1]))
     cumulative_removed_chars = [0, *accumulate(end - begin for begin, end in spans)]
     cut_offsets = [
-        begin - removed_before
-        for (begin, _), removed_before in zip(spans, cumulative_removed_chars, strict=False)
+        begin - chars_removed_before
+        for (begin, _), chars_removed_before in zip(spans, cumulative_removed_chars, strict=False)
     ]
-    extra_spans = [
+    second_pass_spans = [
         (
             begin + cumulative_removed_chars[bisect_right(cut_offsets, begin)],
             end + cumulative_removed_chars[bisect_left(cut_offsets, end)],
         )
         for begin, end in _spans_to_remove(rest, closed_spans)
     ]
-    return merge_spans([*spans, *extra_spans])
+    return merge_spans([*spans, *second_pass_spans])
 
 
 def legacy_comment_spans(text: str) -> list[Span]:
@@ -181,8 +181,8 @@ class _CommentScanner:
         self._text = text
         self._skip_code = skip_code
         self._skip_batch_loops = skip_batch_loops
-        self._loop_end = 0
-        self._budget = _MAX_PASSES * len(text)
+        self._batch_loop_end = 0
+        self._scan_chars_left = _MAX_SCAN_PASSES * len(text)
         self._offsets_by_pattern: dict[str, list[int]] = {}
         self._backtick_runs: dict[int, list[int]] = defaultdict(list)
         for run in re.finditer("`+", text):
@@ -191,7 +191,7 @@ class _CommentScanner:
     def find_comments(self) -> Iterator[Span]:
         offset = 0
         last_mark = max(map(self._text.rfind, COMMENT_OPENERS))
-        while offset <= last_mark and (token := _TOKEN.search(self._text, offset)):
+        while offset <= last_mark and (token := _COMMENT_OR_CODE_TOKEN.search(self._text, offset)):
             if token["html"] or token["percents"]:
                 end = (
                     self._html_comment_end(token.start())
@@ -235,12 +235,12 @@ class _CommentScanner:
             return None
         # Across paragraphs two marks may be unrelated, unless the second looks like an end.
         marks = self._match_offsets(_PERCENT_DELIMITER)
-        is_paired = (len(marks) - bisect_left(marks, content_start)) % 2 or text[end - 1].strip()
+        can_pair_with_opener = (len(marks) - bisect_left(marks, content_start)) % 2 or text[end - 1].strip()
         follows_number = text[end - 1].isdigit() and not self._begins_line(begin)
-        looks_like_end = _LINE_END.match(text, end + 2) or (
+        looks_like_comment_end = _LINE_END.match(text, end + 2) or (
             text[end - 1] not in " \n`" and not text[end + 2].isalnum()
         )
-        if looks_like_end and is_paired and not follows_number:
+        if looks_like_comment_end and can_pair_with_opener and not follows_number:
             return end + 2
         return None
 
@@ -253,14 +253,16 @@ class _CommentScanner:
             self._text, max(0, offset - _LOOKBEHIND_CHARS), offset
         ):
             end = self._next_match_offset(_BLANK_LINE, offset)
-            self._loop_end = end if self._next_match_offset(_NON_VARIABLE_PERCENTS, offset) >= end else 0
-        return offset < self._loop_end
+            self._batch_loop_end = (
+                end if self._next_match_offset(_PERCENTS_NOT_BATCH_VARIABLE, offset) >= end else 0
+            )
+        return offset < self._batch_loop_end
 
     def _find_closing_percents(self, offset: int, limit: int) -> int | None:
         """Return the position of the `%%` that closes a comment, between `offset` and `limit`, or None."""
-        while self._budget > 0:  # Skip over code only while the work limit lasts.
-            token = _TOKEN.search(self._text, offset, limit)
-            self._budget -= max(0, (limit if token is None else token.end()) - offset)
+        while self._scan_chars_left > 0:  # Skip over code only while the work limit lasts.
+            token = _COMMENT_OR_CODE_TOKEN.search(self._text, offset, limit)
+            self._scan_chars_left -= max(0, (limit if token is None else token.end()) - offset)
             if token is None:
                 return None
             if token["percents"]:
@@ -271,7 +273,7 @@ class _CommentScanner:
             # A backtick within a word is an apostrophe.
             is_code = token["fence"] or (token["ticks"] and not self._text[token.start() - 1].isalnum())
             end = self._code_end(token) if is_code else token.end()
-            self._budget -= end - token.end()
+            self._scan_chars_left -= end - token.end()
             offset = token.end() if token["fence"] and end == len(self._text) else end
         end = self._next_match_offset(_PERCENT_DELIMITER, offset)
         return end if end < limit else None
@@ -336,8 +338,8 @@ class _CommentScanner:
         return max(offset, token.end())
 
     def _begins_line(self, offset: int) -> bool:
-        before = self._text[max(0, offset - _LOOKBEHIND_CHARS) : offset].rpartition("\n")[2]
-        return not before.strip(" \t>\ufeff")
+        line_prefix = self._text[max(0, offset - _LOOKBEHIND_CHARS) : offset].rpartition("\n")[2]
+        return not line_prefix.strip(" \t>\ufeff")
 
     def _next_match_offset(self, pattern: str, offset: int) -> int:
         """Return the offset of a pattern's first match from `offset` on, or else the text's length."""

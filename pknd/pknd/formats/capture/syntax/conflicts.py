@@ -9,7 +9,7 @@ from pknd.formats.capture.syntax.code import without_code
 _OPENING_MARK = r"^<{7,}(?: .*)?\r?$"
 _MIDDLE_MARK = r"^={7,}\r?$"
 _CLOSING_MARK = r"^>{7,}(?: .*)?\r?$"
-_OUTER_MARK = re.compile(f"{_OPENING_MARK}|{_CLOSING_MARK}", re.MULTILINE)
+_OPENING_OR_CLOSING_MARK = re.compile(f"{_OPENING_MARK}|{_CLOSING_MARK}", re.MULTILINE)
 _MARKS_IN_ORDER = [re.compile(mark, re.MULTILINE) for mark in (_OPENING_MARK, _MIDDLE_MARK, _CLOSING_MARK)]
 _JUJUTSU_MARK = re.compile(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNORECASE)
 
@@ -23,7 +23,9 @@ def has_conflict_marks(text: str, *, is_note: bool = True) -> bool:
         return False
     text = text.removeprefix("\ufeff")
     # One side may open a fence, so a single mark outside code is enough.
-    return _has_all_marks(text) and (not is_note or _OUTER_MARK.search(without_code(text)) is not None)
+    return _has_all_marks(text) and (
+        not is_note or _OPENING_OR_CLOSING_MARK.search(without_code(text)) is not None
+    )
 
 
 def _has_all_marks(text: str) -> bool:

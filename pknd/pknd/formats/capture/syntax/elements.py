@@ -6,13 +6,13 @@ import re
 
 from pkn_protocol.patterns import lazy_pattern
 
-_AMBIGUOUS_TAGS = (
+_PLACEHOLDER_LIKE_TAG_NAMES = (
     "address|area|article|base|body|button|code|col|data|dialog|dir|embed|filter|form|frame|head|header"
     "|image|input|label|line|link|main|map|mask|menu|meta|object|option|output|param|path|pattern|script"
     "|section|select|slot|source|style|summary|symbol|table|template|text|time|title|track|var|[abgiqsu]"
 )
 """Elements whose names people also write as placeholders: `cp <source> <path>`."""
-_OTHER_TAGS = (
+_UNAMBIGUOUS_TAG_NAMES = (
     "abbr|acronym|aside|audio|bdi|bdo|big|blockquote|br|canvas|caption|center|cite|colgroup|datalist|dd"
     "|del|details|dfn|div|dl|dt|em|fieldset|figcaption|figure|font|footer|h[1-6]|hgroup|hr|html|iframe|img"
     "|ins|kbd|legend|li|mark|meter|nav|nobr|noscript|ol|optgroup|p|picture|pre|progress|rb|rp|rt|rtc|ruby"
@@ -22,8 +22,8 @@ _OTHER_TAGS = (
     "|mstyle|msub|msubsup|msup|mtable|mtd|mtext|mtr|munder|munderover"
 )
 _MARKUP_START = lazy_pattern(
-    rf"<(?:!--|!doctype html|(?P<word>{_AMBIGUOUS_TAGS})(?: [a-z ]{{1,80}})?>"
-    rf"|/?(?:{_AMBIGUOUS_TAGS}|{_OTHER_TAGS})(?=[\s>]|/>|$))",
+    rf"<(?:!--|!doctype html|(?P<word>{_PLACEHOLDER_LIKE_TAG_NAMES})(?: [a-z ]{{1,80}})?>"
+    rf"|/?(?:{_PLACEHOLDER_LIKE_TAG_NAMES}|{_UNAMBIGUOUS_TAG_NAMES})(?=[\s>]|/>|$))",
     re.IGNORECASE | re.ASCII,
 )
 BLOCK_TAG = re.compile(
@@ -39,7 +39,7 @@ TAG = re.compile(
     r"""<[a-zA-Z][\w-]*+(?>\s++[a-zA-Z_:][\w:.-]*+(?:\s*+=\s*+(?:[^"'=<>`\s]++|'[^']*+'|"[^"]*+"))?)*+\s*+/?>"""
     r"|</[a-zA-Z][\w-]*+\s*+>"
 )
-_END_TAG = re.compile(rf"</({_AMBIGUOUS_TAGS})\s*>", re.IGNORECASE | re.ASCII)
+_END_TAG = re.compile(rf"</({_PLACEHOLDER_LIKE_TAG_NAMES})\s*>", re.IGNORECASE | re.ASCII)
 
 
 def closed_elements(text: str) -> frozenset[str]:

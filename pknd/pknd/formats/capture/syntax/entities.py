@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 import re
 
-_HUGE_NUMBER = re.compile(r"&#[0-9]{99,};?")
+_OVERLONG_NUMERIC_ENTITY = re.compile(r"&#[0-9]{99,};?")
 
 
 def unescape(text: str) -> str:
@@ -13,4 +13,4 @@ def unescape(text: str) -> str:
     try:
         return html.unescape(text)  # noqa: TID251
     except ValueError:
-        return html.unescape(_HUGE_NUMBER.sub("\ufffd", text))  # noqa: TID251
+        return html.unescape(_OVERLONG_NUMERIC_ENTITY.sub("\ufffd", text))  # noqa: TID251

@@ -8,7 +8,7 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 
 EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
-_READ_LENGTHS = (1024, 8192)
+_CHARS_READ_PER_ATTEMPT = (1024, 8192)
 """Numbers of characters to read for an excerpt, on the first try and on the second.
 
 The second try is needed if a text begins with badges or long URLs, which leave few visible words.
@@ -16,13 +16,13 @@ The second try is needed if a text begins with badges or long URLs, which leave 
 _SYNTAX_ALLOWANCE_CHARS = 100
 _BRACKETED_TEXT = re.compile(r"\[([^\[\]]+)\]")
 _LINK_DEFINITION = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
-_RAW_MARKDOWN = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
-_RAW_MARKDOWN_CHARS = "][*`<#"
-"""Characters for a quick test before the search with `_RAW_MARKDOWN`, which is ten times slower.
+_LEFTOVER_MARKDOWN_SYNTAX = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
+_LEFTOVER_SYNTAX_CHARS = "][*`<#"
+"""Characters for a quick test before the search with `_LEFTOVER_MARKDOWN_SYNTAX`, which is ten times slower.
 
 Every match of that pattern contains one of these characters.
 """
-_FLATTENED_BLOCK_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
+_BLOCK_MARKS_IN_EXCERPT = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
 """Pattern for the syntax of headings, callouts, fences and tables in a one-line excerpt.
 
 The excerpt's lines were joined, so this syntax no longer stands at the start of a line.
@@ -33,13 +33,18 @@ def markdown_excerpt(text: str, title: str) -> str:
     """Make a plain-text excerpt from the start of a Markdown text, skipping a first line equal to `title`."""
     # The first paragraphs are mostly enough, unless code or an element goes on behind them.
     opening = text[
-        : max(text.find("\n\n", EXCERPT_CHARS + len(title) + _SYNTAX_ALLOWANCE_CHARS, _READ_LENGTHS[0]), 0)
+        : max(
+            text.find(
+                "\n\n", EXCERPT_CHARS + len(title) + _SYNTAX_ALLOWANCE_CHARS, _CHARS_READ_PER_ATTEMPT[0]
+            ),
+            0,
+        )
     ]
     if not any(mark in opening for mark in ("```", "~~~", "<", "…")):
         excerpt = excerpt_of(plain_prose(opening), title)
         if excerpt.endswith("…") and "[" not in excerpt:
             return excerpt
-    for length in _READ_LENGTHS:
+    for length in _CHARS_READ_PER_ATTEMPT:
         plain = plain_prose(text[:length])
         if len(text) <= length or len(plain) > 2 * EXCERPT_CHARS:
             break
@@ -57,11 +62,11 @@ def plain_excerpt(excerpt: str, media_type: str | None) -> str:
     # Earlier releases stored excerpts with that syntax.
     if (
         media_type != MARKDOWN
-        or not any(char in excerpt for char in _RAW_MARKDOWN_CHARS)
-        or not _RAW_MARKDOWN.search(excerpt)
+        or not any(char in excerpt for char in _LEFTOVER_SYNTAX_CHARS)
+        or not _LEFTOVER_MARKDOWN_SYNTAX.search(excerpt)
     ):
         return excerpt
-    return " ".join(plain_prose(_FLATTENED_BLOCK_MARKS.sub("", excerpt)).split())
+    return " ".join(plain_prose(_BLOCK_MARKS_IN_EXCERPT.sub("", excerpt)).split())
 
 
 def excerpt_of(text: str, title: str) -> str:
@@ -69,11 +74,11 @@ def excerpt_of(text: str, title: str) -> str:
     lines: list[str] = []
     length = 0
     for line in text.splitlines():
-        plain = line.strip().lstrip("#").strip() if line.lstrip().startswith("#") else line.strip()
-        if not plain or (not lines and plain == title):
+        plain_line = line.strip().lstrip("#").strip() if line.lstrip().startswith("#") else line.strip()
+        if not plain_line or (not lines and plain_line == title):
             continue
-        lines.append(plain)
-        length += len(plain) + 1
+        lines.append(plain_line)
+        length += len(plain_line) + 1
         if length > EXCERPT_CHARS:
             break
     excerpt = " ".join(" ".join(lines).split())

@@ -24,12 +24,12 @@ _LINK_OR_ANCHOR = re.compile(
 )
 _HASH_AFTER_MARKUP = re.compile(r"#(?<=[*>|]#)")
 # A line outside lists and quotations, and the blank lines between it and an indented one.
-_LINES_ABOVE_CODE = re.compile(
+_PROSE_BEFORE_INDENTED_CODE = re.compile(
     r"^(?!\d+[.)]\s|[-*+]\s|\[\^)[^\s:!?=<>].*+\n(?:[ \t]*+\n)++(?= {4}|\t)", re.MULTILINE
 )
 _FENCE = re.compile("`{3,}|~{3,}")
 # #a1b2c3, #fff, #efefef, #abcdef; not #add or #facade.
-_COLOUR = re.compile(
+_HEX_COLOUR = re.compile(
     r"(?=[a-f]*\d)(?:[\da-f]{3,4}|[\da-f]{6}|[\da-f]{8})|([a-f])\1{2,7}|([a-f]{2})\2{2}|[b-df]{3,8}|abcdef",
     re.IGNORECASE,
 )
@@ -41,10 +41,10 @@ def hashtags(body: str) -> list[str]:
     if _POSSIBLE_HASHTAG.search(body) is None:
         return []
     body = without_comments(body)
-    ignored = [
+    ignored_stretches = [
         stretch for stretch in find_non_prose(body) if stretch.kind in (*CODE_KINDS, StretchKind.DEFINITION)
     ]
-    prose = without_code(body, ignored)
+    prose = without_code(body, ignored_stretches)
     return _tags_in(_LINK_OR_ANCHOR.sub("`", TAG.sub("`", prose))) if _POSSIBLE_HASHTAG.search(prose) else []
 
 
@@ -57,7 +57,7 @@ def possible_hashtags(body: str) -> list[str]:
     """
     if _POSSIBLE_HASHTAG.search(body) is None and _HASH_AFTER_MARKUP.search(body) is None:
         return []
-    return raw_hashtags(without_code(body, _deliberate_code(body)))
+    return raw_hashtags(without_code(body, _find_intentional_code(body)))
 
 
 def raw_hashtags(text: str) -> list[str]:
@@ -65,7 +65,7 @@ def raw_hashtags(text: str) -> list[str]:
     return _tags_in(_HASH_AFTER_MARKUP.sub(" #", text))
 
 
-def _deliberate_code(body: str) -> Iterator[Stretch]:
+def _find_intentional_code(body: str) -> Iterator[Stretch]:
     """Yield the code that the author wrote on purpose.
 
     Text that became code through a stray backtick, fence or indentation is left out.
@@ -75,7 +75,9 @@ def _deliberate_code(body: str) -> Iterator[Stretch]:
     kinds = {code.kind for code in code_ranges}
     # In a list, one level too many makes code.
     code_starts = (
-        {line.end() for line in _LINES_ABOVE_CODE.finditer(text)} if StretchKind.INDENTED in kinds else ()
+        {line.end() for line in _PROSE_BEFORE_INDENTED_CODE.finditer(text)}
+        if StretchKind.INDENTED in kinds
+        else ()
     )
     for code in code_ranges:
         code_text = text[code.begin : code.end]
@@ -94,4 +96,4 @@ def _deliberate_code(body: str) -> Iterator[Stretch]:
 
 def _tags_in(prose: str) -> list[str]:
     tags = [match[1] or match[2].rstrip("/-") for match in _HASHTAG.finditer(prose)]
-    return [tag for tag in tags if not _NUMBER.fullmatch(tag) and not _COLOUR.fullmatch(tag)]
+    return [tag for tag in tags if not _NUMBER.fullmatch(tag) and not _HEX_COLOUR.fullmatch(tag)]

@@ -41,12 +41,12 @@ _ATTRIBUTE = re.compile(r"""([^\s/>=]++)(?:\s*+=\s*+("[^"]*+"?|'[^']*+'?|[^\s>]*
 _HIDING_STYLE = re.compile(
     r"(?<![\w-])(?:display\s*+:\s*+none|visibility\s*+:\s*+hidden|mso-hide\s*+:\s*+all)", re.I
 )
-_HIDING_HINT = re.compile("hid|none", re.IGNORECASE)
+_POSSIBLY_HIDING_WORD = re.compile("hid|none", re.IGNORECASE)
 _VOID_ELEMENTS = frozenset(
     {"area", "base", "br", "col", "embed", "hr", "img", "input", "link", "meta", "source", "wbr"}
 )
 _CONTAINER_ELEMENTS = ("table", "ul", "ol", "dl")
-_IMPLICITLY_ENDED_BY = {
+_IMPLICIT_CLOSERS_BY_TAG = {
     "p": {"p", "div", "ul", "ol", "table", "pre", "blockquote", "h1", "h2", "h3", "h4", "h5", "h6"},
     "li": {"li"},
     "tr": {"tr"},
@@ -89,42 +89,42 @@ def without_hidden(source: str) -> str:
     visible_parts = []
     offset = 0
     hidden_tag = ""
-    open_outside, open_inside = (
+    open_outside, open_tags_inside_hidden = (
         Counter[str](),
         Counter[str](),
     )  # Open elements outside and inside the `hidden_tag` one.
-    for tag in _NAMED_TAG.finditer(source) if _HIDING_HINT.search(source) else ():
+    for tag in _NAMED_TAG.finditer(source) if _POSSIBLY_HIDING_WORD.search(source) else ():
         is_end = bool(tag[1])
         name = tag[2].lower()
-        if hidden_tag and is_end and open_inside[name]:
-            open_inside[name] -= 1
+        if hidden_tag and is_end and open_tags_inside_hidden[name]:
+            open_tags_inside_hidden[name] -= 1
         elif hidden_tag and is_end and (name == hidden_tag or open_outside[name]):
             offset = tag.end() if name == hidden_tag else tag.start()
             hidden_tag = ""
             open_outside[name] -= offset == tag.start()
         elif (
             hidden_tag
-            and name in _IMPLICITLY_ENDED_BY.get(hidden_tag, ())
-            and not any(open_inside[container] for container in _CONTAINER_ELEMENTS)
+            and name in _IMPLICIT_CLOSERS_BY_TAG.get(hidden_tag, ())
+            and not any(open_tags_inside_hidden[container] for container in _CONTAINER_ELEMENTS)
         ):
             offset = tag.start()
             hidden_tag = ""
         elif hidden_tag:
-            open_inside[name] += not is_end
+            open_tags_inside_hidden[name] += not is_end
         else:
             open_outside[name] = max(open_outside[name] + (-1 if is_end else 1), 0)
         if not hidden_tag and not is_end and _is_hidden(name, tag[3]):
             visible_parts.append(source[offset : tag.start()])
             open_outside[name] = max(open_outside[name] - 1, 0)
             offset = tag.end()
-            open_inside = Counter()
+            open_tags_inside_hidden = Counter()
             hidden_tag = "" if name in _VOID_ELEMENTS or tag[3].endswith("/>") else name
     return "".join(visible_parts) + ("" if hidden_tag else source[offset:])
 
 
 def _is_hidden(name: str, attributes: str) -> bool:
     # A page that hides all of itself waits for a script.
-    if name in ("html", "body") or not _HIDING_HINT.search(attributes):
+    if name in ("html", "body") or not _POSSIBLY_HIDING_WORD.search(attributes):
         return False
     values = {key.lower(): value for key, value in _ATTRIBUTE.findall(attributes)}
     return "until-found" not in values.get("hidden", "until-found") or bool(
@@ -133,10 +133,10 @@ def _is_hidden(name: str, attributes: str) -> bool:
 
 
 def _extract_title_and_text(source: str) -> tuple[str, str]:
-    visible = without_hidden(source)
+    visible_html = without_hidden(source)
     # The title of a drawing is a tooltip, not the document's.
-    title = _TITLE.search(visible.partition("<svg")[0])
+    title = _TITLE.search(visible_html.partition("<svg")[0])
     # Line ends of the source are spaces to a reader.
-    text = _INLINE_TAG.sub("", _TITLE.sub("", visible).replace("\n", " "))
+    text = _INLINE_TAG.sub("", _TITLE.sub("", visible_html).replace("\n", " "))
     text = _SPACES.sub(" ", unescape(_TAG.sub("\n", text)))
     return " ".join(unescape(title[1] or "").split()) if title else "", _LINE_ENDS.sub("\n", text).strip()

@@ -35,14 +35,14 @@ from pknd.formats.capture.syntax.html_markdown import (
     wrap_text,
 )
 
-_EXTENSION_SYNTAX = re.compile(
+_MARKDOWN_EXTENSION_SYNTAX = re.compile(
     r"(?<![^ ])#(?=[^\s\d])|\$(?!\s)|(?<=%)%|(?<==)=|(?<=\{)[{%#]|\^(?=[\w-]+\s*$)"
 )
 """Pattern for characters that start hashtags, formulas, hidden comments, highlights, templates or anchors."""
 _PLAIN_TEXT = re.compile(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
 _EXTENSION_BLOCK_START = re.compile(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
-_LANGUAGE = re.compile(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
-_KEPT_TAGS = ("sub", "sup", "u", "ins", "mark")
+_CODE_LANGUAGE_CLASS = re.compile(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
+_TAGS_KEPT_AS_HTML = ("sub", "sup", "u", "ins", "mark")
 _CHECKBOX = re.compile(r"(?:- )?\[([x ])\]\s+")
 _STRIKETHROUGH_STYLE = re.compile(r"text-decoration[\w-]*:[^;]*line-through")
 _HIDING_STYLE = re.compile(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
@@ -66,7 +66,7 @@ def escape_document_text(text: str | None) -> str:
     """Escape plain text so that pkn does not read it as inline Markdown, a `#tag` or a `$formula$`."""
     if not text or _PLAIN_TEXT.fullmatch(text):
         return text or ""
-    return _EXTENSION_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text)))
+    return _MARKDOWN_EXTENSION_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text)))
 
 
 def is_hidden(element: Element) -> bool:
@@ -129,7 +129,7 @@ class _DocumentConverter(MarkdownConverter):
             lines = (re.sub("^ +", lambda run: "\u00a0" * len(run[0]), line) for line in code.split("\n"))
             return [Block("\n".join(map(_code_span, lines)))]
         attribute_text = " ".join(value for node in (element, *element[:1]) for value in node.values())
-        language = _LANGUAGE.search(attribute_text)
+        language = _CODE_LANGUAGE_CLASS.search(attribute_text)
         return [Block(as_fenced_code(code, language[1] if language else ""))]
 
     def _convert_callout(self, element: Element, level: int) -> list[Block]:
@@ -139,13 +139,13 @@ class _DocumentConverter(MarkdownConverter):
             title = "".join(summary.itertext())
             summary.clear(keep_tail=True)
         title = escape_document_text(title).strip()
-        inner = self.convert_blocks(element, level)
+        inner_blocks = self.convert_blocks(element, level)
         if self._cell_depth:
-            return [Block(wrap_text(title, "**", "**")), *inner]
+            return [Block(wrap_text(title, "**", "**")), *inner_blocks]
         kind = element.get("data-callout") or "note"
-        fold = "-" if tag_name(element) == "details" else ""
-        head = f"[!{kind}]{fold} {title or ('Details' if fold else '')}".strip()
-        return [Block(as_blockquote(f"{head}\n\n{join_blocks(inner)}".strip()))]
+        fold_mark = "-" if tag_name(element) == "details" else ""
+        head = f"[!{kind}]{fold_mark} {title or ('Details' if fold_mark else '')}".strip()
+        return [Block(as_blockquote(f"{head}\n\n{join_blocks(inner_blocks)}".strip()))]
 
     def _convert_list(self, element: Element, level: int, *, is_numbered: bool) -> list[Block]:
         # Editors indent a list by putting it into an entry that has nothing else.
@@ -220,7 +220,7 @@ class _DocumentConverter(MarkdownConverter):
             )
         elif name == "rt" and element.find("../rp") is None:
             text = wrap_text(text, "(", ")")
-        elif name in _KEPT_TAGS:
+        elif name in _TAGS_KEPT_AS_HTML:
             text = wrap_text(text, f"<{name}>", f"</{name}>")
         elif (
             marker := "~~"

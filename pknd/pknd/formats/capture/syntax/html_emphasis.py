@@ -10,8 +10,8 @@ from __future__ import annotations
 import re
 
 PLACEHOLDERS = {"**": ("\x01", "\x02"), "*": ("\x03", "\x04"), "~~": ("\x05", "\x06")}
-_OPENERS = {"\x01": ("**", "strong"), "\x03": ("*", "em"), "\x05": ("~~", "del")}
-_CLOSERS = "\x02\x04\x06"
+_EMPHASIS_BY_OPENING_CHAR = {"\x01": ("**", "strong"), "\x03": ("*", "em"), "\x05": ("~~", "del")}
+_CLOSING_PLACEHOLDER_CHARS = "\x02\x04\x06"
 _ANY_PLACEHOLDER = re.compile("[\x01-\x06]")
 _ADJACENT_EMPHASIS = re.compile("\x02( *)\x01|\x04( *)\x03|\x06( *)\x05")
 
@@ -30,16 +30,16 @@ def resolve_emphasis(text: str) -> str:
     replacements: dict[int, str] = {}
     for match in _ANY_PLACEHOLDER.finditer(text):
         end = match.start()
-        if match[0] in _OPENERS:
+        if match[0] in _EMPHASIS_BY_OPENING_CHAR:
             open_offsets.append(end)
         elif open_offsets:
             begin = open_offsets.pop()
-            marker, tag = _OPENERS[text[begin]]
+            marker, tag = _EMPHASIS_BY_OPENING_CHAR[text[begin]]
             is_valid_markdown = (
                 (text[begin + 1].isalnum() or not text[begin - 1].isalnum())
                 and (text[end - 1].isalnum() or not text[end + 1].isalnum())
-                and text[begin - 1] not in _CLOSERS
-                and text[end + 1] not in _OPENERS
+                and text[begin - 1] not in _CLOSING_PLACEHOLDER_CHARS
+                and text[end + 1] not in _EMPHASIS_BY_OPENING_CHAR
             )
             replacements[begin], replacements[end] = (
                 (marker, marker) if is_valid_markdown else (f"<{tag}>", f"</{tag}>")

@@ -31,20 +31,20 @@ EMPHASIS_MARKERS = {
 }
 _ENTITY = re.compile(r"&(?!(?:amp|lt|gt|quot|apos);)(\w{2,32});")
 _DOCTYPE = re.compile(r"<!DOCTYPE[^>\[]{0,1000}(?:\[.*?\]\s*)?>", re.DOTALL | re.IGNORECASE)
-_LIKELY_SYNTAX = re.compile(
+_LIKELY_MARKDOWN_SYNTAX = re.compile(
     r"`|\*(?=\S)|<(?=[a-zA-Z/!?])|\[(?=\[|[^\[\]]{0,200}\]\()|(?<!\w)_(?=\w)|(?<=\w)_(?!\w)"
 )
-_ANY_SYNTAX = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
+_POSSIBLE_MARKDOWN_SYNTAX = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
 _BLOCK_START = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
-_MAX_TRACKED_COLUMNS = 64
+_MAX_CELL_MERGE_COLUMNS = 64
 """Limit on the table columns in which merged cells are tracked."""
 CONTROL_CHARS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Pattern for control characters that lxml accepts when it parses, but rejects in newly assigned text."""
 _SYNTAX_CHARS = "`*<[_"
 _SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
 _HORIZONTAL_RULE = re.compile(r"[-=_*]{2,}")
-_CHECKED = "[x] "
-_UNCHECKED = "[ ] "
+_CHECKED_BOX_PREFIX = "[x] "
+_UNCHECKED_BOX_PREFIX = "[ ] "
 _LINE_BREAK = "  \n"
 
 Element = Any
@@ -108,7 +108,7 @@ def markdown_of_element(
 
 def escape_markdown(text: str | None) -> str:
     """Escape every character that has a meaning in inline Markdown."""
-    return _ANY_SYNTAX.sub(r"\\\g<0>", _SPACES.sub(" ", text or ""))
+    return _POSSIBLE_MARKDOWN_SYNTAX.sub(r"\\\g<0>", _SPACES.sub(" ", text or ""))
 
 
 def parsed_html(source: str) -> Element | None:
@@ -177,7 +177,7 @@ class MarkdownConverter:
             if self._is_foreign and tag_name(element) not in HEADINGS:
                 text = _BLOCK_START.sub(r"\g<0>\\", text)
             inline_parts.clear()
-            if text.startswith((_CHECKED, _UNCHECKED)) and tag_name(element) != "li":
+            if text.startswith((_CHECKED_BOX_PREFIX, _UNCHECKED_BOX_PREFIX)) and tag_name(element) != "li":
                 blocks.append(Block(f"- {text}", BlockKind.ITEM))
             elif text:
                 blocks.append(Block(text, BlockKind.PARAGRAPH if _HORIZONTAL_RULE.fullmatch(text) else kind))
@@ -188,7 +188,9 @@ class MarkdownConverter:
                 if (text := self._replace(child)) is not None:
                     inline_parts.append(text)
                 elif "checkbox" in (child.get("class") or "").split():
-                    inline_parts.append(_CHECKED if "checkbox-on" in child.get("class") else _UNCHECKED)
+                    inline_parts.append(
+                        _CHECKED_BOX_PREFIX if "checkbox-on" in child.get("class") else _UNCHECKED_BOX_PREFIX
+                    )
                 elif name in _BLOCK_ELEMENTS:
                     flush_inline()
                     blocks += self._convert_block(child, name, level + 1)
@@ -208,7 +210,7 @@ class MarkdownConverter:
             return self._convert_list(element, level, is_numbered=name == "ol")
         if name == "table":
             return self._convert_table(element, level)
-        if name == "pre" or "-en-codeblock:true" in _style(element):
+        if name == "pre" or "-en-codeblock:true" in _style_without_spaces(element):
             return [Block(as_fenced_code(code_block_text(element)))]
         if name == "hr":
             return [Block("---")]
@@ -224,7 +226,7 @@ class MarkdownConverter:
         return self.convert_blocks(element, level)
 
     def _convert_list(self, element: Element, level: int, *, is_numbered: bool) -> list[Block]:
-        has_checkboxes = "--en-todo:true" in _style(element)
+        has_checkboxes = "--en-todo:true" in _style_without_spaces(element)
         lines: list[str] = []
         number = _int_attribute(element, "start") - 1
         bullet = ""
@@ -239,7 +241,11 @@ class MarkdownConverter:
             bullet = f"{number}. " if is_numbered else "- "
             text = self._convert_list_item(child, level + 1)
             if has_checkboxes:
-                text = (_CHECKED if "--en-checked:true" in _style(child) else _UNCHECKED) + text
+                text = (
+                    _CHECKED_BOX_PREFIX
+                    if "--en-checked:true" in _style_without_spaces(child)
+                    else _UNCHECKED_BOX_PREFIX
+                ) + text
             if text:
                 lines.append(bullet + _indent_lines(text, " " * len(bullet)).lstrip())
         return [Block("\n".join(lines), BlockKind.ITEM)] if lines else []
@@ -286,7 +292,11 @@ class MarkdownConverter:
             )
         if name == "input":
             is_checkbox = element.get("type") == "checkbox"
-            return (_UNCHECKED if element.get("checked") is None else _CHECKED) if is_checkbox else ""
+            return (
+                (_UNCHECKED_BOX_PREFIX if element.get("checked") is None else _CHECKED_BOX_PREFIX)
+                if is_checkbox
+                else ""
+            )
         if name in ("code", "tt", "kbd", "samp"):
             text = " ".join("".join(element.itertext()).split())
             return f"`{text}`" if text and "`" not in text else self._escape(text)
@@ -345,7 +355,7 @@ def markdown_table(rows: Sequence[Sequence[Element]], text_of: Callable[[Element
         cells = ["" if cell is None else text_of(cell).replace("|", "\\|") for cell in row]
         cells = ["<br>".join(filter(None, map(str.strip, cell.split("\n")))) for cell in cells]
         # Only the head must have all columns. One wide row would else multiply the size of the text.
-        cells += [""] * ((min(width, _MAX_TRACKED_COLUMNS) if lines else width) - len(cells))
+        cells += [""] * ((min(width, _MAX_CELL_MERGE_COLUMNS) if lines else width) - len(cells))
         lines.append(f"| {' | '.join(cells)} |")
     lines.insert(1, "|" + " --- |" * width)
     return "\n".join(lines)
@@ -357,17 +367,17 @@ def as_blockquote(text: str) -> str:
 
 def _cell_grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:
     """Arrange the cells of an HTML table in rows and columns."""
-    covered_until: dict[int, int] = {}
+    rowspan_end_by_column: dict[int, int] = {}
     for row_index, row in enumerate(rows):
         grid_row: list[Element | None] = []
         for cell in row:
             # Positions that a merged cell covers stay empty.
-            while covered_until.get(len(grid_row), 0) > row_index:
+            while rowspan_end_by_column.get(len(grid_row), 0) > row_index:
                 grid_row.append(None)
             for column in range(
-                len(grid_row), min(len(grid_row) + _int_attribute(cell, "colspan"), _MAX_TRACKED_COLUMNS)
+                len(grid_row), min(len(grid_row) + _int_attribute(cell, "colspan"), _MAX_CELL_MERGE_COLUMNS)
             ):
-                covered_until[column] = row_index + _int_attribute(cell, "rowspan")
+                rowspan_end_by_column[column] = row_index + _int_attribute(cell, "rowspan")
             grid_row.append(cell)
         yield grid_row
 
@@ -397,7 +407,7 @@ def tag_name(element: Element) -> str:
     return tag.rpartition("}")[2].lower() if isinstance(tag, str) else ""
 
 
-def _style(element: Element) -> str:
+def _style_without_spaces(element: Element) -> str:
     return "".join((element.get("style") or "").split())
 
 
@@ -405,10 +415,10 @@ def _escape_likely_syntax(text: str | None) -> str:
     """Collapse whitespace in HTML text, and escape characters that would become Markdown syntax."""
     if not text:
         return ""
-    plain = _SPACES.sub(" ", text)
-    if not any(char in plain for char in _SYNTAX_CHARS):
-        return plain
-    return _LIKELY_SYNTAX.sub(r"\\\g<0>", plain)
+    single_spaced_text = _SPACES.sub(" ", text)
+    if not any(char in single_spaced_text for char in _SYNTAX_CHARS):
+        return single_spaced_text
+    return _LIKELY_MARKDOWN_SYNTAX.sub(r"\\\g<0>", single_spaced_text)
 
 
 def _tidy_whitespace(text: str) -> str:
@@ -438,17 +448,17 @@ def code_block_text(element: Element) -> str:
     for line_end in element.iter("br"):
         line_end.tail = "\n" + CONTROL_CHARS.sub(" ", line_end.tail or "")
     lines = list[str]()
-    pending = [element.text or ""]
+    pending_text_parts = [element.text or ""]
     for child in [*element, None]:
-        if (child is None or tag_name(child) == "div") and (text := "".join(pending)).strip():
+        if (child is None or tag_name(child) == "div") and (text := "".join(pending_text_parts)).strip():
             lines.append(text.strip("\n"))
         if child is not None:
             text = "".join(child.itertext()) if tag_name(child) else ""
             if tag_name(child) == "div":
                 lines.append(text.rstrip("\n"))
-                pending = []
+                pending_text_parts = []
                 text = ""
-            pending += (text, child.tail or "")
+            pending_text_parts += (text, child.tail or "")
     return "\n".join(lines)
 
 

@@ -57,15 +57,15 @@ _TEMPLATE_LINK = lazy_pattern(
     r"""|\{\{\s*["']([^"'\n]{1,400})["']\s*\|\s*(?:relative_url|absolute_url|prepend)"""
 )
 
-_SITE_ROOT = re.compile(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
+_SITE_URL_VARIABLE_PREFIX = re.compile(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
 _FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 
-_LINK_HINTS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
+_POSSIBLE_LINK_MARKS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
 _TEMPLATE_OPENERS = ("{{", "{%")
 # The fields at the beginning of a text, and pictures and documents that they name.
 _MAX_FRONT_MATTER_CHARS = 64 * 1024
 _FRONT_MATTER = re.compile(r"\ufeff?\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
-_FIELD_NAMING_FILE = re.compile(
+_FIELD_WITH_FILE_PATH = re.compile(
     r"""^[ \t]*(?:-[ \t]+)?(?:[\w-]+[ \t]*[:=][ \t]*|(?<=- ))["']?([^"'\s\[\]{}][^"'\n\[\]{}]{0,400}"""
     r"""\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|mov|webm|docx?|xlsx?|csv))["']?[ \t]*$""",
     re.IGNORECASE | re.MULTILINE,
@@ -142,7 +142,7 @@ def _is_target_intact(link: FoundLink, body: str) -> bool:
 
 def _distinct_targets(body: str, links: Iterable[FoundLink]) -> tuple[str, ...]:
     front_matter = _FRONT_MATTER.match(with_line_feeds(body[:_MAX_FRONT_MATTER_CHARS]))
-    targets = _FIELD_NAMING_FILE.findall(front_matter[2]) if front_matter else []
+    targets = _FIELD_WITH_FILE_PATH.findall(front_matter[2]) if front_matter else []
     targets += [_resolve_template(link.target) for link in sorted(links, key=lambda link: link[:2])]
     # Targets that are still template tags are left out, since only the template knows their value.
     return tuple(
@@ -153,10 +153,10 @@ def _distinct_targets(body: str, links: Iterable[FoundLink]) -> tuple[str, ...]:
 def _visible_links(body: str) -> Iterator[FoundLink]:
     stretches = find_non_prose(body)
     ignored = (stretch for stretch in stretches if stretch.kind in (*CODE_KINDS, StretchKind.LITERAL))
-    with_html = without_code(body, ignored, keep_html_code=True)
-    yield from _non_markdown_links(with_html)
+    prose_with_html_code = without_code(body, ignored, keep_html_code=True)
+    yield from _non_markdown_links(prose_with_html_code)
     prose = blank_stretches(
-        with_html,
+        prose_with_html_code,
         (stretch for stretch in stretches if stretch.kind in (StretchKind.HTML, StretchKind.DEFINITION)),
     )
     yield from (link for link in _markdown_links(prose) if _is_rendered_as_link(link, prose))
@@ -165,7 +165,7 @@ def _visible_links(body: str) -> Iterator[FoundLink]:
             _normalise_label(body[slice(*match.span(1))]) for match in _REFERENCE_LABEL.finditer(prose)
         }
         for begin, end, _ in definitions:
-            if (match := _LINK_DEFINITION.match(with_html, begin, end)) and _normalise_label(
+            if (match := _LINK_DEFINITION.match(prose_with_html_code, begin, end)) and _normalise_label(
                 match[1]
             ) in used_labels:
                 used_labels.remove(_normalise_label(match[1]))
@@ -179,10 +179,10 @@ def _normalise_label(label: str) -> str:
 def _is_rendered_as_link(link: FoundLink, prose: str) -> bool:
     if link.form is LinkForm.WIKI:
         return not LINK_DESTINATION.match(prose, link.end + 2)
-    is_plain = (
+    has_valid_destination = (
         " " not in link.target or prose[link.begin - 1] == "<" or link.target.startswith(_TEMPLATE_OPENERS)
     )
-    return is_plain or _FILE_WITH_SPACES.fullmatch(link.target) is not None
+    return has_valid_destination or _FILE_WITH_SPACES.fullmatch(link.target) is not None
 
 
 def with_plain_destinations(body: str) -> str:
@@ -194,11 +194,11 @@ def with_plain_destinations(body: str) -> str:
     offset = 0
     for link in find_links(body):
         target = _resolve_template(link.target)
-        is_bare = link.form is LinkForm.INLINE and body[link.begin - 1] != "<"
-        if target != link.target or (is_bare and _FILE_WITH_SPACES.fullmatch(target)):
+        lacks_angle_brackets = link.form is LinkForm.INLINE and body[link.begin - 1] != "<"
+        if target != link.target or (lacks_angle_brackets and _FILE_WITH_SPACES.fullmatch(target)):
             parts += [body[offset : link.begin], target.replace(" ", "%20")]
             offset = link.end
-        if is_bare and (size := _PICTURE_SIZE.match(body, link.end)):
+        if lacks_angle_brackets and (size := _PICTURE_SIZE.match(body, link.end)):
             parts.append(body[offset : link.end])
             offset = size.end()
     return "".join([*parts, body[offset:]])
@@ -208,7 +208,7 @@ def _resolve_template(target: str) -> str:
     """Extract the path from a template tag such as `{% link a.md %}`. Other targets are unchanged."""
     if not target.startswith(_TEMPLATE_OPENERS):
         return target
-    target = _SITE_ROOT.sub("", target)
+    target = _SITE_URL_VARIABLE_PREFIX.sub("", target)
     match = _TEMPLATE_LINK.match(target)
     return target if match is None else match[match.lastindex or 1].strip() + target.rpartition("}")[2]
 
@@ -216,7 +216,7 @@ def _resolve_template(target: str) -> str:
 def _may_have_links(body: str) -> bool:
     # Substring tests come first, because most texts have no link and patterns try every character. A single
     # character is found many times faster than two.
-    return any(hint[-1] in body and hint[0] in body and hint in body for hint in _LINK_HINTS)
+    return any(hint[-1] in body and hint[0] in body and hint in body for hint in _POSSIBLE_LINK_MARKS)
 
 
 def _all_links(body: str) -> Iterator[FoundLink]:

@@ -13,7 +13,7 @@ from pknd.formats.capture.syntax.code import find_inline_code, find_non_prose
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.traced_text import TracedText
 
-_Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
+_RewriteRule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
 """Rewrite rule: a substring that must be present, a pattern, and its replacement."""
 
 _LINK_TARGET = r"\((?>[^()\n]++|\([^()\n]*+\))*+(?:\)|\Z)"
@@ -26,7 +26,7 @@ _SEPARATING_TAGS = (
 )
 _INLINE_TAG_PATTERN = re.compile(rf"</?(?:{_INLINE_TAGS})(?:\s[^<>]*)?/?>")
 _LINK_DEFINITION = re.compile(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE)
-_BLOCK_RULES: Sequence[_Rule] = (
+_BLOCK_RULES: Sequence[_RewriteRule] = (
     # A passage begins inside of a link.
     ("](", re.compile(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
     (">", re.compile(r"^[ \t]*>[> \t]*(?:\[![\w-]+\][+-]? *)?", re.MULTILINE), ""),
@@ -37,10 +37,10 @@ _BLOCK_RULES: Sequence[_Rule] = (
     ("#", re.compile(r"^[ \t]*#{1,6}[ \t]+|[ \t]#+$", re.MULTILINE), ""),
     ("", re.compile(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
 )
-_PICTURE_RULES: Sequence[_Rule] = (
+_PICTURE_RULES: Sequence[_RewriteRule] = (
     ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\]{_LINK_TARGET}"), ""),
 )
-_INLINE_RULES: Sequence[_Rule] = (
+_INLINE_RULES: Sequence[_RewriteRule] = (
     ("<!--", re.compile(r"<!--(?:(?!<!--).)*?-->", re.DOTALL), ""),
     ("<s", re.compile(r"<(script|style)\b[^<>]*>(?:(?!<\1).)*?</\1>", re.DOTALL), ""),
     # Anchors and footnotes.
@@ -61,7 +61,7 @@ _INLINE_RULES: Sequence[_Rule] = (
     ("~~", re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
     ("==", re.compile(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
 )
-_AMBIGUOUS_RULES: Sequence[_Rule] = (
+_AMBIGUOUS_SYNTAX_RULES: Sequence[_RewriteRule] = (
     ("*", re.compile(r"\*(?=\S)([^*\n]+)(?<=\S)\*"), r"\1"),
     ("\\", re.compile(r"\\(?=\r?\n)"), ""),
     ("<wbr", re.compile(r"<wbr ?/?>"), ""),
@@ -72,18 +72,18 @@ _AMBIGUOUS_RULES: Sequence[_Rule] = (
 
 These rules apply to text for searching. They do not apply to excerpts.
 """
-_SEARCH_RULES: Sequence[_Rule] = (
+_SEARCH_TEXT_REWRITE_RULES: Sequence[_RewriteRule] = (
     # A picture in the web is shown as a link with its words.
     ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\](?!\(https?:){_LINK_TARGET}"), " "),
     ("[x] ", re.compile(r"(?<=[-*+] )\[x\] "), ""),
     *_INLINE_RULES,
-    *_AMBIGUOUS_RULES,
+    *_AMBIGUOUS_SYNTAX_RULES,
     # Leftover markup whose other half is in another passage, or that stands inside a word.
     ("](", re.compile(rf"\]{_LINK_TARGET}"), ""),
     ("<", _INLINE_TAG_PATTERN, ""),
     ("", re.compile(r"[\[\]*]"), ""),
 )
-_FENCE_LABEL = re.compile(r"```\w[^`\n]*+$", re.MULTILINE)
+_FENCE_WITH_LANGUAGE = re.compile(r"```\w[^`\n]*+$", re.MULTILINE)
 _WORD_CHANGING_MARKUP = re.compile(
     r"[\]\[<&*`~=\\{](?:(?<=\])[(\[\]\w]|(?<=\[)(?:\^|x\])|(?<=&)#?\w{1,30};|(?<=\{) ?[#:.]"
     r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]"
@@ -100,13 +100,13 @@ _MASK_CHARS = "".join(chr(0xFDD0 + number) for number in range(len(_SYNTAX_CHARS
 
 The substitutes are Unicode noncharacters.
 """
-_MASK_TABLE = str.maketrans(_SYNTAX_CHARS, _MASK_CHARS)
-_ANY_SYNTAX = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
+_SYNTAX_TO_MASK_TABLE = str.maketrans(_SYNTAX_CHARS, _MASK_CHARS)
+_POSSIBLE_MARKDOWN_SYNTAX = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
 """Quick test for any Markdown syntax. Most titles and passages have none."""
 _LITERAL_TEXT = re.compile(
     r"\\(?P<escaped>[!-/:-@\[-`{}~])|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)"
 )
-_LITERAL_MARKS = ("\\", "<code>", "&")
+_LITERAL_TEXT_OPENERS = ("\\", "<code>", "&")
 _PLACEHOLDER_DELIMITER = "\0"
 """Delimiter of the numbered placeholder that protects code while syntax is stripped."""
 _PLACEHOLDER = re.compile(f"{_PLACEHOLDER_DELIMITER}([0-9]+){_PLACEHOLDER_DELIMITER}")
@@ -121,8 +121,8 @@ def without_conflict_marks(text: str) -> str:
     """Remove the `<<<<<<<`, `=======` and `>>>>>>>` lines of merge conflicts, and keep both sides' text."""
     has_marks = "<<<<<<<" in text or ">>>>>>>" in text
     # Git's marks have names, and a text that quotes them keeps all three.
-    is_merged = has_marks and any(mark[0] != "=" for mark in _CONFLICT_MARK.findall(text))
-    return _CONFLICT_MARK.sub("", text) if is_merged else text
+    has_merge_conflict = has_marks and any(mark[0] != "=" for mark in _CONFLICT_MARK.findall(text))
+    return _CONFLICT_MARK.sub("", text) if has_merge_conflict else text
 
 
 def plain_inline(text: str) -> str:
@@ -150,11 +150,11 @@ def visible_words(passage: str) -> str:
     keeps its markup.
     """
     if "```" in passage:
-        passage = _FENCE_LABEL.sub("```", passage)
+        passage = _FENCE_WITH_LANGUAGE.sub("```", passage)
     if "]:" in passage:
         passage = _LINK_DEFINITION.sub("", passage)
     return (
-        _strip_syntax(passage, _SEARCH_RULES, has_blocks=False)
+        _strip_syntax(passage, _SEARCH_TEXT_REWRITE_RULES, has_blocks=False)
         if _WORD_CHANGING_MARKUP.search(passage)
         else passage
     )
@@ -174,23 +174,24 @@ def traced_markdown(text: str) -> TracedText:
     HTML entities such as `&amp;` are not decoded.
     """
     traced = TracedText(text)
-    if _ANY_SYNTAX.search(text) is None:
+    if _POSSIBLE_MARKDOWN_SYNTAX.search(text) is None:
         return traced
     parts = list[str]()
     backtick_edits = list[tuple[int, int, str]]()
     offset = 0
-    for begin, end, kind in _code_in(text) if "`" in text or "~~~" in text else ():
+    for begin, end, kind in _find_code_in_fragment(text) if "`" in text or "~~~" in text else ():
         code = text[begin:end]
-        parts += [text[offset:begin], code.translate(_MASK_TABLE)]
+        parts += [text[offset:begin], code.translate(_SYNTAX_TO_MASK_TABLE)]
         if kind is StretchKind.INLINE_CODE:
             backtick_count = len(code) - len(code.lstrip("`"))
             backtick_edits += [(begin, begin + backtick_count, ""), (end - backtick_count, end, "")]
         offset = end
     traced = TracedText("".join([*parts, text[offset:]])).with_edits(backtick_edits)
     traced = traced.with_edits(
-        (*match.span(), match[1].translate(_MASK_TABLE)) for match in _ESCAPED_CHAR.finditer(traced.text)
+        (*match.span(), match[1].translate(_SYNTAX_TO_MASK_TABLE))
+        for match in _ESCAPED_CHAR.finditer(traced.text)
     )
-    for hint, pattern, replacement in (*_BLOCK_RULES, *_INLINE_RULES, *_AMBIGUOUS_RULES):
+    for hint, pattern, replacement in (*_BLOCK_RULES, *_INLINE_RULES, *_AMBIGUOUS_SYNTAX_RULES):
         if hint in traced.text:
             traced = traced.with_edits(
                 edit
@@ -208,8 +209,8 @@ def _edits_for_match(match: re.Match[str], replacement: object) -> list[tuple[in
     return [(*match.span(), " " if replacement == " " else "")]
 
 
-def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True) -> str:
-    if _ANY_SYNTAX.search(text) is None:
+def _strip_syntax(text: str, rules: Sequence[_RewriteRule], *, has_blocks: bool = True) -> str:
+    if _POSSIBLE_MARKDOWN_SYNTAX.search(text) is None:
         return text
     literals: dict[str, str] = {}
 
@@ -229,7 +230,9 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
     if "`" in text or "~~~" in text:
         parts = []
         offset = 0
-        for begin, end, kind in _code_in(text) if has_blocks else find_inline_code(text, 0, len(text)):
+        for begin, end, kind in (
+            _find_code_in_fragment(text) if has_blocks else find_inline_code(text, 0, len(text))
+        ):
             code = text[begin:end]
             code_text = (
                 "".join(code.splitlines(keepends=True)[1:-1])
@@ -239,7 +242,7 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
             parts += [text[offset:begin], protect(code_text)]
             offset = end
         text = "".join([*parts, text[offset:]])
-    if any(hint in text for hint in _LITERAL_MARKS):
+    if any(hint in text for hint in _LITERAL_TEXT_OPENERS):
         text = _LITERAL_TEXT.sub(protect_match, text)
     for hint, pattern, replacement in rules:
         if hint in text:
@@ -247,7 +250,7 @@ def _strip_syntax(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True)
     return restore_literals(text.replace("\\|", "|"))
 
 
-def _code_in(fragment: str) -> Iterator[Stretch]:
+def _find_code_in_fragment(fragment: str) -> Iterator[Stretch]:
     """Find the code in a fragment that was cut from a longer text.
 
     Indented lines do not count as code, since they may belong to a list that began before the fragment. An

@@ -13,7 +13,7 @@ from pknd.base.memo import Memo, Slot
 
 T = TypeVar("T")
 _SCAN_CACHE = Memo(2 * 1024 * 1024)
-_ENTRY_BYTES = 130
+_BYTES_PER_CACHED_RESULT = 130
 
 
 def cached_scan(scan: Callable[..., list[T]], text: str, *options: Hashable) -> list[T]:
@@ -23,8 +23,8 @@ def cached_scan(scan: Callable[..., list[T]], text: str, *options: Hashable) -> 
     words must not survive in this cache.
     """
     digest = blake2b(text.encode("utf-8", "surrogatepass"), digest_size=16).digest()
-    slot: Slot[list[T]] = _SCAN_CACHE.slot((scan, digest, options))
-    if (results := slot.value) is None:
+    cache_slot: Slot[list[T]] = _SCAN_CACHE.slot((scan, digest, options))
+    if (results := cache_slot.value) is None:
         results = scan(text, *options)
-        slot.store(results, _ENTRY_BYTES * len(results))
+        cache_slot.store(results, _BYTES_PER_CACHED_RESULT * len(results))
     return results.copy()

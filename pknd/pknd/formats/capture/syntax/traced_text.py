@@ -30,24 +30,24 @@ class TracedText:
 
         Each edit is (begin, end, replacement). The edits must be sorted by position.
         """
-        edited = TracedText("", self)
+        edited_text = TracedText("", self)
         parts = list[str]()
         offset = 0
         length = 0
         for begin, end, replacement in edits:
             parts += [self.text[offset:begin], replacement]
             length += begin - offset + len(replacement)
-            edited._edits.append((length - len(replacement), length, begin, end))
+            edited_text._edits.append((length - len(replacement), length, begin, end))
             offset = end
-        edited.text = "".join([*parts, self.text[offset:]])
-        return edited if parts else self
+        edited_text.text = "".join([*parts, self.text[offset:]])
+        return edited_text if parts else self
 
     def decoded(self) -> TracedText:
         """Return the text with entities and percent-encoding decoded, and without invisible characters."""
         return self.with_edits(
-            (*match.span(), plain)
+            (*match.span(), decoded_char)
             for match in _ENCODED_CHAR.finditer(self.text)
-            if (plain := unescape(unquote(match[0])).strip(_INVISIBLE_CHARS)) != match[0]
+            if (decoded_char := unescape(unquote(match[0])).strip(_INVISIBLE_CHARS)) != match[0]
         )
 
     def source_span(self, offset: int) -> tuple[int, int]:

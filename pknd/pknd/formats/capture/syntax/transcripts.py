@@ -20,10 +20,10 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.formats.capture.syntax.entities import unescape
 
-_PARAGRAPH_SECONDS, _MAX_PARAGRAPH_SECONDS = 20, 30
+_TARGET_PARAGRAPH_SECONDS, _MAX_PARAGRAPH_SECONDS = 20, 30
 """Durations after which a transcript's paragraph ends.
 
-After `_PARAGRAPH_SECONDS`, the paragraph ends with the next complete sentence. After
+After `_TARGET_PARAGRAPH_SECONDS`, the paragraph ends with the next complete sentence. After
 `_MAX_PARAGRAPH_SECONDS`, it ends even in the middle of a sentence.
 """
 _MAX_PARAGRAPHS = 10_000
@@ -36,10 +36,10 @@ _CACHE_SIZE = 16
 
 Parsing the transcript of a one-hour recording takes about 20 ms.
 """
-_TIME = r"(?:(\d{1,4}):)?(\d{1,3}):(\d{1,2})(?:[.,:]\d{1,9})?"
-_TIMING = re.compile(rf"{_TIME}[ \t]{{0,9}}--?>[ \t]{{0,9}}{_TIME}")
+_CUE_TIMESTAMP = r"(?:(\d{1,4}):)?(\d{1,3}):(\d{1,2})(?:[.,:]\d{1,9})?"
+_CUE_TIME_RANGE = re.compile(rf"{_CUE_TIMESTAMP}[ \t]{{0,9}}--?>[ \t]{{0,9}}{_CUE_TIMESTAMP}")
 _TRANSCRIPT_START = re.compile(
-    rf"\ufeff?\s{{0,99}}(?:WEBVTT\b|(?:\d{{1,9}}\s{{1,9}}|(?=[\d:]{{3,11}}[.,]\d)){_TIMING.pattern})"
+    rf"\ufeff?\s{{0,99}}(?:WEBVTT\b|(?:\d{{1,9}}\s{{1,9}}|(?=[\d:]{{3,11}}[.,]\d)){_CUE_TIME_RANGE.pattern})"
 )
 """Pattern for the start of a transcript: `WEBVTT`, or the time range of the first subtitle.
 
@@ -58,7 +58,7 @@ _SPEAKER_LABEL = re.compile(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
 
 It accepts any display name of a meeting's guest, such as "Costa, Bruno (he/him)" or a phone number.
 """
-_MIN_LABELLED_SHARE = 0.8
+_MIN_SPEAKER_LABEL_FRACTION = 0.8
 _BREAK_IN_UNSPACED_TEXT = re.compile(rf"(?<=[{UNSPACED_RANGES}])\n(?=[{UNSPACED_RANGES}])")
 _MAX_NAME_WORDS = 4
 _MIN_SPEAKER_TURNS = 3
@@ -66,8 +66,8 @@ _MAX_REPEATED_LINES = 4
 """Limit on the lines that a subtitle may repeat from the previous subtitle, as scrolling captions do."""
 _SENTENCE_END = re.compile(r"""[.!?…。！？]["'”»)\]]?\Z""")
 _EXCERPT_MARKUP = re.compile(
-    rf"\A.*?(?={_TIMING.pattern})|<[^<>]*>?"
-    rf"|(?:(?<!\S)\d+ )?{_TIME}(?: ?--?> ?{_TIME}(?: [a-z]+:\S+)*|[^a-z]*…\Z)"
+    rf"\A.*?(?={_CUE_TIME_RANGE.pattern})|<[^<>]*>?"
+    rf"|(?:(?<!\S)\d+ )?{_CUE_TIMESTAMP}(?: ?--?> ?{_CUE_TIMESTAMP}(?: [a-z]+:\S+)*|[^a-z]*…\Z)"
 )
 
 
@@ -137,9 +137,11 @@ def _parse_cues(source: str) -> Iterator[tuple[int, int, list[str]]]:
     """
     lines = source.lstrip("\ufeff").splitlines()
     is_vtt = "WEBVTT" in source[:110]
-    timings = [(index, match) for index, line in enumerate(lines) if (match := _TIMING.match(line.lstrip()))]
-    ends = [index for index, _ in timings[1:]] + [len(lines)]
-    for (index, timing), end in zip(timings, ends, strict=False):
+    timings = [
+        (index, match) for index, line in enumerate(lines) if (match := _CUE_TIME_RANGE.match(line.lstrip()))
+    ]
+    cue_end_indexes = [index for index, _ in timings[1:]] + [len(lines)]
+    for (index, timing), end in zip(timings, cue_end_indexes, strict=False):
         cue_lines = lines[index + 1 : end]
         if end < len(lines):
             has_cue_id = len(cue_lines) > 2 and not cue_lines[-2] and any(cue_lines[:-2])
@@ -204,7 +206,7 @@ def _assign_speakers(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
     labels = {
         line: label for line, *_ in cues if not line.speaker and (label := _SPEAKER_LABEL.match(line.text))
     }
-    if len(labels) < max(_MIN_LABELLED_SHARE * len(cues), 2):
+    if len(labels) < max(_MIN_SPEAKER_LABEL_FRACTION * len(cues), 2):
         labels = {}
     matches = [
         None if line.speaker else labels.get(line) or _STRICT_SPEAKER_LABEL.match(line.text) for line in lines
@@ -214,12 +216,12 @@ def _assign_speakers(cues: list[list[Paragraph]]) -> Iterator[Paragraph]:
     for line, match in zip(lines, matches, strict=True):
         words = match[1].split() if match else []
         lowercase_count = sum(word[0].islower() for word in words)
-        is_like_name = (
+        label_looks_like_name = (
             lowercase_count < _MAX_NAME_WORDS
             if line in labels
             else has_names and len(words) <= _MAX_NAME_WORDS and not lowercase_count
         )
-        if match and (is_like_name or counts[match[1]] >= _MIN_SPEAKER_TURNS):
+        if match and (label_looks_like_name or counts[match[1]] >= _MIN_SPEAKER_TURNS):
             yield Paragraph(line.seconds, line.text[match.end() :], match[1].strip())
         else:
             yield line
@@ -233,7 +235,7 @@ def _join_into_paragraphs(lines: Iterator[Paragraph]) -> Iterator[Paragraph]:
     for line in lines:
         if texts and number < _MAX_PARAGRAPHS:
             max_seconds = (
-                _PARAGRAPH_SECONDS if _SENTENCE_END.search(texts[-1][-2:]) else _MAX_PARAGRAPH_SECONDS
+                _TARGET_PARAGRAPH_SECONDS if _SENTENCE_END.search(texts[-1][-2:]) else _MAX_PARAGRAPH_SECONDS
             )
             is_new_speaker = line.speaker not in (None, first.speaker)
             if is_new_speaker or not 0 <= line.seconds - first.seconds < max_seconds:

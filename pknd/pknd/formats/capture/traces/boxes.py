@@ -12,9 +12,9 @@ from typing import NamedTuple
 from pknd.formats.capture.traces.changes import BadFormat, Change, ReadAt, zero_fill
 
 _MAX_BOXES = 4096
-_MAX_META_BYTES = 4 * 1024 * 1024
+_MAX_METADATA_BOX_BYTES = 4 * 1024 * 1024
 _XMP_UUID = bytes.fromhex("be7acfcb97a942e89c71999491e3afac")
-_TITLE_HANDLER = b"mdir"
+_TITLE_META_HANDLER_TYPE = b"mdir"
 """Handler type of an MP4 `meta` box that holds only a title and cover art. Such a box is not erased."""
 _EMPTY_EXIF = b"\0\0\0\0MM\0*\0\0\0\x08\0\0\0\0\0\0"
 """Empty Exif metadata, written in place of a picture's original Exif data."""
@@ -78,17 +78,17 @@ def box_changes(read: ReadAt, size: int) -> list[Change]:
     changes: list[Change] = []
     for box in read_boxes(read, 0, size):
         if box.kind == b"meta":
-            changes += _picture_changes(read, box)
+            changes += _plan_picture_metadata_erasure(read, box)
         elif box.kind == _MOTION_PHOTO_BOX:
             changes += _erase_box(box)
         elif box.kind == b"moov":
-            changes += _video_changes(read, box)
+            changes += _plan_video_metadata_erasure(read, box)
         elif box.kind == b"uuid" and read(box.begin, 16) == _XMP_UUID:
             changes += _erase_box(box)
     return changes
 
 
-def _video_changes(read: ReadAt, parent: Box) -> Iterator[Change]:
+def _plan_video_metadata_erasure(read: ReadAt, parent: Box) -> Iterator[Change]:
     for box in read_boxes(read, parent.begin, parent.end):
         if box.kind == b"trak" and _is_telemetry(read, box):
             if _find_nested_box(read, parent, b"mvex") is not None:
@@ -97,10 +97,10 @@ def _video_changes(read: ReadAt, parent: Box) -> Iterator[Change]:
             yield from (zero_fill(begin, end) for begin, end in _chunk_ranges(read, box))
             yield from _erase_box(box)
         elif box.kind == b"trak":
-            yield from _video_changes(read, box)
+            yield from _plan_video_metadata_erasure(read, box)
         elif box.kind == b"udta":
             for child in read_boxes(read, box.begin, box.end):
-                if child.kind != b"meta" or _TITLE_HANDLER not in read(child.begin, 32):
+                if child.kind != b"meta" or _TITLE_META_HANDLER_TYPE not in read(child.begin, 32):
                     yield from _erase_box(child)
         elif box.kind in (b"meta", b"uuid"):
             # Apple's phones write location, maker and model here.
@@ -128,7 +128,7 @@ def _is_telemetry(read: ReadAt, track: Box) -> bool:
 def _chunk_ranges(read: ReadAt, track: Box) -> Iterator[tuple[int, int]]:
     """Yield the byte ranges of an MP4 file that hold the data of one track, such as its GPS track."""
     table = _find_nested_box(read, track, b"mdia", b"minf", b"stbl")
-    if table is None or table.end - table.begin > _MAX_META_BYTES:
+    if table is None or table.end - table.begin > _MAX_METADATA_BOX_BYTES:
         raise BadFormat
     tables = {
         box.kind: _IntReader(read(box.begin + 4, box.end - box.begin - 4))
@@ -136,13 +136,13 @@ def _chunk_ranges(read: ReadAt, track: Box) -> Iterator[tuple[int, int]]:
     }
     offset_bytes = 8 if b"co64" in tables else 4
     offsets = tables[b"co64" if offset_bytes == 8 else b"stco"]
-    runs = tables[b"stsc"]
+    sample_to_chunk_table = tables[b"stsc"]
     sizes = tables[b"stsz"]
-    samples_from_chunk = {}
-    for _ in range(runs.read_int(4)):
-        first_chunk = runs.read_int(4)
-        samples_from_chunk[first_chunk] = runs.read_int(4)
-        runs.read_int(4)
+    samples_by_first_chunk = {}
+    for _ in range(sample_to_chunk_table.read_int(4)):
+        first_chunk = sample_to_chunk_table.read_int(4)
+        samples_by_first_chunk[first_chunk] = sample_to_chunk_table.read_int(4)
+        sample_to_chunk_table.read_int(4)
     uniform_size = sizes.read_int(4)
     sizes.read_int(4)
     count = offsets.read_int(4)
@@ -150,7 +150,7 @@ def _chunk_ranges(read: ReadAt, track: Box) -> Iterator[tuple[int, int]]:
     if count > _MAX_CHUNKS:
         raise BadFormat
     for chunk in range(1, count + 1):
-        samples = samples_from_chunk.get(chunk, samples)
+        samples = samples_by_first_chunk.get(chunk, samples)
         begin = offsets.read_int(offset_bytes)
         length = samples * uniform_size if uniform_size else sum(sizes.read_int(4) for _ in range(samples))
         yield begin, begin + length
@@ -162,9 +162,9 @@ def _erase_box(box: Box) -> tuple[Change, Change]:
     return Change(box.header_offset + 4, box.header_offset + 8, b"free"), zero_fill(box.begin, box.end)
 
 
-def _picture_changes(read: ReadAt, meta: Box) -> Iterator[Change]:
+def _plan_picture_metadata_erasure(read: ReadAt, meta: Box) -> Iterator[Change]:
     """Yield the edits that erase the Exif and XMP metadata of a HEIC or MP4-like file."""
-    if meta.end - meta.begin > _MAX_META_BYTES:
+    if meta.end - meta.begin > _MAX_METADATA_BOX_BYTES:
         raise BadFormat
     boxes_by_kind = {box.kind: box for box in read_boxes(read, meta.begin + 4, meta.end)}
     # Without a table of contents the metadata cannot be located, so the whole box is erased.
@@ -202,21 +202,21 @@ def _item_ranges(read: ReadAt, locations: Box, data_offset: int) -> Iterator[tup
     # begins.
     table = _IntReader(read(locations.begin, locations.end - locations.begin))
     version = table.read_int(4) >> 24
-    sizes = table.read_int(2)
-    offset_bytes = sizes >> 12
-    length_bytes = sizes >> 8 & 15
-    base_bytes = sizes >> 4 & 15
-    index_bytes = sizes & 15 if version else 0
+    packed_field_sizes = table.read_int(2)
+    offset_bytes = packed_field_sizes >> 12
+    length_bytes = packed_field_sizes >> 8 & 15
+    base_bytes = packed_field_sizes >> 4 & 15
+    index_bytes = packed_field_sizes & 15 if version else 0
     for _ in range(table.read_int(4 if version == 2 else 2)):
         item_id = table.read_int(4 if version == 2 else 2)
-        method = table.read_int(2) & 15 if version else 0
+        construction_method = table.read_int(2) & 15 if version else 0
         table.read_int(2)
-        base = table.read_int(base_bytes) + (data_offset if method == 1 else 0)
+        base = table.read_int(base_bytes) + (data_offset if construction_method == 1 else 0)
         for _ in range(table.read_int(2)):
             table.read_int(index_bytes)
             begin = base + table.read_int(offset_bytes)
             length = table.read_int(length_bytes)
-            if method <= 1 and length:
+            if construction_method <= 1 and length:
                 yield item_id, begin, begin + length
 
 

@@ -22,12 +22,12 @@ _NEEDED_APP_SEGMENTS = {0xE0: b"", 0xE2: b"ICC_PROFILE\0", 0xEE: b"Adobe"}
 The key is the segment's marker. The value is the bytes that its content must begin with.
 """
 _COMMENT_MARKER = 0xFE
-_SCAN_MARKER = 0xDA
+_START_OF_SCAN_MARKER = 0xDA
 _END_MARKER = 0xD9
-_MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
+_JPEG_MARKER = re.compile(rb"\xff[\xc0-\xcf\xd9-\xfe]")
 """Pattern for a JPEG marker that starts a segment or ends the picture."""
-_FIRST_WINDOW_BYTES = 4096
-_WINDOW_BYTES = 1024 * 1024
+_FIRST_MARKER_SEARCH_BYTES = 4096
+_LATER_MARKER_SEARCH_BYTES = 1024 * 1024
 _MAX_SEGMENT_BYTES = 64 * 1024
 _PNG_METADATA_CHUNKS = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})
 _WEBP_IMAGE_CHUNKS = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"ANMF", b"ICCP"})
@@ -43,7 +43,7 @@ def jpeg_changes(read: ReadAt, size: int) -> list[Change]:
     orientation = 1
     while offset < size:
         head = read(offset, 4)
-        if _MARKER.match(head) is None:
+        if _JPEG_MARKER.match(head) is None:
             # Decoders skip stray bytes, which may be the rest of a damaged segment.
             next_offset = _next_marker(read, offset, size)
             changes.append(Change(offset, next_offset))
@@ -61,7 +61,7 @@ def jpeg_changes(read: ReadAt, size: int) -> list[Change]:
             break
         if kind == 0xE1 and read(offset + 4, len(_EXIF_PREFIX)) == _EXIF_PREFIX:
             orientation = _read_orientation(read(offset + 4 + len(_EXIF_PREFIX), end - offset))
-        if kind == _SCAN_MARKER:
+        if kind == _START_OF_SCAN_MARKER:
             end = _next_marker(read, end, size)
         elif not _is_needed_segment(kind, read(offset + 4, 16)):
             changes.append(Change(offset, end))
@@ -80,25 +80,25 @@ def _is_needed_segment(kind: int, head: bytes) -> bool:
 
 def _next_marker(read: ReadAt, offset: int, size: int) -> int:
     """Return the offset of a JPEG's next marker, or the file's size if there is none."""
-    window = _FIRST_WINDOW_BYTES
+    window = _FIRST_MARKER_SEARCH_BYTES
     while len(part := read(offset, min(window, size - offset))) > 1:
-        if (match := _MARKER.search(part)) is not None:
+        if (match := _JPEG_MARKER.search(part)) is not None:
             return offset + match.start()
         offset += len(part) - 1
-        window = _WINDOW_BYTES
+        window = _LATER_MARKER_SEARCH_BYTES
     return size
 
 
 def _read_orientation(tiff: bytes) -> int:
     """Read the orientation (1 to 8) from Exif data. The default is 1."""
-    order = {b"II": "<", b"MM": ">"}.get(tiff[:2])
-    if order is None:
+    byte_order = {b"II": "<", b"MM": ">"}.get(tiff[:2])
+    if byte_order is None:
         return 1
     try:
-        (table_offset,) = struct.unpack_from(f"{order}I", tiff, 4)
-        (entry_count,) = struct.unpack_from(f"{order}H", tiff, table_offset)
+        (table_offset,) = struct.unpack_from(f"{byte_order}I", tiff, 4)
+        (entry_count,) = struct.unpack_from(f"{byte_order}H", tiff, table_offset)
         for number in range(entry_count):
-            tag, _, _, value = struct.unpack_from(f"{order}HHIH", tiff, table_offset + 2 + 12 * number)
+            tag, _, _, value = struct.unpack_from(f"{byte_order}HHIH", tiff, table_offset + 2 + 12 * number)
             if tag == _ORIENTATION_TAG:
                 return value if 1 <= value <= 8 else 1
     except struct.error:

@@ -18,9 +18,9 @@ from pknd.formats.capture.traces.pictures import (
 from pknd.formats.capture.traces.tiff import is_tiff, tiff_changes
 
 _HEAD_BYTES = 16
-_METADATA_BYTES = 128 * 1024
+_JPEG_METADATA_SEARCH_BYTES = 128 * 1024
 """Number of bytes at the start of a JPEG that are searched for metadata. A camera's metadata fits in them."""
-_RAW_SIGNATURES = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
+_CAMERA_RAW_SIGNATURES = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
 """Signatures of raw camera formats that may have a GPS location and cannot be cleaned."""
 
 
@@ -47,7 +47,7 @@ def plan_cleaning(read: ReadAt, size: int) -> CleaningPlan:
         elif is_tiff(head):
             changes = tiff_changes(read)
         else:
-            return CleaningPlan(is_location_free=not head.startswith(_RAW_SIGNATURES))
+            return CleaningPlan(is_location_free=not head.startswith(_CAMERA_RAW_SIGNATURES))
         return CleaningPlan(pieces_of(changes, size))
     except (BadFormat, struct.error, LookupError):
         return CleaningPlan(is_location_free=False)
@@ -75,7 +75,7 @@ def may_reveal_location(read: ReadAt, size: int) -> bool:
 def has_camera_metadata(read: ReadAt, size: int) -> bool:
     """Tell whether a file has camera metadata to remove."""
     is_jpeg = read(0, _HEAD_BYTES).startswith(JPEG_SIGNATURE)
-    return bool(plan_cleaning(read, min(size, _METADATA_BYTES) if is_jpeg else size).pieces)
+    return bool(plan_cleaning(read, min(size, _JPEG_METADATA_SEARCH_BYTES) if is_jpeg else size).pieces)
 
 
 def strip_camera_metadata(data: bytes) -> bytes:

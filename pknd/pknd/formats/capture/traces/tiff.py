@@ -46,16 +46,16 @@ def tiff_changes(read: ReadAt) -> list[Change]:
         entries, next_table_offset = _read_tag_table(read, byte_order, offset)
         for tag, kind, count, _, value in entries:
             if tag == _GPS_TAG:
-                changes += _gps_changes(read, byte_order, value)
+                changes += _plan_gps_erasure(read, byte_order, value)
             elif (length := _value_length(kind, count)) > 4 and tag in _METADATA_TAGS:
                 changes.append(zero_fill(value, value + length))
             elif tag == _PREVIEW_TAG and read(value, len(JPEG_SIGNATURE)) == JPEG_SIGNATURE:
-                changes += _preview_changes(read, value, value + length)
+                changes += _plan_preview_metadata_erasure(read, value, value + length)
         offset = next_table_offset
     raise BadFormat
 
 
-def _gps_changes(read: ReadAt, byte_order: str, offset: int) -> Iterator[Change]:
+def _plan_gps_erasure(read: ReadAt, byte_order: str, offset: int) -> Iterator[Change]:
     entries, _ = _read_tag_table(read, byte_order, offset)
     for _, kind, count, entry_offset, value in entries:
         length = _value_length(kind, count)
@@ -64,7 +64,7 @@ def _gps_changes(read: ReadAt, byte_order: str, offset: int) -> Iterator[Change]
             yield zero_fill(value, value + length)
 
 
-def _preview_changes(read: ReadAt, begin: int, end: int) -> list[Change]:
+def _plan_preview_metadata_erasure(read: ReadAt, begin: int, end: int) -> list[Change]:
     """List the edits that erase the metadata of a JPEG preview inside a TIFF file."""
 
     def read_preview(offset: int, count: int) -> bytes:

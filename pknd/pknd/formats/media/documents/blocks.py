@@ -70,7 +70,7 @@ def list_marker(level: int, label: str) -> str:
 def paragraph_texts(block: Element) -> Iterator[str]:
     """Yield the text of each paragraph. A row of a table counts as one."""
     if block.tag in _PARAGRAPH_TAGS:
-        yield _markers_to_labels(_inline_text(block)).replace("~~~~", "")
+        yield _list_markers_to_labels(_inline_text(block)).replace("~~~~", "")
     elif block.tag == "tr":
         yield row_text([" ".join(" ".join(paragraph_texts(table_cell)).split()) for table_cell in block])
     else:
@@ -96,7 +96,7 @@ def _inline_text(inline: Element) -> str:
     return {"br": "\n", RUBY_TAG: ""}.get(inline.tag, text)
 
 
-def _markers_to_labels(text: str) -> str:
+def _list_markers_to_labels(text: str) -> str:
     return (
         _LIST_MARKER.sub(lambda marker: f"{marker[2]} " if marker[2] else "", text)
         if "\ufdd0" in text
@@ -110,12 +110,12 @@ def blocks_to_html(root: Element) -> str:
     Paragraphs that begin with a `list_marker` become the items of lists.
     """
     etree.strip_elements(root, COVERED_CELL_TAG)
-    for empty in [
+    for empty_element in [
         paragraph
         for paragraph in root.iter(*_PARAGRAPH_TAGS)
         if not len(paragraph) and not (paragraph.text or "").strip()
     ]:
-        empty.getparent().remove(empty)
+        empty_element.getparent().remove(empty_element)
     for parent in dict.fromkeys(paragraph.getparent() for paragraph in root.iter("p")):
         _nest_lists(parent)
     # The style sheet spaces the outermost blocks, and a cell needs no paragraph.
@@ -125,7 +125,7 @@ def blocks_to_html(root: Element) -> str:
     for only_paragraph in root.xpath("//td[count(*) = 1]/p | //th[count(*) = 1]/p"):
         only_paragraph.tag = "span"
     blocks = (etree.tostring(block, method="html", encoding="unicode") for block in root)
-    return _markers_to_labels("".join(blocks))
+    return _list_markers_to_labels("".join(blocks))
 
 
 def _nest_lists(parent: Element) -> None:
@@ -141,13 +141,13 @@ def _nest_lists(parent: Element) -> None:
         level = int(marker[1])
         label = marker[2]
         number = int(label[:-1]) if _NUMBER_LABEL.fullmatch(label) else None
-        is_listed = number is not None or label == BULLET
+        is_list_item = number is not None or label == BULLET
         list_element = None
         while open_lists and open_lists[-1][0] >= level:
-            depth, last, expected = open_lists.pop()
-            if is_listed and (depth, expected) == (level, number):
+            depth, last, expected_number = open_lists.pop()
+            if is_list_item and (depth, expected_number) == (level, number):
                 list_element = last
-        if not is_listed:
+        if not is_list_item:
             if open_lists:
                 open_lists[-1][1][-1].append(child)
             continue

@@ -21,7 +21,7 @@ _PARAGRAPHS_PER_PAGE = 50
 
 This is about one page, since a shape lies on the same page as the paragraph that it is anchored to.
 """
-_MAX_COMPARED_OBJECTS = 1000
+_MAX_SHAPES_OR_PICTURES = 1000
 _VML_SHAPES = ("shape", "rect", "roundrect", "oval", "polyline", "curve")
 _GRAPHIC_TAGS = (*_VML_SHAPES, *SHAPE_TAGS, "wsp", "anchor", "frame", "blip", "imagedata")
 _RTF_CONTROL_WORD = re.compile(r"\\(par|shp|do|nonshppict\s*\{\\pict|pict)\b")
@@ -72,7 +72,7 @@ def rtf_covered_pictures(source: str) -> list[int]:
     return sorted(
         {
             number
-            for shape in shapes[:_MAX_COMPARED_OBJECTS]
+            for shape in shapes[:_MAX_SHAPES_OR_PICTURES]
             for number in _nearest_pictures(shape, enumerate(pictures, 1))
         }
     )
@@ -92,7 +92,7 @@ def _find_covered_pictures(
             pictures.append((paragraph, {node, *node.iterancestors()}))
         if may_cover(node):
             shapes.append((paragraph, node))
-    for shape_position, shape in shapes[:_MAX_COMPARED_OBJECTS]:
+    for shape_position, shape in shapes[:_MAX_SHAPES_OR_PICTURES]:
         others = (
             (number, position)
             for number, (position, picture_and_ancestors) in enumerate(pictures, 1)
@@ -107,7 +107,8 @@ def _find_covered_pictures(
 def _nearest_pictures(shape_position: int, pictures: Iterable[tuple[int, int]]) -> Iterator[int]:
     """Yield the numbers of the pictures closest to a shape. Positions are paragraph numbers."""
     distances = {
-        number: abs(position - shape_position) for number, position in islice(pictures, _MAX_COMPARED_OBJECTS)
+        number: abs(position - shape_position)
+        for number, position in islice(pictures, _MAX_SHAPES_OR_PICTURES)
     }
     max_distance = min(min(distances.values(), default=0) + 2, _PARAGRAPHS_PER_PAGE)
     return (number for number, distance in distances.items() if distance <= max_distance)

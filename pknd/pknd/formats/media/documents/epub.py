@@ -15,22 +15,22 @@ _ENCRYPTION_PART = "META-INF/encryption.xml"
 
 def read_epub(file: BinaryIO, extraction: Extraction) -> None:
     package = Package(file)
-    main = next(package.iter_elements("META-INF/container.xml", "rootfile")).get("full-path")
-    package.extract_metadata(main, extraction, "date")
+    main_part = next(package.iter_elements("META-INF/container.xml", "rootfile")).get("full-path")
+    package.extract_metadata(main_part, extraction, "date")
     parts = {
-        manifest_item.get("id"): resolve_part(main, manifest_item.get("href", ""))
-        for manifest_item in package.iter_elements(main, "item")
+        manifest_item.get("id"): resolve_part(main_part, manifest_item.get("href", ""))
+        for manifest_item in package.iter_elements(main_part, "item")
         if not manifest_item.get("media-type", "").startswith("image/")
     }
     # Free books list their fonts here too.
-    ciphers = (
+    cipher_references = (
         package.iter_elements(_ENCRYPTION_PART, "CipherReference") if _ENCRYPTION_PART in package else ()
     )
-    encrypted = {resolve_part("", cipher.get("URI", "")) for cipher in ciphers}
+    encrypted_parts = {resolve_part("", cipher.get("URI", "")) for cipher in cipher_references}
     for part in filter(
-        None, [parts.get(reference.get("idref")) for reference in package.iter_elements(main, "itemref")]
+        None, [parts.get(reference.get("idref")) for reference in package.iter_elements(main_part, "itemref")]
     ):
-        if part in encrypted:
+        if part in encrypted_parts:
             extraction.problem = ExtractionProblem.ENCRYPTED
         elif part not in package:
             extraction.problem = ExtractionProblem.DAMAGED

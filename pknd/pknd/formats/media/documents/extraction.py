@@ -91,7 +91,7 @@ class Extraction:
         It is compared with `layout` to detect words that the conversion has lost.
         """
         self._char_count = self._pending_page_breaks = 0
-        self._is_on_page = False
+        self._has_begun_first_page = False
         self._deadline = time.perf_counter() + _TIMEOUT_SECONDS
         self._cpu_time_at_start = time.process_time()
 
@@ -116,8 +116,8 @@ class Extraction:
 
         Call this for empty and hidden pages too, so that page numbers stay right.
         """
-        self._pending_page_breaks += self._is_on_page
-        self._is_on_page = True
+        self._pending_page_breaks += self._has_begun_first_page
+        self._has_begun_first_page = True
 
     def add_text(self, text: str, *, checks_deadline: bool = True) -> None:
         """Add a paragraph to the text. Raise `UnreadableDocument` at the size or time limit."""

@@ -31,7 +31,7 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
         SIMPLE_LAYOUT_NOTICE, ""
     )
     picture_numbers: dict[str, int] = {}
-    lost = lost_words(extraction.expected_text, " ".join(root.itertext()))
+    words_lost_in_layout = lost_words(extraction.expected_text, " ".join(root.itertext()))
     lost_pictures = 0
     for picture in root.iter("img"):
         name = picture.get("src", "")
@@ -48,7 +48,7 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
         make_element(
             "em", note, f"This is only a part of the file: {extraction.problem}. Save the file to see all."
         )
-    elif lost:
+    elif words_lost_in_layout:
         make_element(
             "em", make_element("p", root), "Some words are missing here. The original file has them."
         )
@@ -59,7 +59,7 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
         hidden=tuple(hidden_kind for hidden_kind in HiddenContent if hidden_kind in extraction.hidden),
         html=blocks_to_html(root) if has_content else "",
         pictures=tuple(picture_numbers),
-        lost_words=lost,
+        lost_words=words_lost_in_layout,
         lost_pictures=lost_pictures,
         covered=tuple(map(str, extraction.covered_pictures)),
     )

@@ -17,13 +17,15 @@ from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 from pknd.formats.missing_text import ExtractionProblem
 
 # All headers are read as free text: the parser of addresses fails on some that people send.
-_POLICY = default.clone(header_factory=HeaderRegistry(use_default_map=False))
+_MAIL_PARSING_POLICY = default.clone(header_factory=HeaderRegistry(use_default_map=False))
 _SHOWN_HEADERS = ("From", "To", "Cc")
 _ENCRYPTED_TYPES = ("multipart/encrypted", "application/pkcs7-mime", "application/x-pkcs7-mime")
 
 
 def read_mail(file: BinaryIO, extraction: Extraction) -> None:
-    mail = message_from_bytes(read_whole_file(file).removeprefix(b"\xef\xbb\xbf").lstrip(), policy=_POLICY)
+    mail = message_from_bytes(
+        read_whole_file(file).removeprefix(b"\xef\xbb\xbf").lstrip(), policy=_MAIL_PARSING_POLICY
+    )
     extraction.title = extraction.title or " ".join(mail.get("Subject", "").split())
     extraction.offer_date(parse_date(mail.get("Date", "")))
     _add_part(mail, extraction)

@@ -10,9 +10,9 @@ from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.syntax.headings import title_heading
 from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 
-_NON_TEXT = re.compile(r"\x1b\[[\d;]*m|data:[\w/+.-]{1,80};base64,[\w+/=]+")
+_ANSI_CODE_OR_BASE64 = re.compile(r"\x1b\[[\d;]*m|data:[\w/+.-]{1,80};base64,[\w+/=]+")
 """Terminal colour codes, and pasted pictures in base64."""
-_TITLE_CELLS = 3
+_TITLE_SEARCH_CELL_COUNT = 3
 """Number of cells at a notebook's start that are searched for a title. Banners and links often come first."""
 
 
@@ -25,7 +25,7 @@ def read_notebook(file: BinaryIO, extraction: Extraction) -> None:
     cells = [cell for sheet in notebook.get("worksheets") or [notebook] for cell in sheet["cells"]]
     for number, cell in enumerate(cells):
         source = _clean_text(cell.get("source") or cell.get("input"))
-        if number < _TITLE_CELLS and cell.get("cell_type") == "markdown":
+        if number < _TITLE_SEARCH_CELL_COUNT and cell.get("cell_type") == "markdown":
             extraction.offer_title(title_heading(source))
         extraction.add_text(source)
         for output in cell.get("outputs") or ():
@@ -42,4 +42,4 @@ def read_notebook(file: BinaryIO, extraction: Extraction) -> None:
 
 def _clean_text(value: object) -> str:
     text = "".join(map(str, value)) if isinstance(value, list) else value
-    return _NON_TEXT.sub("", text) if isinstance(text, str) else ""
+    return _ANSI_CODE_OR_BASE64.sub("", text) if isinstance(text, str) else ""

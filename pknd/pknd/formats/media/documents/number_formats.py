@@ -27,20 +27,20 @@ BUILT_IN_FORMATS = {
 DAY_ZERO = datetime(1899, 12, 30)
 """Date from which days are counted in a spreadsheet's default date system."""
 DAY_ZERO_1904 = datetime(1904, 1, 1)
-_MAX_CODE_CHARS = 255
+_MAX_FORMAT_CODE_CHARS = 255
 _TOKEN = re.compile(
     r'(?is)"[^"]*"?|[\\_*].|\[[^\]]*\]|general|am/pm|a/p|e[+-]|a{3,}|b[12]|b{2,}|y+|m+|d+|h+|s+|.'
 )
-_CONDITION = re.compile(r"\[(<=|>=|<>|<|>|=)\s*(-?\d+(?:\.\d+)?)\]")
+_SECTION_CONDITION = re.compile(r"\[(<=|>=|<>|<|>|=)\s*(-?\d+(?:\.\d+)?)\]")
 _COMPARISONS = {
     "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge, "=": operator.eq,
     "<>": operator.ne,
 }  # fmt: skip
 _TIME_TOKEN = re.compile(r"(?i)a{3,}|b{2,}|y+|m+|d+|h+|s+|\[(?:h+|m+|s+)\]")
-_DIGIT_PADDING = {"0": "0", "?": " ", "#": ""}
+_PADDING_BY_DIGIT_PLACEHOLDER = {"0": "0", "?": " ", "#": ""}
 _MONTHS = "January February March April May June July August September October November December".split()  # noqa: SIM905
 _DAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
-_ERA_REPLACEMENTS = {"e": "yyyy", "g": '""', "b1": '""', "b2": '""'}
+_CALENDAR_TOKEN_REPLACEMENTS = {"e": "yyyy", "g": '""', "b1": '""', "b2": '""'}
 """Replacements for the format tokens that select an era or another calendar.
 
 With these replacements, the ordinary Gregorian year is shown instead.
@@ -56,7 +56,7 @@ def format_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str
     If the code cannot represent the number, use the spreadsheet's default format, "General".
     """
     if code in ("", "General"):
-        return _format_general(value)
+        return _format_as_excel_general(value)
     try:
         tokens, needs_minus = _choose_section(value, _split_sections(code))
         if _is_time_format(tokens):
@@ -64,7 +64,7 @@ def format_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str
         text = " ".join(_format_numeric(Decimal(f"{abs(value):.15g}"), tokens).split())
         return f"-{text}" if needs_minus and re.search("[1-9]", text) else text
     except (ArithmeticError, ValueError):
-        return _format_general(value)
+        return _format_as_excel_general(value)
 
 
 def format_text(text: str, code: str) -> str:
@@ -84,7 +84,7 @@ def format_text(text: str, code: str) -> str:
 @word_cache(maxsize=1024)
 def _split_sections(code: str) -> tuple[_Tokens, ...]:
     sections: list[list[str]] = [[]]
-    for token in _TOKEN.findall(code[:_MAX_CODE_CHARS] or "General"):
+    for token in _TOKEN.findall(code[:_MAX_FORMAT_CODE_CHARS] or "General"):
         if token == ";":  # noqa: S105
             sections.append([])
         else:
@@ -109,7 +109,9 @@ def _choose_section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Token
     Return the section's tokens, and whether a minus sign must be put before the formatted number.
     """
     numeric = [section for section in sections[:3] if "@" not in section] or [("General",)]
-    conditions = [next(filter(None, map(_CONDITION.fullmatch, section[:3])), None) for section in numeric]
+    conditions = [
+        next(filter(None, map(_SECTION_CONDITION.fullmatch, section[:3])), None) for section in numeric
+    ]
     if not any(conditions):
         index = 1 if value < 0 else 2 if value == 0 else 0
         return (numeric[index], False) if 0 < index < len(numeric) else (numeric[0], value < 0)
@@ -123,7 +125,7 @@ def _choose_section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Token
     raise ValueError("no section applies")
 
 
-def _format_general(value: float) -> str:
+def _format_as_excel_general(value: float) -> str:
     # Excel rounds decimals to fit 11 characters. Long whole numbers are mostly ids, so they keep 15 digits.
     if 1e-4 <= abs(value) < 1e10:
         value = round(value, 10 - len(str(int(abs(value)))))
@@ -138,10 +140,10 @@ def _literal_text(token: str) -> str:
 
 
 def _format_numeric(value: Decimal, tokens: _Tokens) -> str:
-    digit_indexes = [index for index, token in enumerate(tokens) if token in _DIGIT_PADDING]
+    digit_indexes = [index for index, token in enumerate(tokens) if token in _PADDING_BY_DIGIT_PLACEHOLDER]
     if not digit_indexes:
         return "".join(
-            _format_general(float(value)) if token.lower() == "general" else _literal_text(token)
+            _format_as_excel_general(float(value)) if token.lower() == "general" else _literal_text(token)
             for token in tokens
         )
     if "/" in tokens and tokens.index("/") - 1 in digit_indexes:
@@ -156,13 +158,15 @@ def _format_numeric(value: Decimal, tokens: _Tokens) -> str:
     step = max(
         1,
         sum(
-            token in _DIGIT_PADDING
+            token in _PADDING_BY_DIGIT_PLACEHOLDER
             for token in (mantissa[: mantissa.index(".")] if "." in mantissa else mantissa)
         ),
     )
     power = value.adjusted() // step * step if value else 0
     decimals = (
-        sum(token in _DIGIT_PADDING for token in mantissa[mantissa.index(".") :]) if "." in mantissa else 0
+        sum(token in _PADDING_BY_DIGIT_PLACEHOLDER for token in mantissa[mantissa.index(".") :])
+        if "." in mantissa
+        else 0
     )
     if _EXACT_DECIMAL_CONTEXT.quantize(value.scaleb(-power), Decimal(1).scaleb(-decimals)) >= 10**step:
         power += step
@@ -174,29 +178,31 @@ def _format_numeric(value: Decimal, tokens: _Tokens) -> str:
 
 def _format_decimal(value: Decimal, tokens: _Tokens) -> str:
     point = tokens.index(".") if "." in tokens else len(tokens)
-    remaining = []
-    is_grouped = False
+    kept_tokens = []
+    has_thousands_separator = False
     for index, token in enumerate(tokens):
-        if token != "," or not index or tokens[index - 1] not in (*_DIGIT_PADDING, ","):  # noqa: S105
-            remaining.append(token)
-        elif any(later_token in _DIGIT_PADDING for later_token in tokens[index:point]):
-            is_grouped = True
+        if token != "," or not index or tokens[index - 1] not in (*_PADDING_BY_DIGIT_PLACEHOLDER, ","):  # noqa: S105
+            kept_tokens.append(token)
+        elif any(later_token in _PADDING_BY_DIGIT_PLACEHOLDER for later_token in tokens[index:point]):
+            has_thousands_separator = True
         else:
             value /= 1000
-    point = remaining.index(".") if "." in remaining else len(remaining)
-    integer_tokens = tuple(remaining[:point])
-    decimal_tokens = remaining[point + 1 :]
+    point = kept_tokens.index(".") if "." in kept_tokens else len(kept_tokens)
+    integer_tokens = tuple(kept_tokens[:point])
+    decimal_tokens = kept_tokens[point + 1 :]
     rounded = _EXACT_DECIMAL_CONTEXT.quantize(
-        value, Decimal(1).scaleb(-sum(token in _DIGIT_PADDING for token in decimal_tokens))
+        value, Decimal(1).scaleb(-sum(token in _PADDING_BY_DIGIT_PLACEHOLDER for token in decimal_tokens))
     )
     integer_digits, _, decimals = f"{rounded:f}".partition(".")
     digits = iter(decimals.rstrip("0"))
     rest = "".join(
-        next(digits, _DIGIT_PADDING[token]) if token in _DIGIT_PADDING else _literal_text(token)
+        next(digits, _PADDING_BY_DIGIT_PLACEHOLDER[token])
+        if token in _PADDING_BY_DIGIT_PLACEHOLDER
+        else _literal_text(token)
         for token in decimal_tokens
     )
     return (
-        _fill_placeholders(integer_digits.lstrip("0"), integer_tokens, is_grouped=is_grouped)
+        _fill_placeholders(integer_digits.lstrip("0"), integer_tokens, is_grouped=has_thousands_separator)
         + ("." if rest[:1].isdigit() else "")
         + rest
     )
@@ -204,18 +210,18 @@ def _format_decimal(value: Decimal, tokens: _Tokens) -> str:
 
 def _fill_placeholders(digits: str, tokens: _Tokens, *, is_grouped: bool = False) -> str:
     """Fill digit placeholders from the right. The leftmost placeholder takes all remaining digits."""
-    if not any(token in _DIGIT_PADDING for token in tokens):
+    if not any(token in _PADDING_BY_DIGIT_PLACEHOLDER for token in tokens):
         tokens = (*tokens, "#")
-    first = next(index for index, token in enumerate(tokens) if token in _DIGIT_PADDING)
+    first = next(index for index, token in enumerate(tokens) if token in _PADDING_BY_DIGIT_PLACEHOLDER)
     remaining = list(digits)
     parts = []
     count = 0
     for index in reversed(range(len(tokens))):
-        if tokens[index] not in _DIGIT_PADDING:
+        if tokens[index] not in _PADDING_BY_DIGIT_PLACEHOLDER:
             parts.append(_literal_text(tokens[index]))
             continue
         for _ in range(max(1, len(remaining)) if index == first else 1):
-            digit = remaining.pop() if remaining else _DIGIT_PADDING[tokens[index]]
+            digit = remaining.pop() if remaining else _PADDING_BY_DIGIT_PLACEHOLDER[tokens[index]]
             parts.append(f"{digit}," if is_grouped and count and not count % 3 and digit.strip() else digit)
             count += 1
     return "".join(reversed(parts))
@@ -224,23 +230,23 @@ def _fill_placeholders(digits: str, tokens: _Tokens, *, is_grouped: bool = False
 def _format_fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
     begin = slash
     end = slash + 1
-    while begin and tokens[begin - 1] in _DIGIT_PADDING:
+    while begin and tokens[begin - 1] in _PADDING_BY_DIGIT_PLACEHOLDER:
         begin -= 1
-    while end < len(tokens) and (tokens[end] in _DIGIT_PADDING or tokens[end].isdigit()):
+    while end < len(tokens) and (tokens[end] in _PADDING_BY_DIGIT_PLACEHOLDER or tokens[end].isdigit()):
         end += 1
     divisor_code = "".join(tokens[slash + 1 : end])
     fixed_divisor = int(divisor_code) if divisor_code.isdigit() else 0
     divisor = fixed_divisor or Fraction(value).limit_denominator(10 ** len(divisor_code) - 1).denominator
     whole = 0
     numerator = int(_EXACT_DECIMAL_CONTEXT.to_integral_value(value * divisor))
-    if any(token in _DIGIT_PADDING for token in tokens[:begin]):
+    if any(token in _PADDING_BY_DIGIT_PLACEHOLDER for token in tokens[:begin]):
         whole, numerator = divmod(numerator, divisor)
     text = _fill_placeholders(str(whole) if whole or not numerator else "", tokens[:begin])
     return text + (f"{numerator}/{divisor}" if numerator else "") + "".join(map(_literal_text, tokens[end:]))
 
 
 def _format_datetime(value: float, tokens: _Tokens, day_zero: datetime) -> str:
-    lowered = [_ERA_REPLACEMENTS.get(token.lower(), token.lower()) for token in tokens]
+    lowered = [_CALENDAR_TOKEN_REPLACEMENTS.get(token.lower(), token.lower()) for token in tokens]
     units = [
         (index, token.strip("[")[0]) for index, token in enumerate(lowered) if _TIME_TOKEN.fullmatch(token)
     ]

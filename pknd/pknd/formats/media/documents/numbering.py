@@ -72,6 +72,6 @@ def _format_list_number(number: int, style: str) -> str:
         text = chr(ord("a") + (number - 1) % 26) * ((number + 25) // 26)
     else:
         for value, letters in _ROMAN_NUMERALS:
-            times, number = divmod(number, value)
-            text += letters * times
+            repeat_count, number = divmod(number, value)
+            text += letters * repeat_count
     return text.upper() if style.isupper() else text

@@ -20,11 +20,11 @@ from pknd.formats.media.documents.pictures import make_picture_name, parse_measu
 from pknd.formats.media.facts import HiddenContent
 
 TRUE_VALUES = ("1", "true", "on")
-_DRAWING_LABELS = {"chart": "A chart", "relIds": "A diagram", "contentPart": "A drawing"}
-PICTURE_TAGS = ("blip", "imagedata", *_DRAWING_LABELS)
+_DRAWING_ALT_TEXTS = {"chart": "A chart", "relIds": "A diagram", "contentPart": "A drawing"}
+PICTURE_TAGS = ("blip", "imagedata", *_DRAWING_ALT_TEXTS)
 """Names of the elements that may show a picture."""
 _VML_SHAPES = ("shape", "rect", "roundrect", "group", "oval", "line", "polyline", "arc", "curve", "image")
-_EDGES = ("left", "top", "right", "bottom")
+_CROP_EDGE_NAMES = ("left", "top", "right", "bottom")
 _CHARACTER_BY_TAG = {"tab": "\t", "ptab": "\t", "br": "\n", "cr": "\n", "noBreakHyphen": "-"}
 _TO_SUPERSCRIPT = str.maketrans("0123456789+-−", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻")
 _SKIPPED_TAGS = frozenset({"p", "pPr", "rPh", "rt", "Fallback"})
@@ -169,15 +169,15 @@ def make_picture(source: Element, parts: dict[str, str], extraction: Extraction)
     if key is None:
         return None
     if (crop := source.find("../{*}srcRect")) is not None:
-        edges = [parse_measure(crop.get(edge[0], ""), 100_000) for edge in _EDGES]
+        edges = [parse_measure(crop.get(edge[0], ""), 100_000) for edge in _CROP_EDGE_NAMES]
     else:
-        edges = [parse_measure(source.get(f"crop{edge}", "")) for edge in _EDGES]
+        edges = [parse_measure(source.get(f"crop{edge}", "")) for edge in _CROP_EDGE_NAMES]
     if (fill := source.find("../{*}stretch/{*}fillRect")) is not None:
         # A picture that fills a shape is cropped by reaching beyond it.
-        overhang = [-parse_measure(fill.get(edge[0], ""), 100_000) for edge in _EDGES]
+        overhang = [-parse_measure(fill.get(edge[0], ""), 100_000) for edge in _CROP_EDGE_NAMES]
         scales = [(1 - sum(edges[axis::2])) / (1 + sum(overhang[axis::2]) or 1) for axis in (0, 1)]
         edges = [edge + max(overhang[index], 0) * scales[index % 2] for index, edge in enumerate(edges)]
-    alt_text = get_attribute(source, "title") or _DRAWING_LABELS.get(local_name(source), "")
+    alt_text = get_attribute(source, "title") or _DRAWING_ALT_TEXTS.get(local_name(source), "")
     frame = next(source.iterancestors("{*}inline", "{*}anchor"), source)
     for properties in frame.iterfind("{*}docPr"):
         alt_text = properties.get("descr", "").strip() or properties.get("title") or alt_text

@@ -37,8 +37,8 @@ from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
 from pknd.formats.media.facts import PICTURE_TYPES, HiddenContent
 from pknd.formats.missing_text import ExtractionProblem
 
-_MANIFEST = "META-INF/manifest.xml"
-_CONTENT = "content.xml"
+_MANIFEST_PART = "META-INF/manifest.xml"
+_CONTENT_PART = "content.xml"
 _CHARACTER_BY_TAG = {"s": " ", "tab": "\t", "line-break": "\n"}
 _NON_TEXT_TAGS = frozenset(
     {
@@ -56,13 +56,13 @@ _NON_TEXT_TAGS = frozenset(
 _HIDDEN_TAGS = ("tracked-changes", "covered-table-cell", "hidden-text")
 _CLIP_RECTANGLE = re.compile(r"rect\(\s*([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,)]+)")
 _VALUE_ATTRIBUTES = ("value", "date-value", "time-value", "boolean-value", "string-value")
-_FLOATING_TAGS = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
+_FLOATING_OBJECT_TAGS = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
 """Elements within a paragraph that have paragraphs of their own."""
 
 
 def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     package = Package(file)
-    if _MANIFEST in package and list(package.iter_elements(_MANIFEST, "encryption-data")):
+    if _MANIFEST_PART in package and list(package.iter_elements(_MANIFEST_PART, "encryption-data")):
         raise UnreadableDocument(ExtractionProblem.ENCRYPTED)
     package.extract_metadata("meta.xml", extraction, "creation-date", "date")
     media_type = next(package.read_chunks("mimetype"), b"") if "mimetype" in package else b""
@@ -81,7 +81,7 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
         if media_type.endswith(b".text")
         else []
     )
-    content = package.parse_part(_CONTENT, extraction)
+    content = package.parse_part(_CONTENT_PART, extraction)
     styles.add(content)
     if not media_type.endswith(b".presentation"):
         extraction.covered_pictures = odf_covered_pictures(content, styles.properties_of)
@@ -118,7 +118,7 @@ class _BlockConverter:
         self._extraction = extraction
         self._list_counters: dict[str, ListCounter] = defaultdict(ListCounter)
         """The counter of each list, by the list's id. A style's name maps to its latest list's counter."""
-        self._pending_label = ""
+        self._pending_list_marker = ""
 
     def convert(self, source: Element) -> Element:
         root = make_element("div")
@@ -130,7 +130,7 @@ class _BlockConverter:
         """Yield the text of all visible paragraphs, however deeply they are nested in other elements."""
         if (name := local_name(source)) in _NON_TEXT_TAGS or name in _HIDDEN_TAGS or self._is_hidden(source):
             return
-        if is_text := name in ("p", "h") or (is_text and name not in _FLOATING_TAGS):
+        if is_text := name in ("p", "h") or (is_text and name not in _FLOATING_OBJECT_TAGS):
             yield from source.xpath("text()")
         for child in source:
             yield from self.visible_text(child, is_text=is_text)
@@ -184,7 +184,7 @@ class _BlockConverter:
                 self._add_paragraph(source, parent)
                 return
             case "numbered-paragraph":
-                self._pending_label = list_marker(0, source.findtext("{*}number") or "")
+                self._pending_list_marker = list_marker(0, source.findtext("{*}number") or "")
             case "list":
                 self._add_list(source, parent, 0, "", None)
                 return
@@ -257,13 +257,13 @@ class _BlockConverter:
                         if levels
                         else BULLET
                     )
-                    self._pending_label = list_marker(depth, label)
+                    self._pending_list_marker = list_marker(depth, label)
                 self._add_element(child, parent)
 
     def _add_paragraph(self, source: Element, parent: Element) -> None:
         style = self._styles.properties_of(source)
-        label = self._pending_label
-        self._pending_label = ""
+        label = self._pending_list_marker
+        self._pending_list_marker = ""
         is_title = "title" in style or get_attribute(source, "style-name") == "Title"
         is_slide_title = any(
             get_attribute(frame, "class") == "title" for frame in source.iterancestors("{*}frame")
@@ -281,16 +281,16 @@ class _BlockConverter:
                 )
                 label = label and f"{label} "
         paragraph = make_element(f"h{min(level, 6)}" if level else "p", parent)
-        floating = make_element("div")
+        floating_objects = make_element("div")
         self._add_inline_content(
-            source, make_element("s", paragraph) if is_struck(style) else paragraph, floating
+            source, make_element("s", paragraph) if is_struck(style) else paragraph, floating_objects
         )
         if text := "".join(paragraph.itertext()).strip():
             if self.is_at_top and (is_title or is_slide_title):
                 self._extraction.offer_title(text)
             self.is_at_top = False
             paragraph.text = label + (paragraph.text or "")
-        parent.extend(floating)
+        parent.extend(floating_objects)
 
     def _add_inline_content(self, source: Element, parent: Element, floating: Element) -> None:
         append_text(parent, (source.text or "").replace("\n", " "))
@@ -300,7 +300,7 @@ class _BlockConverter:
                 append_text(parent, _CHARACTER_BY_TAG[name])
             elif name == "hidden-text" and get_attribute(child, "is-hidden") != "false":
                 self._extraction.hidden.add(HiddenContent.TEXT)
-            elif name in _FLOATING_TAGS:
+            elif name in _FLOATING_OBJECT_TAGS:
                 self._add_element(child, floating)
             elif name == "ruby-text":
                 make_element(RUBY_TAG, parent, f"({child.text})" if child.text else "")
@@ -328,7 +328,7 @@ class _BlockConverter:
             "sup": style.get("text-position", "").startswith("super"),
             "sub": style.get("text-position", "").startswith("sub"),
         }
-        for tag in (tag for tag, applies in inline_tags.items() if applies):
+        for tag in (tag for tag, does_tag_apply in inline_tags.items() if does_tag_apply):
             parent = make_element(tag, parent)
         return parent
 
@@ -349,7 +349,7 @@ def _read_sheets(
     floating_blocks: list[Element] = []
     names = ("automatic-styles", "tracked-changes", "table-column", "table-row", "table")
     try:
-        for node in package.iter_elements(_CONTENT, *names):
+        for node in package.iter_elements(_CONTENT_PART, *names):
             name = local_name(node)
             table = node if name == "table" else next(node.iterancestors("{*}table"), None)
             if name == "automatic-styles":
@@ -393,7 +393,7 @@ def _read_sheets(
                     sheet.hidden_rows.add(rows.start)
                 elif any(map(len, node)) and sheet.skip_if_full(len(rows)):
                     continue
-                floating_blocks += _put_row(
+                floating_blocks += _add_row_to_sheet(
                     sheet, node, rows[:1] if is_hidden else rows, column_styles, converter
                 )
     finally:
@@ -401,7 +401,7 @@ def _read_sheets(
             sheet.add_to_extraction()
 
 
-def _put_row(
+def _add_row_to_sheet(
     sheet: Sheet, source: Element, rows: range, column_styles: list[str], converter: _BlockConverter
 ) -> list[Element]:
     """Add a possibly repeated row to a sheet. Return the comments and drawings of its visible cells."""
@@ -418,10 +418,10 @@ def _put_row(
             )
         if not len(table_cell) and not get_attribute(table_cell, "value-type"):
             continue
-        floating = make_element("div")
-        floating.extend([part for part in table_cell if local_name(part) in _FLOATING_TAGS])
-        if len(floating) and not sheet.is_hidden(rows.start, columns.start):
-            floating_blocks.append(converter.convert(floating))
+        floating_objects = make_element("div")
+        floating_objects.extend([part for part in table_cell if local_name(part) in _FLOATING_OBJECT_TAGS])
+        if len(floating_objects) and not sheet.is_hidden(rows.start, columns.start):
+            floating_blocks.append(converter.convert(floating_objects))
         style = get_attribute(source, "default-cell-style-name") or "".join(
             column_styles[columns.start : columns.start + 1]
         )

@@ -59,11 +59,11 @@ class OpenDocumentStyles:
             properties: dict[str, str] = {}
             name = key[1]
             for _ in range(_MAX_INHERITANCE_DEPTH):
-                declared = self._declared_properties.get((key[0], name), {})
-                properties = declared | properties
+                declared_properties = self._declared_properties.get((key[0], name), {})
+                properties = declared_properties | properties
                 if name == "Title":
                     properties["title"] = name
-                if not (name := declared.get("parent-style-name", "")):
+                if not (name := declared_properties.get("parent-style-name", "")):
                     break
             self._resolved_properties[key] = properties
         return self._resolved_properties[key]

@@ -17,7 +17,7 @@ from pknd.formats.missing_text import ExtractionProblem
 
 MAX_UNPACKED_BYTES = 256 * 1024 * 1024
 """Limit on the total size of all parts that are read."""
-_MAX_TREE_BYTES = 32 * 1024 * 1024
+_MAX_PARSED_PART_BYTES = 32 * 1024 * 1024
 """Size limit for a part that is parsed as a whole. The parsed tree takes about eight times as much memory."""
 _PARSER_OPTIONS = {"resolve_entities": False, "remove_comments": True, "remove_pis": True, "huge_tree": True}
 _CHUNK_BYTES = 64 * 1024
@@ -76,7 +76,7 @@ class Package:
         data = bytearray()
         for chunk in self.read_chunks(part):
             data += chunk
-            if len(data) > _MAX_TREE_BYTES:
+            if len(data) > _MAX_PARSED_PART_BYTES:
                 extraction.problem = ExtractionProblem.TOO_LARGE
                 break
         try:
@@ -105,8 +105,8 @@ def local_name(element: Element) -> str:
 
 def get_attribute(element: Element, name: str) -> str:
     """Return an attribute by its local name, preferring a namespaced one. Return "" if it is missing."""
-    namespaced = (value for key, value in element.items() if key.endswith("}" + name))
-    return next(namespaced, None) or element.get(name) or ""
+    namespaced_values = (value for key, value in element.items() if key.endswith("}" + name))
+    return next(namespaced_values, None) or element.get(name) or ""
 
 
 def parse_int(text: str | None, default: int = 1) -> int:

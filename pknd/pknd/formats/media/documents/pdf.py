@@ -16,7 +16,7 @@ from pknd.formats.missing_text import ExtractionProblem
 _PDF_DATE = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
 MAX_SCAN_CHARS = 600
 """A scanned page with more text than this has already been through OCR."""
-_MAX_STAMP_CHARS = 80
+_MAX_SCAN_STAMP_CHARS = 80
 _MARGIN_FRACTION = 0.12
 """The fraction of a page at each edge in which archives and scanners put their stamps."""
 
@@ -34,8 +34,8 @@ def read_pdf(file: BinaryIO, extraction: Extraction) -> None:
                 with closing(document[number]) as page, closing(page.get_textpage()) as text:
                     # PDFium joins a word that a line break divides, and `add_text` removes its mark.
                     extraction.add_text(page_text := text.get_text_range())
-                    is_cover = number == 0 and len(document) > 1 and page_text.strip()
-                    has_scans = has_scans or (not is_cover and is_scanned(page, page_text))
+                    is_cover_page = number == 0 and len(document) > 1 and page_text.strip()
+                    has_scans = has_scans or (not is_cover_page and is_scanned(page, page_text))
             except PdfiumError:
                 extraction.problem = ExtractionProblem.DAMAGED
     if extraction.problem is None and (has_scans or not extraction.lines):
@@ -58,7 +58,7 @@ def is_scanned(page: PdfPage, text: str) -> bool:
             left + margin_x, bottom + margin_y, right - margin_x, top - margin_y
         )
     return len("".join(inner_text.split())) <= (
-        0 if width > height else _MAX_STAMP_CHARS
+        0 if width > height else _MAX_SCAN_STAMP_CHARS
     ) and is_mostly_pictures(page)
 
 

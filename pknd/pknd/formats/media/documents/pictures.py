@@ -22,22 +22,22 @@ from pknd.formats.media.facts import HiddenContent
 UNIT_FRACTIONS = "shares"
 """The unit of crop amounts that are fractions of the picture's width or height."""
 UNIT_INCHES = "inches"
-_OUTPUT_SUFFIXES = {
+_OUTPUT_SUFFIX_BY_INPUT = {
     **dict.fromkeys((".jpg", ".jpeg", ".jpe", ".jfif"), ".jpg"),
     **dict.fromkeys((".png", ".gif", ".webp", ".bmp", ".dib", ".tif", ".tiff", ".tmp"), ".png"),
 }
 _NON_BROWSER_SUFFIXES = (".jpe", ".jfif", ".dib", ".tif", ".tiff", ".tmp")
 """Suffixes of pictures that must be converted for browsers. Word stores its screenshots as `.tmp`."""
-_MEASURE = re.compile(r"(-?\d{0,12}\.?\d{1,20})(%|[a-z]*)")
-_UNIT_DIVISORS = {"%": 100, "f": 65536, "in": 1, "cm": 2.54, "mm": 25.4, "pt": 72, "pc": 6, "px": 96}
+_NUMBER_WITH_UNIT = re.compile(r"(-?\d{0,12}\.?\d{1,20})(%|[a-z]*)")
+_DIVISOR_BY_UNIT = {"%": 100, "f": 65536, "in": 1, "cm": 2.54, "mm": 25.4, "pt": 72, "pc": 6, "px": 96}
 _DEFAULT_DPI = 96
 _JPEG_QUALITY = 92
 
 
 def parse_measure(text: str, default_divisor: int = 1) -> float:
     """Parse a fraction, or a length in inches. A number without a unit is divided by `default_divisor`."""
-    match = _MEASURE.fullmatch(text.strip())
-    return float(match[1]) / _UNIT_DIVISORS.get(match[2], default_divisor) if match else 0
+    match = _NUMBER_WITH_UNIT.fullmatch(text.strip())
+    return float(match[1]) / _DIVISOR_BY_UNIT.get(match[2], default_divisor) if match else 0
 
 
 def make_picture_name(
@@ -55,9 +55,9 @@ def make_picture_name(
         extraction.hidden.add(HiddenContent.CROPS)
     elif suffix not in _NON_BROWSER_SUFFIXES:
         return part
-    if suffix not in _OUTPUT_SUFFIXES:
+    if suffix not in _OUTPUT_SUFFIX_BY_INPUT:
         return ""
-    return f"/{unit} {' '.join(map(str, crop))}/{part}/redrawn{_OUTPUT_SUFFIXES[suffix]}"
+    return f"/{unit} {' '.join(map(str, crop))}/{part}/redrawn{_OUTPUT_SUFFIX_BY_INPUT[suffix]}"
 
 
 def load_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:

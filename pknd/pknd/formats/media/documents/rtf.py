@@ -44,7 +44,7 @@ _PICTURE = re.compile(
 _EMBEDDED_OBJECT = re.compile(r"(?s)(?=\{\\(?:object\b|shp\b(?:(?!\\shp\b).){0,4000}?\\sn pib\}))")
 """Pattern for the start of an embedded object or a floating picture. striprtf skips both."""
 _TEXT_BOX = re.compile(r"\{\\shptxt\b")
-_MARK = re.compile("\ufdd2([a-z]+)([-0-9 ]*)\ufdd3")
+_STRUCTURE_MARK = re.compile("\ufdd2([a-z]+)([-0-9 ]*)\ufdd3")
 
 
 @value_class
@@ -88,9 +88,9 @@ def read_rtf(file: BinaryIO, extraction: Extraction) -> None:
     def mark_picture(picture: re.Match[str]) -> str:
         pictures.append(_picture_name(len(pictures) - 1, picture[1], extraction))
         rest = picture[0] if re.search(r"\\bin[1-9]", picture[1]) else "{\\pict "
-        return _make_mark("picture", len(pictures) - 1) + rest
+        return _make_structure_mark("picture", len(pictures) - 1) + rest
 
-    source = _EMBEDDED_OBJECT.sub(_make_mark("picture", 0), _PICTURE.sub(mark_picture, source))
+    source = _EMBEDDED_OBJECT.sub(_make_structure_mark("picture", 0), _PICTURE.sub(mark_picture, source))
     # Word gives each picture twice, and striprtf would skip both.
     source = source.replace("\\*\\shppict", "").replace("\\pntext", "\\listtext")
     source = source.replace("\\*\\footnote", "\\footnote").replace("{\\nonshppict", "{\\*\\nonshppict")
@@ -98,11 +98,11 @@ def read_rtf(file: BinaryIO, extraction: Extraction) -> None:
     extraction.add_block(
         _build_blocks(_decode_rtf("".join(_insert_marks(source)), encoding), pictures, extraction)
     )
-    if extraction.layout is not None and (boxes := "".join(_text_boxes(source))):
-        skipped = _build_blocks(
-            _decode_rtf("".join(_insert_marks(f"{{{boxes}}}")), encoding), pictures, extraction
+    if extraction.layout is not None and (text_box_source := "".join(_text_boxes(source))):
+        text_box_blocks = _build_blocks(
+            _decode_rtf("".join(_insert_marks(f"{{{text_box_source}}}")), encoding), pictures, extraction
         )
-        extraction.expected_text = " ".join((*extraction.layout.itertext(), *skipped.itertext()))
+        extraction.expected_text = " ".join((*extraction.layout.itertext(), *text_box_blocks.itertext()))
 
 
 def _text_boxes(source: str) -> Iterator[str]:
@@ -140,7 +140,7 @@ def extract_rtf_picture(data: bytes, name: str) -> bytes:
     return bytes.fromhex("".join(next(pictures)[2].split()))
 
 
-def _make_mark(name: str, *numbers: int) -> str:
+def _make_structure_mark(name: str, *numbers: int) -> str:
     return f"{{\ufdd2{name}{' '.join(map(str, numbers))}\ufdd3}}"
 
 
@@ -151,7 +151,7 @@ def _insert_marks(source: str) -> Iterator[str]:
     """
     headings = {int(style): int(level) for style, level in _HEADING_STYLE.findall(source)}
     state_stack: list[_FormatState] = []
-    edges = [0]  # Of a row: where it begins, and where each cell ends.
+    cell_edges = [0]  # Of a row: where it begins, and where each cell ends.
     state = _FormatState()
     position = 0
     for token in _TOKEN.finditer(source):
@@ -163,10 +163,12 @@ def _insert_marks(source: str) -> Iterator[str]:
         position = token.end()
         if word in ("par", "cell", "sect") or token[0] in ("\\\n", "\\\r"):
             end = "cell" if word == "cell" else "inner" if state.is_in_table else "par"
-            yield " " if state.is_footnote else _make_mark(end, state.heading_level, state.list_depth)
+            yield (
+                " " if state.is_footnote else _make_structure_mark(end, state.heading_level, state.list_depth)
+            )
             continue
         if word == "row":
-            yield " " if state.is_footnote else _make_mark("row", *edges)
+            yield " " if state.is_footnote else _make_structure_mark("row", *cell_edges)
         elif word != "footnote":  # striprtf would skip it.
             yield token[0]
         if token[0] == "{":
@@ -174,17 +176,17 @@ def _insert_marks(source: str) -> Iterator[str]:
         elif token[0] == "}" and state_stack:
             state = state_stack.pop()
         elif word == "trowd":
-            edges = [0]
+            cell_edges = [0]
         elif word == "trleft":
-            edges[0] = number
+            cell_edges[0] = number
         elif word == "cellx":
-            edges.append(number)
+            cell_edges.append(number)
         elif word is not None:
             state = _apply_control_word(state, word, number, headings)
         if state.is_footnote != was_footnote:
-            yield _make_mark("note" if state.is_footnote else "body")
+            yield _make_structure_mark("note" if state.is_footnote else "body")
         if state.mark_name != previous_mark:
-            yield _make_mark(state.mark_name)
+            yield _make_structure_mark(state.mark_name)
     yield source[position:]
 
 
@@ -228,7 +230,7 @@ def _build_blocks(text: str, pictures: list[str], extraction: Extraction) -> Ele
     footnotes: list[Element] = []
     body = paragraph
     rows: dict[Element, list[int]] = {}
-    parts = _MARK.split(f"\ufdd2plain\ufdd3{text}\ufdd2par0 0\ufdd3")
+    parts = _STRUCTURE_MARK.split(f"\ufdd2plain\ufdd3{text}\ufdd2par0 0\ufdd3")
     for name, arguments, fragment in zip(parts[1::3], parts[2::3], parts[3::3], strict=True):
         numbers = [int(number) for number in arguments.split()]
         if name in ("par", "inner", "cell"):

@@ -103,13 +103,13 @@ class Sheet:
             (len(row_numbers), len(rows) + self._skipped_rows, "rows"),
             (len(column_numbers), len(columns), "columns"),
         ]
-        truncation = " and ".join(
+        shown_extent_text = " and ".join(
             f"{count:,} of {total:,} {unit}" for count, total, unit in parts if count < total
         )
-        if not truncation:
+        if not shown_extent_text:
             return [table]
         note = make_element("p")
-        make_element("em", note, f"The table shows the first {truncation}. Save the file to see all.")
+        make_element("em", note, f"The table shows the first {shown_extent_text}. Save the file to see all.")
         return [note, table]
 
 

@@ -19,7 +19,7 @@ from pknd.formats.media.documents.office import (
 from pknd.formats.media.documents.package import get_attribute, parse_int
 from pknd.formats.media.facts import HiddenContent
 
-_AUXILIARY_KINDS = ("diagramData", "chart", "comments")
+_AUXILIARY_PART_KINDS = ("diagramData", "chart", "comments")
 _NUMBER_STYLES = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}
 _LABEL_TEMPLATES = {"ParenBoth": "({})", "ParenR": "{})", "Plain": "{}"}
 
@@ -49,7 +49,9 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
                 " ".join(text for heading in blocks.iter("h2") for text in paragraph_texts(heading))
             )
         extraction.add_block(blocks)
-        for other in auxiliary_parts(package, part, original_ids - referenced_ids(slide), *_AUXILIARY_KINDS):
+        for other in auxiliary_parts(
+            package, part, original_ids - referenced_ids(slide), *_AUXILIARY_PART_KINDS
+        ):
             extraction.add_block(
                 BlockConverter(package, other, extraction).convert(package.parse_part(other, extraction))
             )
@@ -61,10 +63,10 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
                 if _placeholder_type(candidate) in ("sldNum", "dt")
             ]:
                 shape.clear()
-            quote = BlockConverter(package, notes, extraction).convert(tree)
-            quote.tag = "blockquote"
-            if any(paragraph_texts(quote)):
-                extraction.add_block(quote)
+            notes_blockquote = BlockConverter(package, notes, extraction).convert(tree)
+            notes_blockquote.tag = "blockquote"
+            if any(paragraph_texts(notes_blockquote)):
+                extraction.add_block(notes_blockquote)
 
 
 def _placeholder_type(shape: Element | None) -> str | None:
@@ -77,9 +79,9 @@ class _ParagraphStyler:
     """Styler that turns a slide's paragraphs into headings and list items."""
 
     def __init__(self) -> None:
-        self._body: Element | None = None
+        self._current_text_body: Element | None = None
         self._counter = ListCounter()
-        self._levels: dict[int, ListLevel] = {}
+        self._list_level_by_depth: dict[int, ListLevel] = {}
 
     def on_paragraph(self, source: Element, paragraph: Element) -> None:
         body = source.getparent()
@@ -88,8 +90,10 @@ class _ParagraphStyler:
         number = source.find("{*}pPr/{*}buAutoNum")
         if not join_runs(source).strip():
             return
-        if body is not self._body or (number is None and depth <= min(self._levels, default=0)):
-            self._body, self._counter, self._levels = body, ListCounter(), {}
+        if body is not self._current_text_body or (
+            number is None and depth <= min(self._list_level_by_depth, default=0)
+        ):
+            self._current_text_body, self._counter, self._list_level_by_depth = body, ListCounter(), {}
         if role in ("title", "ctrTitle"):
             paragraph.tag = "h2"
         elif number is not None:
@@ -97,12 +101,12 @@ class _ParagraphStyler:
             label = next(
                 (template for end, template in _LABEL_TEMPLATES.items() if kind.endswith(end)), "{}."
             )
-            self._levels[depth] = ListLevel(
+            self._list_level_by_depth[depth] = ListLevel(
                 label.format(f"%{depth + 1}"),
                 _NUMBER_STYLES.get(kind[:7], "1"),
                 parse_int(number.get("startAt")),
             )
-            paragraph.text = list_marker(depth, self._counter.next_label(self._levels, depth))
+            paragraph.text = list_marker(depth, self._counter.next_label(self._list_level_by_depth, depth))
         elif source.find("{*}pPr/{*}buChar") is not None or (
             role == "body" and len(body.findall("{*}p")) > 1 and source.find("{*}pPr/{*}buNone") is None
         ):

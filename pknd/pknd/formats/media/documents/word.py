@@ -46,27 +46,27 @@ from pknd.formats.media.documents.word_styles import WordNumbering, WordStyles, 
 from pknd.formats.media.facts import HiddenContent
 from pknd.formats.missing_text import ExtractionProblem
 
-_NOTE_KINDS = ("footnotes", "endnotes")
-_AUXILIARY_KINDS = ("diagramData", "chart", "comments", "header", "footer")
+_FOOTNOTE_PART_KINDS = ("footnotes", "endnotes")
+_AUXILIARY_PART_KINDS = ("diagramData", "chart", "comments", "header", "footer")
 _MAX_ELEMENTS = 60_000
 """Most XML elements that Mammoth is given, which take it several seconds.
 
 A longer document is converted to simpler HTML without Mammoth.
 """
 SIMPLE_LAYOUT_NOTICE = "pkn shows this document without its emphasis and links. The original file has them."
-_RUBY_FIELD = re.compile(r"EQ .{0,200}?\\s\\up ?\d+\(([^()]*)\)[,;]([^()]*)\)")
-_BUTTON_FIELD = re.compile(r"(?:MACRO|GOTO)BUTTON +\S+ +(.*)")
+_RUBY_ANNOTATION_FIELD_CODE = re.compile(r"EQ .{0,200}?\\s\\up ?\d+\(([^()]*)\)[,;]([^()]*)\)")
+_BUTTON_FIELD_CODE = re.compile(r"(?:MACRO|GOTO)BUTTON +\S+ +(.*)")
 
 
 def read_docx(file: BinaryIO, extraction: Extraction) -> None:
-    package, main = open_package(file, extraction, "word/document.xml")
-    normaliser = _Normaliser(package, main, extraction)
+    package, main_part = open_package(file, extraction, "word/document.xml")
+    normaliser = _Normaliser(package, main_part, extraction)
     trees = {
         part: normaliser.normalise_part(part)
-        for part in (main, *sorted(related_parts(package, main, *_NOTE_KINDS).values()))
+        for part in (main_part, *sorted(related_parts(package, main_part, *_FOOTNOTE_PART_KINDS).values()))
     }
-    _remove_unreferenced_notes(trees[main], trees.values())
-    extraction.covered_pictures = word_covered_pictures(trees[main])
+    _remove_unreferenced_notes(trees[main_part], trees.values())
+    extraction.covered_pictures = word_covered_pictures(trees[main_part])
     layout = None
     if extraction.layout is not None:
         extraction.expected_text = "".join(text for tree in trees.values() for text in _all_text(tree))
@@ -77,16 +77,16 @@ def read_docx(file: BinaryIO, extraction: Extraction) -> None:
         extraction.layout.append(make_element("p", text=SIMPLE_LAYOUT_NOTICE) if layout is None else layout)
     for part, tree in trees.items() if layout is None else ():
         extraction.add_block(BlockConverter(package, part, extraction, _mark_heading).convert(tree))
-    seen: set[str] = set()
-    for part in auxiliary_parts(package, main, normaliser.hidden_ids[main], *_AUXILIARY_KINDS):
+    seen_texts: set[str] = set()
+    for part in auxiliary_parts(package, main_part, normaliser.hidden_ids[main_part], *_AUXILIARY_PART_KINDS):
         for text in paragraph_texts(
             BlockConverter(package, part, extraction).convert(normaliser.normalise_part(part))
         ):
             # A page number alone says nothing, and sections repeat their headers.
-            if text not in seen and any(map(str.isalpha, text)):
-                if not seen:
+            if text not in seen_texts and any(map(str.isalpha, text)):
+                if not seen_texts:
                     extraction.add_block(make_element("hr"))
-                seen.add(text)
+                seen_texts.add(text)
                 extraction.add_block(make_element("p", text=text))
 
 
@@ -119,10 +119,10 @@ def _all_text(root: Element) -> Iterator[str]:
 
 def _expand_fields(root: Element) -> None:
     """Write out the text of WordArt and of some fields, which Word stores only in their settings."""
-    for art in list(root.iterfind(".//{*}textpath[@string]")):
-        art.append(box := make_word_element(root, "txbxContent"))
+    for word_art in list(root.iterfind(".//{*}textpath[@string]")):
+        word_art.append(box := make_word_element(root, "txbxContent"))
         box.append(paragraph := make_word_element(root, "p"))
-        paragraph.append(_make_run(root, art.get("string")))
+        paragraph.append(_make_run(root, word_art.get("string")))
     begin = None
     codes = list[str]()
     for mark in list(root.iter("{*}fldChar", "{*}instrText", "{*}t")):
@@ -143,13 +143,13 @@ def _expand_fields(root: Element) -> None:
 def _field_text(code: str, begin: Element) -> str:
     if code == "FORMDROPDOWN":
         entries = [get_attribute(entry, "val") for entry in begin.iter("{*}listEntry")]
-        chosen = parse_int(
+        selected_entry_index = parse_int(
             property_value(begin, "ffData/ddList/result") or property_value(begin, "ffData/ddList/default"), 0
         )
-        return "".join(entries[chosen : chosen + 1])
-    if ruby := _RUBY_FIELD.match(code):
+        return "".join(entries[selected_entry_index : selected_entry_index + 1])
+    if ruby := _RUBY_ANNOTATION_FIELD_CODE.match(code):
         return f"{ruby[2]}({ruby[1]})"
-    return button[1] if (button := _BUTTON_FIELD.match(code)) else ""
+    return button[1] if (button := _BUTTON_FIELD_CODE.match(code)) else ""
 
 
 class _Normaliser:
@@ -162,13 +162,13 @@ class _Normaliser:
         self._hidden_comment_ids: set[str] = set()
         self._package = package
         self._extraction = extraction
-        self._is_at_top = True
+        self._is_before_first_text = True
         styles, lists, settings = (
             package.parse_part(part, extraction) if part in package else make_element("none")
             for kind in ("styles", "numbering", "settings")
             for part in [find_part(package, main, kind, f"word/{kind}.xml")]
         )
-        self._has_even_pages = is_switched_on(settings.find("{*}evenAndOddHeaders"))
+        self._has_even_page_headers = is_switched_on(settings.find("{*}evenAndOddHeaders"))
         self._styles_root = styles
         self._styles = WordStyles(styles)
         self._numbering = WordNumbering(lists, self._styles)
@@ -202,17 +202,17 @@ class _Normaliser:
                         self._drop_hidden_element(run, HiddenContent.TEXT)
                 formula.getparent().replace(formula, _make_run(paragraph, formula_to_text(formula)))
         for row in root.iter("{*}tr"):
-            skipped = min(parse_int(property_value(row, "trPr/gridBefore"), 0), MAX_SPAN)
-            row[:0] = [make_word_element(row, "tc") for _ in range(skipped)]
-        for table_look in root.iter("{*}tblLook"):
-            rows = table_look.getparent().getparent().findall("{*}tr")
+            skipped_column_count = min(parse_int(property_value(row, "trPr/gridBefore"), 0), MAX_SPAN)
+            row[:0] = [make_word_element(row, "tc") for _ in range(skipped_column_count)]
+        for table_style_options in root.iter("{*}tblLook"):
+            rows = table_style_options.getparent().getparent().findall("{*}tr")
             if (
-                get_attribute(table_look, "firstRow") in TRUE_VALUES
+                get_attribute(table_style_options, "firstRow") in TRUE_VALUES
                 and len(rows) > 1
                 and len(rows[0].findall("{*}tc")) > 1
             ):
-                rows[0].insert(0, properties := make_word_element(table_look, "trPr"))
-                properties.append(make_word_element(table_look, "tblHeader"))
+                rows[0].insert(0, properties := make_word_element(table_style_options, "trPr"))
+                properties.append(make_word_element(table_style_options, "tblHeader"))
         for paragraph in list(root.iter("{*}p")):
             if self._extraction.is_timed_out:
                 # A paragraph that was not normalised may contain hidden text.
@@ -247,7 +247,10 @@ class _Normaliser:
             if get_attribute(comment, "id") in self._hidden_comment_ids:
                 self._drop_hidden_element(comment, HiddenContent.TEXT)
         # A later section may take over the headers of an earlier one.
-        is_used = {"first": any(map(is_switched_on, root.iter("{*}titlePg"))), "even": self._has_even_pages}
+        is_used = {
+            "first": any(map(is_switched_on, root.iter("{*}titlePg"))),
+            "even": self._has_even_page_headers,
+        }
         for margin in list(root.iter("{*}headerReference", "{*}footerReference")):
             if not is_used.get(get_attribute(margin, "type"), True):
                 margin.getparent().remove(margin)
@@ -260,12 +263,12 @@ class _Normaliser:
             parent = revision.getparent()
             if local_name(parent) == "rPr":
                 continue
-            deleted = parent.getparent() if local_name(parent) == "trPr" else revision
+            deleted_element = parent.getparent() if local_name(parent) == "trPr" else revision
             if local_name(revision) == "del" and any(
-                text.text for text in deleted.iter("{*}delText", "{*}t")
+                text.text for text in deleted_element.iter("{*}delText", "{*}t")
             ):
                 self._extraction.hidden.add(HiddenContent.DELETIONS)
-            deleted.getparent().remove(deleted)
+            deleted_element.getparent().remove(deleted_element)
 
     def _normalise_paragraph(self, paragraph: Element) -> None:
         table = next(paragraph.iterancestors("{*}tbl"), None)
@@ -281,9 +284,9 @@ class _Normaliser:
         )
         if not text and (is_deleted or "vanish" in self._styles.active_switches(paragraph_mark, *styles)):
             return
-        if self._is_at_top and self._styles.is_title(paragraph):
+        if self._is_before_first_text and self._styles.is_title(paragraph):
             self._extraction.offer_title(text)
-        self._is_at_top = self._is_at_top and not text.strip()
+        self._is_before_first_text = self._is_before_first_text and not text.strip()
         heading = self._styles.heading_level(paragraph)
         entry = self._numbering.number_paragraph(paragraph)
         if entry is not None and entry[1] and text.strip() and not (heading and entry[1] == BULLET):
@@ -294,18 +297,18 @@ class _Normaliser:
 
     def _normalise_run(self, run: Element, styles: tuple[str | None, ...]) -> None:
         properties = run.find("{*}rPr")
-        switches = self._styles.active_switches(properties, *styles)
-        if "vanish" in switches:
+        hide_and_strike_flags = self._styles.active_switches(properties, *styles)
+        if "vanish" in hide_and_strike_flags:
             if has_text(run) or run.find("{*}drawing") is not None:
                 self._extraction.hidden.add(HiddenContent.TEXT)
             # The marks of fields must stay in pairs.
             run[:] = run.findall("{*}fldChar")
-        elif switches:
+        elif hide_and_strike_flags:
             if properties is None:
                 run.insert(0, properties := make_word_element(run, "rPr"))
             properties.insert(0, make_word_element(run, "strike"))
-            for old in properties.findall("{*}strike")[1:]:
-                properties.remove(old)
+            for duplicate_strike in properties.findall("{*}strike")[1:]:
+                properties.remove(duplicate_strike)
 
 
 def _comment_ids(root: Element) -> set[str]:

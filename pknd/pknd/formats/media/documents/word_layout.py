@@ -66,14 +66,14 @@ def convert_with_mammoth(
 def _simplify_text(root: Element) -> None:
     for field in list(root.iter("{*}fldSimple")):
         # In the long form, a field that is a link stays one.
-        begin, middle, end = (
+        begin, field_separator, end = (
             make_word_element(field, "fldChar", fldCharType=char_type)
             for char_type in ("begin", "separate", "end")
         )
         field[:] = [
             begin,
             make_word_element(field, "instrText", get_attribute(field, "instr")),
-            middle,
+            field_separator,
             *field,
             end,
         ]
@@ -105,8 +105,8 @@ def _simplify_drawings(
         if marks:
             drawing.addprevious(link := make_word_element(root, "hyperlink"))
             link.append(make_word_element(root, "t", marks))
-            for click in drawing.iterfind("*/{*}docPr/{*}hlinkClick"):
-                link.attrib.update({key: value for key, value in click.items() if value})
+            for click_hyperlink in drawing.iterfind("*/{*}docPr/{*}hlinkClick"):
+                link.attrib.update({key: value for key, value in click_hyperlink.items() if value})
         drawing.tag, drawing[:] = make_word_element(root, "pict").tag, list(drawing.iter("{*}txbxContent"))
 
 

@@ -22,7 +22,7 @@ _NUMBER_STYLES = {
 }
 _HEADING = re.compile(r"(?i)heading ?([1-9])")
 _MAX_INHERITANCE_DEPTH = 20
-_SWITCH_TAGS = ("{*}vanish", "{*}strike", "{*}dstrike")
+_HIDE_AND_STRIKE_TAGS = ("{*}vanish", "{*}strike", "{*}dstrike")
 
 
 def property_value(element: Element | None, path: str) -> str | None:
@@ -35,23 +35,25 @@ class WordStyles:
     """The styles of a document."""
 
     def __init__(self, root: Element) -> None:
-        self._by_id = {get_attribute(style, "styleId"): style for style in root.iter("{*}style")}
+        self._style_by_id = {get_attribute(style, "styleId"): style for style in root.iter("{*}style")}
         self._default_style_id = next(
             (
                 name
-                for name, style in self._by_id.items()
+                for name, style in self._style_by_id.items()
                 if get_attribute(style, "default") in TRUE_VALUES
                 and get_attribute(style, "type") == "paragraph"
             ),
             None,
         )
-        self._switches: dict[str | None, dict[str, bool]] = {}
-        self._default_switches = _declared_switches(root.find("{*}docDefaults/{*}rPrDefault/{*}rPr"))
+        self._format_flags_by_style: dict[str | None, dict[str, bool]] = {}
+        self._default_format_flags = _read_declared_format_flags(
+            root.find("{*}docDefaults/{*}rPrDefault/{*}rPr")
+        )
 
     def inheritance_chain(self, name: str | None) -> Iterator[Element]:
         """Yield a style and then the styles that it inherits from."""
         for _ in range(_MAX_INHERITANCE_DEPTH):
-            if (style := self._by_id.get(name or "")) is None:
+            if (style := self._style_by_id.get(name or "")) is None:
                 return
             yield style
             name = property_value(style, "basedOn")
@@ -72,23 +74,23 @@ class WordStyles:
 
         The run's own properties count, and so do its styles.
         """
-        switches = dict(self._default_switches)
+        switches = dict(self._default_format_flags)
         for name in (*styles, property_value(run, "rStyle")):
-            if name not in self._switches:
+            if name not in self._format_flags_by_style:
                 chain = [style.find("{*}rPr") for style in self.inheritance_chain(name)]
-                self._switches[name] = {
-                    key: on
+                self._format_flags_by_style[name] = {
+                    key: is_on
                     for properties in chain[::-1]
-                    for key, on in _declared_switches(properties).items()
+                    for key, is_on in _read_declared_format_flags(properties).items()
                 }
-            switches |= self._switches[name]
-        return {key for key, on in (switches | _declared_switches(run)).items() if on}
+            switches |= self._format_flags_by_style[name]
+        return {key for key, is_on in (switches | _read_declared_format_flags(run)).items() if is_on}
 
     def is_title(self, paragraph: Element) -> bool:
         name = self.style_id_of(paragraph)
         return (
             name in ("Title", "Titel", "Titre")
-            or property_value(self._by_id.get(name or ""), "name") == "Title"
+            or property_value(self._style_by_id.get(name or ""), "name") == "Title"
         )
 
     def heading_level(self, paragraph: Element) -> int | None:
@@ -96,15 +98,15 @@ class WordStyles:
         if self.is_title(paragraph):
             return 1
         name = self.style_id_of(paragraph) or ""
-        if match := _HEADING.fullmatch(property_value(self._by_id.get(name), "name") or name):
+        if match := _HEADING.fullmatch(property_value(self._style_by_id.get(name), "name") or name):
             return int(match[1])
         level = parse_int(self.inherited_value(paragraph, "pPr/outlineLvl"), 9)
         return level + 1 if level < 9 else None
 
 
-def _declared_switches(properties: Element | None) -> dict[str, bool]:
+def _read_declared_format_flags(properties: Element | None) -> dict[str, bool]:
     # Deeper ones are the properties before a tracked change.
-    switches = () if properties is None else properties.iterchildren(*_SWITCH_TAGS)
+    switches = () if properties is None else properties.iterchildren(*_HIDE_AND_STRIKE_TAGS)
     return {local_name(switch): is_switched_on(switch) for switch in switches}
 
 
@@ -121,29 +123,29 @@ class WordNumbering:
             for definition in root.iter("{*}abstractNum")
         }
         linked = {property_value(definition, "styleLink"): key for key, definition in definitions.items()}
-        for instance in root.iter("{*}num"):
-            key = property_value(instance, "abstractNumId") or ""
+        for numbering_instance in root.iter("{*}num"):
+            key = property_value(numbering_instance, "abstractNumId") or ""
             key = linked.get(property_value(definitions.get(key), "numStyleLink") or "", key)
             levels = {}
             for level in (
                 *(definitions[key].iter("{*}lvl") if key in definitions else ()),
-                *instance.iter("{*}lvl"),
+                *numbering_instance.iter("{*}lvl"),
             ):
                 depth = parse_int(get_attribute(level, "ilvl"), 0)
                 levels[depth] = _parse_list_level(level)
                 if style := property_value(level, "pStyle"):
                     self._depth_by_style[style] = depth
-            starts = {
+            start_number_by_depth = {
                 parse_int(get_attribute(override, "ilvl"), 0): parse_int(start)
-                for override in instance.iter("{*}lvlOverride")
+                for override in numbering_instance.iter("{*}lvlOverride")
                 if (start := property_value(override, "startOverride"))
             }
             levels |= {
                 level_depth: replace(levels[level_depth], start=start)
-                for level_depth, start in starts.items()
+                for level_depth, start in start_number_by_depth.items()
                 if level_depth in levels
             }
-            self._lists[get_attribute(instance, "numId")] = key, levels, starts
+            self._lists[get_attribute(numbering_instance, "numId")] = key, levels, start_number_by_depth
 
     def number_paragraph(self, paragraph: Element) -> tuple[int, str] | None:
         """Advance the counter of a paragraph's list, and return the paragraph's depth and label.

@@ -33,15 +33,15 @@ from pknd.formats.media.facts import HiddenContent
 
 _ESCAPED_CHAR = re.compile(r"_x([0-9A-F]{4})_")
 _CELL_REFERENCE = re.compile(r"([A-Z]{1,3})(\d{1,7})")
-_ZERO_SIZE = re.compile(r"0(?:\.0\d*)?")
+_ZERO_WIDTH_OR_HEIGHT = re.compile(r"0(?:\.0\d*)?")
 
 
 def read_xlsx(file: BinaryIO, extraction: Extraction) -> None:
-    package, main = open_package(file, extraction, "xl/workbook.xml")
-    parts = related_parts(package, main, "worksheet")
-    formatter = _CellFormatter(package, main, extraction)
+    package, main_part = open_package(file, extraction, "xl/workbook.xml")
+    parts = related_parts(package, main_part, "worksheet")
+    formatter = _CellFormatter(package, main_part, extraction)
     sheet_names: dict[str, str | None] = {}
-    for node in package.iter_elements(main, "sheet", "workbookPr"):
+    for node in package.iter_elements(main_part, "sheet", "workbookPr"):
         if is_hidden := node.get("state", "visible") != "visible":
             extraction.hidden.add(HiddenContent.SHEETS)
         if node.get("date1904") in TRUE_VALUES:
@@ -70,13 +70,13 @@ def read_xlsx(file: BinaryIO, extraction: Extraction) -> None:
             for anchor in drawing.findall("{*}twoCellAnchor"):
                 # A shape shrinks with the rows and columns below it.
                 if has_text(anchor) and all(
-                    sheet.is_hidden(*_anchor_corner(anchor, end)) for end in ("from", "to")
+                    sheet.is_hidden(*_read_drawing_corner_cell(anchor, end)) for end in ("from", "to")
                 ):
                     anchor.clear()
             extraction.add_block(BlockConverter(package, drawing_part, extraction).convert(drawing))
 
 
-def _anchor_corner(anchor: Element, end: str) -> tuple[int, int]:
+def _read_drawing_corner_cell(anchor: Element, end: str) -> tuple[int, int]:
     row, column = (parse_int(anchor.findtext(f"{{*}}{end}/{{*}}{axis}"), 0) + 1 for axis in ("row", "col"))
     return row, column
 
@@ -88,7 +88,7 @@ def _fill_sheet(
     formatter.shows_zeros = True
     for node in package.iter_elements(part, "sheetView", "col", "row", "mergeCell"):
         name = local_name(node)
-        is_hidden = node.get("hidden") in TRUE_VALUES or _ZERO_SIZE.fullmatch(
+        is_hidden = node.get("hidden") in TRUE_VALUES or _ZERO_WIDTH_OR_HEIGHT.fullmatch(
             node.get("ht", node.get("width", ""))
         )
         if name == "sheetView":
@@ -143,7 +143,7 @@ class _CellFormatter:
         self._styles: dict[str, tuple[str, bool]] = {}
         if (part := find_part(package, main, "styles", "xl/styles.xml")) in package:
             styles = package.parse_part(part, extraction)
-            codes = BUILT_IN_FORMATS | {
+            format_code_by_id = BUILT_IN_FORMATS | {
                 parse_int(number_format.get("numFmtId")): number_format.get("formatCode", "")
                 for number_format in styles.iterfind("{*}numFmts/*")
             }
@@ -152,7 +152,7 @@ class _CellFormatter:
             }
             self._styles = {
                 str(index): (
-                    codes.get(parse_int(cell_format.get("numFmtId"), 0), ""),
+                    format_code_by_id.get(parse_int(cell_format.get("numFmtId"), 0), ""),
                     parse_int(cell_format.get("fontId"), 0) in struck_fonts,
                 )
                 for index, cell_format in enumerate(styles.iterfind("{*}cellXfs/*"))

@@ -15,13 +15,13 @@ from pknd.formats.media.pages.tidying import (
     tidy_pandoc_html,
 )
 
-_CONDITION = re.compile(r"(ifdef|ifndef|ifeval|endif)::([^\[]*)\[(.*)\]\s*")
+_CONDITIONAL_DIRECTIVE = re.compile(r"(ifdef|ifndef|ifeval|endif)::([^\[]*)\[(.*)\]\s*")
 _ATTRIBUTE = re.compile(r":(!?)([\w-]+)(!?):\s*(.*)")
-_INCLUDE = re.compile(r"include::([^\[]+)\[.*\]\s*")
+_INCLUDE_DIRECTIVE = re.compile(r"include::([^\[]+)\[.*\]\s*")
 _PICTURE = re.compile(r"(?<!\w)(image::?+)(?![/:\s]|\w+://)(?=[^\[\s]+\[)")
 _FENCE = re.compile(r"-{4,}|\.{4,}|/{4,}")
 _HEADING = re.compile(r"={1,5} +\S")
-_INCLUDE_PREFIX = "pkn-included/"
+_INCLUDE_LINK_PREFIX = "pkn-included/"
 
 
 def preprocess(source: str, unconverted: list[str]) -> str:
@@ -39,7 +39,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
 
     for source_line in source.split("\n"):
         line = source_line
-        if match := _CONDITION.fullmatch(line):
+        if match := _CONDITIONAL_DIRECTIVE.fullmatch(line):
             defined = [name in attributes for name in re.split("[,+]", match[2])]
             is_true = (all if "+" in match[2] else any)(defined) != (match[1] == "ifndef")
             if match[1] == "endif":
@@ -57,9 +57,9 @@ def preprocess(source: str, unconverted: list[str]) -> str:
             continue
         if _FENCE.fullmatch(line) and fence in ("", line):
             fence = "" if fence else line
-        elif match := _INCLUDE.fullmatch(line):
+        elif match := _INCLUDE_DIRECTIVE.fullmatch(line):
             name = expand_attributes(match[1])
-            line = f"({name})" if fence else f"\nlink:{_INCLUDE_PREFIX}{quote(name)}[included]\n"
+            line = f"({name})" if fence else f"\nlink:{_INCLUDE_LINK_PREFIX}{quote(name)}[included]\n"
         elif not fence and (match := _ATTRIBUTE.fullmatch(line)):
             attributes[match[2]] = expand_attributes(match[4])
             if match[1] or match[3]:
@@ -78,8 +78,8 @@ def resolve_links(root: Element, path: Path, labels: LabelIndex) -> Element:
     for link in root.xpath("//a[@href]"):
         address = unquote(link.get("href"))
         link_text = "".join(link.itertext())
-        if address.startswith(_INCLUDE_PREFIX):
-            name = re.sub(r"[\[\]|]", "", address.removeprefix(_INCLUDE_PREFIX).rpartition("$")[2])
+        if address.startswith(_INCLUDE_LINK_PREFIX):
+            name = re.sub(r"[\[\]|]", "", address.removeprefix(_INCLUDE_LINK_PREFIX).rpartition("$")[2])
             replace_element(
                 link, RAW_MARKDOWN_TAG, text=f"![[{name if name.startswith('../') else './' + name}]]"
             )
@@ -99,11 +99,11 @@ def resolve_links(root: Element, path: Path, labels: LabelIndex) -> Element:
                 anchor = label.anchor
             else:
                 continue
-            is_bare = link_text in ("", address.removeprefix("#"))
+            lacks_own_link_text = link_text in ("", address.removeprefix("#"))
             replace_element(
                 link,
                 "a",
-                title or link_text if is_bare else link_text,
+                title or link_text if lacks_own_link_text else link_text,
                 href=relative_href(target, path, anchor),
             )
     for picture in root.xpath("//img[starts-with(@src, ':')]"):

@@ -43,8 +43,8 @@ MAX_FILE_BYTES = 128 * 1024 * 1024
 """Size limit for a file, and also for all its pictures together. Both are kept in memory."""
 LOST_PICTURE_ADVICE = "paste a screenshot of each from the original"
 _SUFFIX_BY_TYPE = {kind: suffix for suffix, kind in reversed(PICTURE_TYPES.items())}
-_DATA_PICTURE = re.compile(r"data:(image/[\w+]+);base64,")
-_UNSUPPORTED_PICTURES = (
+_PICTURE_DATA_URL_PREFIX = re.compile(r"data:(image/[\w+]+);base64,")
+_UNSUPPORTED_PICTURES_XPATH = (
     "//img[starts-with(@src, 'data:')] | //svg[.//text or .//image or parent::figure] | //canvas"
 )
 """XPath for the pictures that Markdown cannot hold. Other inline SVG is mostly icons, and is not counted."""
@@ -131,16 +131,16 @@ class PageConverter:
                 title = title or source_content.heading
                 clear_hidden(root)
                 pictures.extract_data_urls(root)
-                losses.picture_count = len(root.xpath(_UNSUPPORTED_PICTURES))
+                losses.picture_count = len(root.xpath(_UNSUPPORTED_PICTURES_XPATH))
                 losses.covered_pictures = _find_covered_pictures(root)
             else:
                 root = self._read_markup(path, syntax, source.replace("\r\n", "\n"), losses)
         if syntax == "mediawiki":
             title = title or file_stem(path).replace("_", " ")
         title = title or _leading_heading(root, may_come_late=syntax in MARKUP_SYNTAXES)
-        expected = displayed_text(root := convert_footnotes(root))
+        expected_text = displayed_text(root := convert_footnotes(root))
         text = markdown_of_document(root, raw_markdown_of)
-        losses.words += lost_words(expected, text)
+        losses.words += lost_words(expected_text, text)
         original = None if syntax in MARKUP_SYNTAXES else pictures.make_name(data, suffix_of(path.name))
         if original is not None:
             text += f"\n\n*Made from [{escape_document_text(utf8_file_name(path))}]({quote(original)}).*"
@@ -240,7 +240,7 @@ class _PagePictures:
 
     def extract_data_urls(self, root: Element) -> None:
         for picture in root.iter("img"):
-            match = _DATA_PICTURE.match(source := picture.get("src", ""))
+            match = _PICTURE_DATA_URL_PREFIX.match(source := picture.get("src", ""))
             if match is not None and match[1] in _SUFFIX_BY_TYPE:
                 try:
                     data = b64decode(source[match.end() :] + "==")

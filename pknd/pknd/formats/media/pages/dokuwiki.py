@@ -23,10 +23,10 @@ _LINK = re.compile(
     r"(?s)<(code|file|nowiki)\b.*?(?:</\1>|\Z)|%%.{0,1000}?%%"
     r"|\[\[(?P<page>[^\[\]|\n]*)(?=[|\]])|\{\{(?P<media>[^{}|\n]*)(?:\|(?P<words>[^{}]*))?\}\}"
 )
-_BOX_TAG = re.compile(r"</?(?:WRAP|wrap|box|note)\b[^<>|\n]*\|?([^<>\n]*)>")
+_WRAP_OR_BOX_TAG = re.compile(r"</?(?:WRAP|wrap|box|note)\b[^<>|\n]*\|?([^<>\n]*)>")
 _INTERNAL_URL_PREFIX = "https://dokuwiki.invalid/"
 """Prefix that makes the ids of pages and files look like URLs, so that pandoc leaves them unchanged."""
-_EVERYBODY_GROUPS = frozenset({"@ALL", "@user"})
+_GROUPS_OF_ALL_USERS = frozenset({"@ALL", "@user"})
 
 
 def find_data_folder(folder: Path) -> Path | None:
@@ -91,9 +91,9 @@ def is_internal_file(path: Path, data_dir: Path) -> bool:
     """Tell whether a file is DokuWiki's own (an old revision, index, setting or code) and not content."""
     if not path.is_relative_to(data_dir):
         return True
-    first = path.relative_to(data_dir).parts[0]
-    return first not in _CONTENT_FOLDERS and (
-        data_dir.name == "data" or first in (*_INTERNAL_FOLDERS, "conf", "acl.auth.php")
+    first_path_part = path.relative_to(data_dir).parts[0]
+    return first_path_part not in _CONTENT_FOLDERS and (
+        data_dir.name == "data" or first_path_part in (*_INTERNAL_FOLDERS, "conf", "acl.auth.php")
     )
 
 
@@ -117,9 +117,9 @@ class AccessControlList:
         readers = {principal for principal, level in self._rules["*"].items() if level}
         groups = {principal for principal in readers if principal.startswith("@")} or readers
         base_memberships = (
-            [_EVERYBODY_GROUPS]
-            if readers & _EVERYBODY_GROUPS
-            else [_EVERYBODY_GROUPS | {principal} for principal in groups]
+            [_GROUPS_OF_ALL_USERS]
+            if readers & _GROUPS_OF_ALL_USERS
+            else [_GROUPS_OF_ALL_USERS | {principal} for principal in groups]
         )
         denied = {
             principal for levels in self._rules.values() for principal, level in levels.items() if not level
@@ -188,7 +188,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
             return f"{{{{{address}{options and '?'}{options}|{link_text}}}}}"
         return f"[[{address}|{link_text}]]"
 
-    return _BOX_TAG.sub(r"\1", _LINK.sub(rewrite_link, source.replace("|]]", "]]")))
+    return _WRAP_OR_BOX_TAG.sub(r"\1", _LINK.sub(rewrite_link, source.replace("|]]", "]]")))
 
 
 def resolve_links(root: Element, path: Path) -> Element:
@@ -202,8 +202,8 @@ def resolve_links(root: Element, path: Path) -> Element:
                 link.set(key, f"mailto:{quoted_id}")
                 continue
             name, _, anchor = unquote(quoted_id).partition("#")
-            top = pages if kind == "pages" else pages.parent / kind
-            target = top.joinpath(*_id_to_path_parts(name, path.parent.relative_to(pages).parts))
+            content_folder = pages if kind == "pages" else pages.parent / kind
+            target = content_folder.joinpath(*_id_to_path_parts(name, path.parent.relative_to(pages).parts))
             link.set(
                 key,
                 relative_href(
@@ -224,12 +224,12 @@ def _id_to_path_parts(name: str, namespace: tuple[str, ...]) -> list[str]:
     for part in (f"{name}start" if name.endswith(":") else name).split(":"):
         if part == "..":
             del parts[-1:]
-        elif clean := re.sub(r"(?:[^\w.-]|_)+", "_", part.translate(_REMOVE_ACCENTS)).strip("._-"):
-            parts.append(quote(clean))
+        elif clean_part := re.sub(r"(?:[^\w.-]|_)+", "_", part.translate(_ACCENT_REMOVAL_TABLE)).strip("._-"):
+            parts.append(quote(clean_part))
     return parts or ["start"]
 
 
-_REMOVE_ACCENTS = str.maketrans(
+_ACCENT_REMOVAL_TABLE = str.maketrans(
     {"ä": "ae", "ö": "oe", "ü": "ue", "ß": "ss", "æ": "ae"}
     | dict(zip("àáâãåçčèéêëěìíîïñňòóôõøřšùúûůýž", "aaaaacceeeeeiiiinnooooorsuuuuyz", strict=True))
 )

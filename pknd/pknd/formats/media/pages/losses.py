@@ -18,7 +18,9 @@ _HIDDEN_MARKUP = {
     "dokuwiki": re.compile(r"<[^<>]*+>"),
 }
 """For each syntax, a pattern for the comments and settings that a page does not display."""
-_PROSE = lazy_pattern(r"(?<![\w&\\])[^\W\d_]++(?>,? [^\W\d_]++){2,}+|[\u0e00-\u0e7f\u3040-\u9fff]{2,}+")
+_RUN_OF_PROSE_WORDS = lazy_pattern(
+    r"(?<![\w&\\])[^\W\d_]++(?>,? [^\W\d_]++){2,}+|[\u0e00-\u0e7f\u3040-\u9fff]{2,}+"
+)
 """Pattern for prose: three or more words in a row, or text in a script that uses no spaces.
 
 A single word does not count, since it may be a keyword of the markup.
@@ -27,6 +29,6 @@ A single word does not count, since it may be a keyword of the markup.
 
 def words_lost_by_pandoc(source: str, syntax: str, output: str) -> tuple[str, ...]:
     """List the first few words of a source's prose that are missing from pandoc's HTML."""
-    prose = " ".join(_PROSE.findall(_HIDDEN_MARKUP[syntax].sub("\n", source + "\n"))).lower()
+    prose = " ".join(_RUN_OF_PROSE_WORDS.findall(_HIDDEN_MARKUP[syntax].sub("\n", source + "\n"))).lower()
     # A sentence may stand twice in a source, as a link and as its target.
     return lost_words(" ".join(dict.fromkeys(words_in(prose))), unquote(unescape(output)).lower())

@@ -9,7 +9,7 @@ from pknd.formats.capture.exports.conversion import to_file_name
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.pages.tidying import replace_element, tidy_pandoc_html
 
-_LITERAL_OR_BRACES = re.compile(
+_VERBATIM_OR_TEMPLATE_TOKEN = re.compile(
     r"(?is)<(nowiki|pre|math|code|source|syntaxhighlight)\b.*?(?:</\1>|\Z)|\{\{|\}\}|\|"
 )
 _TEMPLATE_NAME = re.compile(r"[^|{}:\n]{0,60}")
@@ -34,7 +34,7 @@ def preprocess(source: str, unconverted: list[str]) -> str:
         )
         return " &#124; " if depth and match[0] == "|" and not is_in_link else match[0]
 
-    return re.sub(r"__[A-Z]+__", "", _LITERAL_OR_BRACES.sub(escape_token, source))
+    return re.sub(r"__[A-Z]+__", "", _VERBATIM_OR_TEMPLATE_TOKEN.sub(escape_token, source))
 
 
 def resolve_links(root: Element, suffix: str) -> Element:

@@ -17,7 +17,10 @@ _MEMORY_LIMIT_OPTION = "-M512m"
 _MIN_VERSION_BY_SYNTAX = {"asciidoc": (3, 8, 3)}
 _MIN_SANDBOX_VERSION = (2, 15)
 """The first version with `--sandbox`, which stops a text from including files and fetching URLs."""
-_RENAMED_OPTIONS = {"--no-highlight": "--syntax-highlighting=none", "--mathjax": "--math-method=mathjax"}
+_NEW_OPTION_BY_DEPRECATED = {
+    "--no-highlight": "--syntax-highlighting=none",
+    "--mathjax": "--math-method=mathjax",
+}
 """Deprecated options and their successors."""
 
 
@@ -48,7 +51,10 @@ class Pandoc:
     @cached_property
     def _options(self) -> list[str]:
         help_text = (self._run("--help") or b"").decode("utf-8", "replace")
-        return [new if new.partition("=")[0] in help_text else old for old, new in _RENAMED_OPTIONS.items()]
+        return [
+            new if new.partition("=")[0] in help_text else old
+            for old, new in _NEW_OPTION_BY_DEPRECATED.items()
+        ]
 
     def to_html(self, text: str, syntax: str, path: Path) -> str:
         """Convert a file's text to HTML, or raise CaptureError. Blocking."""

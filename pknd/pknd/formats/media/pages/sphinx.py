@@ -16,7 +16,7 @@ _FILE_DIRECTIVE = re.compile(
     r"(?m)^( *)\.\. (?:csv-table|raw)::.*\n(?:\1 +:.*\n)*?\1 +:file: +(.+)\n(?>\1 +:.*\n)*+"
 )
 _TITLED_TARGET = re.compile(r"(?s)(.*?)\s*<([^<>]+)>")
-_PROSE_ROLES = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
+_ROLES_SHOWN_AS_PROSE = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
 
 
 def preprocess(source: str, path: Path, project: Path) -> str:
@@ -79,7 +79,9 @@ def resolve_links(root: Element, path: Path, project: Path, labels: LabelIndex) 
             replace_element(node, "span", link_text or f"{role.upper()} {name}")
         else:
             short = name.rpartition(".")[2] if name.startswith("~") else name.lstrip("!")
-            replace_element(node, "span" if role in (*_PROSE_ROLES, "ref") else "code", link_text or short)
+            replace_element(
+                node, "span" if role in (*_ROLES_SHOWN_AS_PROSE, "ref") else "code", link_text or short
+            )
     for picture in root.xpath("//img[starts-with(@src, '/')]"):
         picture.set("src", relative_href(resolve_path(picture.get("src")), path))
     return tidy_pandoc_html(root)

@@ -12,7 +12,7 @@ from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element
 RAW_MARKDOWN_TAG = "pkn-markdown"
 """Tag of an element whose `text` attribute is Markdown that needs no conversion."""
 _FOOTNOTE_ID = re.compile(r"(?:fn|footnote-|endnote-)\d+")
-_CALLOUTS = {
+_CALLOUT_KIND_BY_CLASS = {
     **{kind: kind for kind in ("note", "tip", "important", "warning", "caution", "danger")},
     **dict.fromkeys(("admonition", "seealso", "topic", "sidebar", "tab", "todo"), "note"),
     "hint": "tip",
@@ -64,8 +64,8 @@ def convert_footnotes(root: Element) -> Element:
         note.tag = "p"
         note.insert(0, mark)
         note.getparent().tag = "div"
-        for rule in note.getparent().xpath("preceding-sibling::*[1][self::hr]"):
-            replace_element(rule, "span")
+        for horizontal_rule in note.getparent().xpath("preceding-sibling::*[1][self::hr]"):
+            replace_element(horizontal_rule, "span")
     return root
 
 
@@ -82,9 +82,11 @@ def tidy_pandoc_html(root: Element) -> Element:
                 RAW_MARKDOWN_TAG,
                 text=delimiter + " ".join((element.text or "")[2:-2].split()) + delimiter,
             )
-        elif element.tag == "div" and (kind := next(filter(_CALLOUTS.__contains__, classes), None)):
+        elif element.tag == "div" and (
+            kind := next(filter(_CALLOUT_KIND_BY_CLASS.__contains__, classes), None)
+        ):
             element.tag = "blockquote"
-            element.set("data-callout", _CALLOUTS[kind])
+            element.set("data-callout", _CALLOUT_KIND_BY_CLASS[kind])
             is_titled = kind in ("admonition", "topic", "sidebar", "tab")
             if kind == "seealso":
                 element.set("title", "See also")

@@ -22,7 +22,7 @@ _SCHEMES = ("https", "http", "s3", "s3+https", "s3+http")
 _ADDRESS_FORMS_HINT = (
     "give a folder, https://HOST/FOLDER for WebDAV, s3://BUCKET/FOLDER or s3+https://HOST/BUCKET/FOLDER"
 )
-_S3_QUERY = re.compile(r"(?:(?:region=[a-z0-9-]{1,40}|style=virtual)(?:&|$)){1,2}")
+_S3_URL_QUERY_PATTERN = re.compile(r"(?:(?:region=[a-z0-9-]{1,40}|style=virtual)(?:&|$)){1,2}")
 
 
 def is_server(address: str) -> bool:
@@ -82,7 +82,7 @@ def _check_server(text: str) -> tuple[str, Login | None]:
     if url.scheme not in _SCHEMES or not url.host or (has_bucket and not folders):
         raise invalid_address
     if url.fragment or (
-        url.query and not (url.scheme.startswith("s3") and _S3_QUERY.fullmatch(url.query_string))
+        url.query and not (url.scheme.startswith("s3") and _S3_URL_QUERY_PATTERN.fullmatch(url.query_string))
     ):
         raise invalid_address
     if url.scheme == "http" and networks.scope_of_host(url.host) is networks.NetworkScope.INTERNET:

@@ -35,7 +35,7 @@ A sync client may download a file only when it is read, and a lost network drive
 _MAX_THREADS = 16
 _TEMP_PREFIX, _TEMP_SUFFIX = ".~pkn-", ".tmp"
 """The prefix and suffix of temporary files. Cloud sync clients skip files with such names."""
-_ABANDONED_AFTER_MS = 24 * 3600 * 1000
+_ABANDONED_FILE_AGE_MS = 24 * 3600 * 1000
 """Age of a half-written file whose writer must have crashed."""
 
 
@@ -90,7 +90,7 @@ class FolderPlace:
                         continue
                     if not entry.name.startswith(_TEMP_PREFIX):
                         sizes[entry.name] = file_stat.st_size
-                    elif file_stat.st_mtime * 1000 < self._now() - _ABANDONED_AFTER_MS:
+                    elif file_stat.st_mtime * 1000 < self._now() - _ABANDONED_FILE_AGE_MS:
                         system.delete(Path(entry))
                 if len(sizes) > MAX_LISTED_FILES:
                     raise place.too_many_files_error(self._address)

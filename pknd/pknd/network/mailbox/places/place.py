@@ -35,7 +35,7 @@ class PlaceFailure(StrEnum):
     """A transient failure: no network, a throttling server, or a file that is still being downloaded."""
 
 
-_HINTS = {
+_HINTS_BY_FAILURE = {
     PlaceFailure.GONE: "check that the drive is connected and the place is shared with you, or name it again",
     PlaceFailure.FULL: "make room there",
     PlaceFailure.TOO_LARGE: "make room there, or raise the server's limit for uploads",
@@ -57,7 +57,7 @@ class PlaceError(DomainError):
             if kind in (PlaceFailure.FULL, PlaceFailure.TOO_LARGE)
             else ErrorCode.UNREACHABLE
         )
-        super().__init__(code, message, hint or _HINTS[kind])
+        super().__init__(code, message, hint or _HINTS_BY_FAILURE[kind])
         self.kind = kind
 
 

@@ -37,7 +37,11 @@ _STORAGE_FULL_PATTERN = re.compile(r"Quota|StorageFull")
 Amazon defines no such error, so every S3-compatible server has a code of its own.
 """
 _WRONG_LOGIN_CODES = ("InvalidAccessKeyId", "SignatureDoesNotMatch")
-_VIRTUAL_HOST_CODES = ("SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired")
+_VIRTUAL_HOST_ERROR_CODES = (
+    "SecondLevelDomainForbidden",
+    "PathStyleDomainForbidden",
+    "VirtualHostDomainRequired",
+)
 _MAX_SKEW_MS = 5 * 60_000
 """Difference from the server's clock at which pkn corrects the dates of its requests.
 
@@ -126,7 +130,11 @@ class S3:
             reply = await self._server.request(method, url, headers, data, max_bytes)
             if reply.is_ok:
                 return reply
-            if not (self._correct_region(reply) or self._correct_time(reply) or self._correct_host(reply)):
+            if not (
+                self._correct_region(reply)
+                or self._correct_clock_skew(reply)
+                or self._try_virtual_hosted_style(reply)
+            ):
                 break
         code = _error_field(reply, "Code")
         if code == "NoSuchBucket":
@@ -158,11 +166,11 @@ class S3:
         self._region = region
         return True
 
-    def _correct_host(self, reply: Reply) -> bool:
+    def _try_virtual_hosted_style(self, reply: Reply) -> bool:
         if (
             self._endpoint
             and not self._is_virtual_hosted
-            and _error_field(reply, "Code") in _VIRTUAL_HOST_CODES
+            and _error_field(reply, "Code") in _VIRTUAL_HOST_ERROR_CODES
         ):
             with suppress(ValueError):  # The bucket's name fits into no host's.
                 self._endpoint = self._endpoint.with_host(f"{self._bucket}.{self._endpoint.host}")
@@ -170,7 +178,7 @@ class S3:
             return self._is_virtual_hosted
         return False
 
-    def _correct_time(self, reply: Reply) -> bool:
+    def _correct_clock_skew(self, reply: Reply) -> bool:
         try:
             skew = int(parsedate_to_datetime(reply.headers.get("Date", "")).timestamp() * 1000) - self._now()
         except (ValueError, OverflowError, OSError):

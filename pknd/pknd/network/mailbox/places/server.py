@@ -25,10 +25,10 @@ from pknd.storage.config.settings import Config
 MAX_LISTING_BYTES = 64 * 1024 * 1024
 MAX_PAGES = 2000
 """Maximum number of pages in one listing of files. Servers put 100 to 1,000 names on each page."""
-_MAX_ERROR_BYTES = 64 * 1024
+_MAX_ERROR_BODY_BYTES = 64 * 1024
 _MAX_TRIES = 4
 _TRANSIENT_STATUSES = frozenset({408, 423, 429, 500, 502, 503, 504})
-_MAX_WAIT_SECONDS = 30
+_MAX_REQUEST_DELAY_SECONDS = 30
 """Longest wait before a request.
 
 If a server asks for a longer pause, calls fail at once instead of waiting for the end of the pause.
@@ -94,7 +94,7 @@ class ServerClient:
         loop = asyncio.get_running_loop()
         for attempt in range(_MAX_TRIES):
             wait = self._paused_until - loop.time()
-            if wait > _MAX_WAIT_SECONDS:
+            if wait > _MAX_REQUEST_DELAY_SECONDS:
                 raise PlaceError(PlaceFailure.UNREACHABLE, f'"{self.address}" has asked for a pause')
             await asyncio.sleep(max(wait, 0))
             try:
@@ -142,7 +142,7 @@ class ServerClient:
             ) as response:
                 is_ok = response.status < HTTPStatus.MULTIPLE_CHOICES
                 try:
-                    body = await read_body(response, max_bytes if is_ok else _MAX_ERROR_BYTES)
+                    body = await read_body(response, max_bytes if is_ok else _MAX_ERROR_BODY_BYTES)
                 except TooLong:
                     body = None
                 link = response.links.get("next")

@@ -28,7 +28,7 @@ _PROPFIND_BODY = (
     b'<?xml version="1.0" encoding="utf-8"?>'
     b'<propfind xmlns="DAV:"><prop><resourcetype/><getcontentlength/></prop></propfind>'
 )
-_MISSING_STATUSES = (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.GONE)
+_NOT_FOUND_HTTP_STATUSES = (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.GONE)
 
 
 class WebDavPlace:
@@ -66,7 +66,7 @@ class WebDavPlace:
             except FetchError as error:
                 raise PlaceError(PlaceFailure.UNREACHABLE, error.message) from error
             reply = await self._request("GET", url, max_bytes=max_bytes)
-        if reply.status in _MISSING_STATUSES:
+        if reply.status in _NOT_FOUND_HTTP_STATUSES:
             return None
         self._server.raise_for_status(reply)
         return reply.body
@@ -76,7 +76,7 @@ class WebDavPlace:
 
     async def delete(self, name: str) -> None:
         reply = await self._request("DELETE", self._root / name)
-        if reply.status not in _MISSING_STATUSES:
+        if reply.status not in _NOT_FOUND_HTTP_STATUSES:
             self._server.raise_for_status(reply)
 
     async def close(self) -> None:
@@ -84,7 +84,7 @@ class WebDavPlace:
 
     async def _make_folder(self) -> None:
         reply = await self._request("MKCOL", self._root / "")
-        if reply.status in _MISSING_STATUSES:
+        if reply.status in _NOT_FOUND_HTTP_STATUSES:
             message = f'the folder "{self._server.address}" does not exist'
             raise PlaceError(PlaceFailure.GONE, message, "make it there, or check the address")
         if reply.status != HTTPStatus.METHOD_NOT_ALLOWED:  # It exists.

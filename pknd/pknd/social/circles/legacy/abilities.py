@@ -32,7 +32,7 @@ def lacks_ability(agent: str | None, ability: Ability) -> bool:
 
     An unknown program counts as having all features.
     """
-    return (agent or "").startswith(tuple(f"pkn/0.{minor}." for minor in range(1, ability)))
+    return (agent or "").startswith(tuple(f"pkn/0.{minor_version}." for minor_version in range(1, ability)))
 
 
 def people_without_ability(

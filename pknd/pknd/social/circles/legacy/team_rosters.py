@@ -45,7 +45,7 @@ def acts_missing_from_log(db: sqlite3.Connection, team: Team) -> list[Act]:
         *(
             Remove(person)
             for person in sorted(removed)
-            if any(add.first is not None for _, add in log.seats(person))
+            if any(add_act.first is not None for _, add_act in log.seats(person))
         ),
         *epochs,
         *(
@@ -134,8 +134,8 @@ def _circle_before_conversion(db: sqlite3.Connection, team: Team) -> NamedCircle
     circle = named_circles(
         roster for roster in rosters(db) if roster.circle == team.id and not roster.changes
     ).get(team.id)
-    start = min((act.number for _, act in team.log.acts(OldEpoch)), default=0)
-    return None if team.log.root or next_key_number(circle) <= start else circle
+    first_old_key_number = min((act.number for _, act in team.log.acts(OldEpoch)), default=0)
+    return None if team.log.root or next_key_number(circle) <= first_old_key_number else circle
 
 
 def _roster_circle(db: sqlite3.Connection, team: Team) -> NamedCircle | None:

@@ -44,9 +44,9 @@ MAX_IN_ROW_BYTES = 64 * 1024
 
 Up to this size, SQLite reads a blob faster than the system opens a file.
 """
-_IN_ROW = 0
-_IN_FILE = 1
-_IN_OWN_FILE = 2
+_STORED_IN_DATABASE_ROW = 0
+_STORED_IN_BLOCK_FILE = 1
+_STORED_IN_USERS_FILE = 2
 
 
 @value_class
@@ -75,14 +75,14 @@ def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple
     another thread has already done so by `BlockFiles.write`.
     """
     drop_lost_block_references(db, [cid for cid, _, _ in blocks])
-    small = [entry for entry in blocks if len(entry[1]) <= MAX_IN_ROW_BYTES]
+    small_blocks = [entry for entry in blocks if len(entry[1]) <= MAX_IN_ROW_BYTES]
     insert_rows(
         db,
         "INSERT INTO block (cid, size, place, data)",
         4,
-        [(cid, len(block), _IN_ROW, block) for cid, block, _ in small],
+        [(cid, len(block), _STORED_IN_DATABASE_ROW, block) for cid, block, _ in small_blocks],
         suffix=f"ON CONFLICT (cid) DO UPDATE SET size = excluded.size, data = excluded.data"
-        f" WHERE place = {_IN_ROW} AND data IS NOT excluded.data",
+        f" WHERE place = {_STORED_IN_DATABASE_ROW} AND data IS NOT excluded.data",
     )
     insert_rows(
         db,
@@ -94,7 +94,8 @@ def put_blocks(db: sqlite3.Connection, files: BlockFiles, blocks: Sequence[tuple
         if len(block) > MAX_IN_ROW_BYTES and (cid in files.damaged_cids or not has_block(db, cid)):
             files.write(cid, block)
             db.execute(
-                "INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)", (cid, len(block), _IN_FILE)
+                "INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)",
+                (cid, len(block), _STORED_IN_BLOCK_FILE),
             )
         files.damaged_cids.discard(cid)
 
@@ -107,7 +108,7 @@ def register_block_files(
     `blocks` are (CID, size) pairs. Return the CIDs that were registered. A block is not registered if its
     file was deleted in the meantime as a stray file without a row.
     """
-    registered = []
+    registered_cids = []
     drop_lost_block_references(db, [cid for cid, _ in blocks if files.exists(cid)])
     for cid, size in blocks:
         if cid in files.damaged_cids or not has_block(db, cid):
@@ -115,11 +116,12 @@ def register_block_files(
                 continue
             files.damaged_cids.discard(cid)
             db.execute(
-                "INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)", (cid, size, _IN_FILE)
+                "INSERT OR IGNORE INTO block (cid, size, place) VALUES (?, ?, ?)",
+                (cid, size, _STORED_IN_BLOCK_FILE),
             )
         db.execute("INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", (cid, record))
-        registered.append(cid)
-    return registered
+        registered_cids.append(cid)
+    return registered_cids
 
 
 def attach_stored_blocks(db: sqlite3.Connection, cids: Iterable[Cid], *, record: int) -> set[Cid]:
@@ -171,7 +173,7 @@ def list_record_blocks(db: sqlite3.Connection, record: int) -> list[Cid]:
     """List a record's stored blocks, except those in the user's own files."""
     rows = db.execute(
         "SELECT cid FROM block WHERE place <> ? AND cid IN (SELECT cid FROM block_use WHERE record = ?)",
-        (_IN_OWN_FILE, record),
+        (_STORED_IN_USERS_FILE, record),
     )
     return [Cid(cid) for (cid,) in rows]
 
@@ -214,7 +216,7 @@ def put_own_file(db: sqlite3.Connection, own_file: OwnFile, *, record: int) -> N
             (
                 cid,
                 min(chunk_bytes, length - number * chunk_bytes) + seal_overhead,
-                _IN_OWN_FILE,
+                _STORED_IN_USERS_FILE,
                 cursor.lastrowid,
                 number,
             )
@@ -259,7 +261,7 @@ def block_size(db: sqlite3.Connection, cid: Cid) -> int | None:
 def is_in_own_file(db: sqlite3.Connection, cid: Cid) -> bool:
     """Tell whether a block is read in place from one of the user's own files."""
     row = db.execute("SELECT place FROM block WHERE cid = ?", (cid,)).fetchone()
-    return row is not None and row[0] == _IN_OWN_FILE
+    return row is not None and row[0] == _STORED_IN_USERS_FILE
 
 
 def read_unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
@@ -268,9 +270,9 @@ def read_unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) ->
     Return None if the block is missing, or would have to be read from a user's original file.
     """
     row = db.execute(
-        "SELECT place, data FROM block WHERE cid = ? AND place <> ?", (cid, _IN_OWN_FILE)
+        "SELECT place, data FROM block WHERE cid = ? AND place <> ?", (cid, _STORED_IN_USERS_FILE)
     ).fetchone()
-    return None if row is None else bytes(row[1]) if row[0] == _IN_ROW else files.read(cid)
+    return None if row is None else bytes(row[1]) if row[0] == _STORED_IN_DATABASE_ROW else files.read(cid)
 
 
 def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
@@ -282,12 +284,12 @@ def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | No
     if row is None:
         return None
     place, data, own_file, position = row
-    if place != _IN_OWN_FILE:
-        block = bytes(data) if place == _IN_ROW else files.read(cid)
+    if place != _STORED_IN_USERS_FILE:
+        block = bytes(data) if place == _STORED_IN_DATABASE_ROW else files.read(cid)
         if block is not None and matches(cid, block):
             files.damaged_cids.discard(cid)
             return block
-        if cid not in files.damaged_cids and (place == _IN_ROW or files.folder_exists):
+        if cid not in files.damaged_cids and (place == _STORED_IN_DATABASE_ROW or files.folder_exists):
             files.damaged_cids.add(cid)
             log.event("store.block_lost", LogLevel.WARNING, cid=cid_text(cid), spoiled=block is not None)
         return None
@@ -374,7 +376,7 @@ def list_in_row_block_uses(db: sqlite3.Connection, cids: Sequence[Cid]) -> list[
         " CROSS JOIN block_use ON block_use.cid = block.cid"
         " CROSS JOIN record ON record.rowid = block_use.record WHERE +place = ?",
         [(cid,) for cid in cids],
-        _IN_ROW,
+        _STORED_IN_DATABASE_ROW,
     )
 
 
@@ -383,14 +385,14 @@ def put_payloads(db: sqlite3.Connection, files: BlockFiles, payloads: Mapping[Ci
 
     Records that no longer exist are skipped. Return the rowids of the other records.
     """
-    targets = select_from_values(
+    payload_rows = select_from_values(
         db,
         "SELECT id, cid, record FROM found CROSS JOIN record ON id = column1"
         " CROSS JOIN payload ON record = record.rowid",
         [(record,) for record in payloads],
     )
-    put_blocks(db, files, [(cid, payloads[record], row) for record, cid, row in targets])
-    rows = [row for _, _, row in targets]
+    put_blocks(db, files, [(cid, payloads[record], row) for record, cid, row in payload_rows])
+    rows = [row for _, _, row in payload_rows]
     db.execute(
         "UPDATE payload SET complete = 1 WHERE record IN (SELECT value FROM json_each(?))",
         (json.dumps(rows),),

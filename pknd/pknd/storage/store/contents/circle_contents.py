@@ -35,8 +35,10 @@ class CircleContent(NamedTuple):
     is_stored: bool
 
 
-_FROM_RECORDS = "record INDEXED BY record_in_circle CROSS JOIN payload ON payload.record = record.rowid"
-_FROM_PAYLOADS = (
+_RECORDS_JOIN_PAYLOADS_SQL = (
+    "record INDEXED BY record_in_circle CROSS JOIN payload ON payload.record = record.rowid"
+)
+_PAYLOADS_JOIN_RECORDS_SQL = (
     "payload CROSS JOIN record INDEXED BY record_in_circle"
     f" ON kind IN ({ITEM_KIND_LIST}) AND record.rowid = payload.record"
 )
@@ -44,12 +46,12 @@ _FROM_PAYLOADS = (
 
 def list_circle_files(db: sqlite3.Connection, circles: Collection[str]) -> list[CircleContent]:
     """List all versions of the files in some circles."""
-    return _select_contents(db, circles, f"{_FROM_RECORDS} WHERE kind = 'file'", files=True)
+    return _select_contents(db, circles, f"{_RECORDS_JOIN_PAYLOADS_SQL} WHERE kind = 'file'", files=True)
 
 
 def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[CircleContent]:
     """List the texts in some circles whose content is not stored, including old versions."""
-    return _select_contents(db, circles, f"{_FROM_PAYLOADS} WHERE NOT complete", files=False)
+    return _select_contents(db, circles, f"{_PAYLOADS_JOIN_RECORDS_SQL} WHERE NOT complete", files=False)
 
 
 def read_copy_holders(

@@ -32,9 +32,9 @@ def register_copied_file(db: sqlite3.Connection, files: BlockFiles, file: OwnFil
         (cid, min(chunk_bytes, length - position * chunk_bytes) + seal_overhead)
         for position, cid in enumerate(file.chunks)
     ]
-    registered = set(register_block_files(db, files, sizes, record=record))
+    registered_cids = set(register_block_files(db, files, sizes, record=record))
     for position, cid in enumerate(file.chunks):
-        if cid not in registered:
+        if cid not in registered_cids:
             # It was taken for a stray file and deleted.
             put_block(db, files, cid, _read_chunk(file, position), record=record)
 

@@ -32,7 +32,7 @@ def mark_damaged_as_missing(
     """
     count = 0
     for cid in tuple(files.damaged_cids):
-        if not _matches_filter(db, cid, record, except_author):
+        if not _block_matches_record_filter(db, cid, record, except_author):
             continue
         if not has_block(db, cid) or is_in_own_file(db, cid):
             files.damaged_cids.discard(cid)
@@ -67,7 +67,7 @@ def forget_lost_files(db: sqlite3.Connection, files: BlockFiles) -> int:
     return len(lost)
 
 
-def _matches_filter(
+def _block_matches_record_filter(
     db: sqlite3.Connection, cid: Cid, record: int | None, except_author: AuthorId | None
 ) -> bool:
     using_records = db.execute(

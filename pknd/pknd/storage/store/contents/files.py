@@ -17,9 +17,9 @@ from pkn_system import system
 from pknd.base.disk import replace_file
 from pknd.storage.store.contents.partials import PartialBlocks, PartialFile
 
-_UNFINISHED_FOLDER = "unfinished"
-_PARTIAL_FOLDER = "partial"
-_SYNC_THREADS = 4
+_UNFINISHED_WRITES_FOLDER = "unfinished"
+_PARTIAL_BLOCKS_FOLDER = "partial"
+_FSYNC_THREAD_COUNT = 4
 """Number of threads that flush files to disk. Four were measured to be three times as fast as one."""
 
 _MAX_CACHED_FILES = 64
@@ -41,10 +41,10 @@ class BlockFiles:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self.partials = PartialBlocks(folder / _PARTIAL_FOLDER)
+        self.partials = PartialBlocks(folder / _PARTIAL_BLOCKS_FOLDER)
         self._lock = threading.Lock()
         self._sync_pool: ThreadPoolExecutor | None = None
-        self._cached_cids: deque[Cid] = deque()
+        self._cids_in_page_cache: deque[Cid] = deque()
         self.damaged_cids: set[Cid] = set()
         """CIDs of the blocks that this process has found to be lost or damaged.
 
@@ -73,12 +73,12 @@ class BlockFiles:
         if path.exists() and self.read(cid) == block:
             self.damaged_cids.discard(cid)
             return
-        unfinished = self._folder / _UNFINISHED_FOLDER
-        unfinished.mkdir(mode=0o700, parents=True, exist_ok=True)
+        unfinished_folder = self._folder / _UNFINISHED_WRITES_FOLDER
+        unfinished_folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         if not path.parent.exists():
             path.parent.mkdir(mode=0o700, exist_ok=True)
             system.sync_path(self._folder)
-        replace_file(path, block, part=unfinished / f"{path.name}.{threading.get_ident()}")
+        replace_file(path, block, part=unfinished_folder / f"{path.name}.{threading.get_ident()}")
         self.damaged_cids.discard(cid)
 
     def start_sync(self, block: PartialFile) -> Future[None]:
@@ -106,7 +106,7 @@ class BlockFiles:
     def _executor(self) -> ThreadPoolExecutor:
         with self._lock:
             if self._sync_pool is None:
-                self._sync_pool = ThreadPoolExecutor(_SYNC_THREADS, "pkn-sync")
+                self._sync_pool = ThreadPoolExecutor(_FSYNC_THREAD_COUNT, "pkn-sync")
             return self._sync_pool
 
     def _evict_from_page_cache(self, received: Iterable[Cid]) -> None:
@@ -115,8 +115,11 @@ class BlockFiles:
         This keeps a large download from pushing all other data out of that cache.
         """
         with self._lock:
-            self._cached_cids.extend(received)
-            old = [self._cached_cids.popleft() for _ in range(len(self._cached_cids) - _MAX_CACHED_FILES)]
+            self._cids_in_page_cache.extend(received)
+            old = [
+                self._cids_in_page_cache.popleft()
+                for _ in range(len(self._cids_in_page_cache) - _MAX_CACHED_FILES)
+            ]
         for cid in old:
             with contextlib.suppress(OSError):
                 descriptor = system.open_descriptor(self.path(cid))
@@ -163,7 +166,7 @@ class BlockFiles:
 
     def remove_unfinished(self) -> None:
         """Delete leftovers of an interrupted run. Call this before any write."""
-        for path in (self._folder / _UNFINISHED_FOLDER).glob("*"):
+        for path in (self._folder / _UNFINISHED_WRITES_FOLDER).glob("*"):
             if path.is_dir() and not path.is_symlink():
                 shutil.rmtree(path, ignore_errors=True)
             else:
@@ -171,6 +174,6 @@ class BlockFiles:
 
     def make_temporary_folder(self, name: str) -> Path:
         """Make a temporary folder on the blocks' volume. The next start deletes it."""
-        folder = self._folder / _UNFINISHED_FOLDER / name
+        folder = self._folder / _UNFINISHED_WRITES_FOLDER / name
         folder.mkdir(mode=0o700, parents=True)
         return system.long_path(folder)

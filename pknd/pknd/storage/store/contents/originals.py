@@ -90,12 +90,12 @@ def cids_of_lost_originals(db: sqlite3.Connection, cids: Iterable[Cid]) -> set[C
         row = db.execute("SELECT own_file FROM block WHERE cid = ?", (cid,)).fetchone()
         if row is not None and row[0] is not None:
             cids_by_file.setdefault(row[0], set()).add(cid)
-    lost = set()
+    lost_cids = set()
     for own_file, file_cids in cids_by_file.items():
         row = db.execute("SELECT path, size, mtime_ns FROM own_file WHERE rowid = ?", (own_file,)).fetchone()
         if row is None or _check_original(*row) is not None:
-            lost |= file_cids
-    return lost
+            lost_cids |= file_cids
+    return lost_cids
 
 
 def lost_own_files(db: sqlite3.Connection, record: int) -> Iterator[tuple[int, OriginalChanged]]:

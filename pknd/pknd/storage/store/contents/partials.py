@@ -15,11 +15,11 @@ from pathlib import Path
 from pkn_protocol.records.ids import Cid, cid_digest, cid_text
 from pkn_system import system
 
-_MAX_FILES = 64
+_MAX_IDLE_PARTIAL_FILES = 64
 """Number of idle partial files to keep, each of at most 1 MiB. The oldest are deleted first."""
-_MIN_KEPT_BYTES = 64 * 1024
+_MIN_RESUMABLE_FILE_BYTES = 64 * 1024
 """Smallest partial file that is kept for resuming. Fewer bytes are cheaper to fetch again."""
-_READ_BYTES = 256 * 1024
+_BYTES_PER_READ = 256 * 1024
 _NO_DESCRIPTOR = -1
 
 
@@ -46,7 +46,7 @@ class PartialBlocks:
     def trim(self) -> None:
         """Delete the oldest idle files beyond the limit."""
         with contextlib.suppress(OSError):
-            for path in self._idle_files()[:-_MAX_FILES]:
+            for path in self._idle_files()[:-_MAX_IDLE_PARTIAL_FILES]:
                 system.delete(path)
 
     def remove_all(self) -> None:
@@ -96,7 +96,7 @@ class PartialFile:
         except FileNotFoundError:
             self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             self._descriptor = self._open_descriptor()
-        while piece := os.read(self._descriptor, _READ_BYTES):
+        while piece := os.read(self._descriptor, _BYTES_PER_READ):
             self.length += len(piece)
             if self.length > self._max_bytes:
                 self.clear()
@@ -150,6 +150,6 @@ class PartialFile:
             self._descriptor = _NO_DESCRIPTOR
         if descriptor != _NO_DESCRIPTOR:
             os.close(descriptor)
-            if not keep or self.length < _MIN_KEPT_BYTES:
+            if not keep or self.length < _MIN_RESUMABLE_FILE_BYTES:
                 system.delete(self.path)
         self._on_closed(self.path)

@@ -34,16 +34,16 @@ def first_missing_block(db: sqlite3.Connection, files: BlockFiles, payload: Payl
         BadManifest: the tree of blocks does not fit the payload's size.
     """
     walk = PayloadWalk(payload)
-    while (wanted := walk.wanted) is not None:
-        if wanted.level == 0:
-            if (size := block_size(db, wanted.cid)) is None or wanted.cid in files.damaged_cids:
-                return wanted
-            check_length(wanted, size)
+    while (wanted_block := walk.wanted) is not None:
+        if wanted_block.level == 0:
+            if (size := block_size(db, wanted_block.cid)) is None or wanted_block.cid in files.damaged_cids:
+                return wanted_block
+            check_length(wanted_block, size)
             walk.pass_over()
             continue
-        block = get_block(db, files, wanted.cid)
+        block = get_block(db, files, wanted_block.cid)
         if block is None:
-            return wanted
+            return wanted_block
         walk.chunks_below(block)
     return None
 
@@ -52,11 +52,11 @@ def list_chunk_cids(db: sqlite3.Connection, payload: Payload, files: BlockFiles)
     """List the CIDs of a complete payload's chunks, in order."""
     walk = PayloadWalk(payload)
     cids = []
-    while (wanted := walk.wanted) is not None:
-        if wanted.level == 0:
+    while (wanted_block := walk.wanted) is not None:
+        if wanted_block.level == 0:
             cids.append(walk.pass_over().cid)
             continue
-        block = get_block(db, files, wanted.cid)
+        block = get_block(db, files, wanted_block.cid)
         if block is None:
             raise LookupError("a manifest of the payload is not here")
         walk.chunks_below(block)

@@ -111,12 +111,12 @@ def enqueue(db: sqlite3.Connection, files: Collection[StoredRecord]) -> None:
 
 def _recognition_kind(version: Record) -> str | None:
     item = body_of(version)
-    is_mistyped = (
+    is_untyped_recording = (
         item.payload
         and item.payload.type == OCTET_STREAM
         and suffix_of(item.name or "") in RECORDING_SIGNATURES
     )
-    return SPEECH if is_mistyped else recognition_kind_of(version)
+    return SPEECH if is_untyped_recording else recognition_kind_of(version)
 
 
 def next_file(
@@ -177,13 +177,13 @@ def record_engines(db: sqlite3.Connection, names: Mapping[str, str], missing_pac
     kind again. No offer is made if the earlier engine had one of the `missing_packs`, the packs that are
     wanted but not installed. Losing a pack promises no better result.
     """
-    stored = {kind: RECOGNISED_WITH.of(kind).get(db) for kind in names}
+    stored_engines_by_kind = {kind: RECOGNISED_WITH.of(kind).get(db) for kind in names}
     for kind, name in names.items():
-        earlier = stored[kind] or name
-        if earlier != name and set(earlier.split("+")).isdisjoint(missing_packs):
+        earlier_engine = stored_engines_by_kind[kind] or name
+        if earlier_engine != name and set(earlier_engine.split("+")).isdisjoint(missing_packs):
             db.execute("UPDATE recognition SET is_offered = 1 WHERE is_done AND kind = ?", (kind,))
         RECOGNISED_WITH.of(kind).put(db, name)
-    return stored != names
+    return stored_engines_by_kind != names
 
 
 def withdraw_offers(db: sqlite3.Connection, versions: Mapping[Cid, bool]) -> None:

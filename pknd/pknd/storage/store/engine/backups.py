@@ -24,27 +24,29 @@ from pknd.storage.store.engine.traces import erase_from_copy
 from pknd.storage.store.errors import BackupFailed, DiskFull, StoreDamaged
 from pknd.storage.store.pause import COPY, Rollback, save_rollback
 
-BACKUPS_NAME = "backups"
+BACKUPS_FOLDER_NAME = "backups"
 KEPT_BACKUPS = 2
 """Number of copies to keep: the latest, and the one before it in case the latest is damaged too."""
 BACKUP_INTERVAL_MS = 24 * 3_600_000
-_GROWTH_FACTOR = 2
+_EARLY_BACKUP_GROWTH_FACTOR = 2
 """Factor by which the database must grow, as in an import, for a backup to be due early."""
 _PAGES_PER_STEP = 2048
-_SPARE_SPACE_DIVISOR = 8
+_SIZE_TO_SPARE_SPACE_RATIO = 8
 """Divisor of the database's size that gives the disk space which must stay free after a new backup."""
 _SNAPSHOT_PREFIX = "backup-"
-_NAME_FORMAT = "pkn-%Y%m%dT%H%M%S.db"
+_BACKUP_FILE_NAME_FORMAT = "pkn-%Y%m%dT%H%M%S.db"
 
 
 def list_backups(home: Path) -> list[Path]:
     """List a home's backups, newest first."""
-    return sorted((home / BACKUPS_NAME).glob("pkn-*.db"), reverse=True)
+    return sorted((home / BACKUPS_FOLDER_NAME).glob("pkn-*.db"), reverse=True)
 
 
 def backup_time(backup: Path) -> int:
     """Return a backup's time from its name, in ms since 1970."""
-    return int(datetime.strptime(backup.name, _NAME_FORMAT).replace(tzinfo=UTC).timestamp() * 1000)
+    return int(
+        datetime.strptime(backup.name, _BACKUP_FILE_NAME_FORMAT).replace(tzinfo=UTC).timestamp() * 1000
+    )
 
 
 def newest_backup(home: Path) -> Path | None:
@@ -65,7 +67,7 @@ def is_backup_due(home: Path, *, now: int, size: int) -> bool:
     # A clock that was set back must not delay the next backup.
     return (
         abs(now - file_stat.st_mtime * 1000) >= BACKUP_INTERVAL_MS
-        or size >= _GROWTH_FACTOR * file_stat.st_size
+        or size >= _EARLY_BACKUP_GROWTH_FACTOR * file_stat.st_size
     )
 
 
@@ -96,25 +98,25 @@ def make_backup(
     Raises StoreDamaged, DiskFull, BackupFailed, sqlite3.Error or OSError. A failed copy leaves all earlier
     backups in place.
     """
-    folder = home / BACKUPS_NAME
+    folder = home / BACKUPS_FOLDER_NAME
     folder.mkdir(mode=0o700, exist_ok=True)
     remove_unfinished_backups(home)
     database = Path(source.execute("PRAGMA database_list").fetchone()[2])
     size = database.stat().st_size
-    if shutil.disk_usage(folder).free < size + size // _SPARE_SPACE_DIVISOR:
+    if shutil.disk_usage(folder).free < size + size // _SIZE_TO_SPARE_SPACE_RATIO:
         # A copy that fills the disk would make other writes fail too.
         raise DiskFull(folder)
-    target = folder / datetime.fromtimestamp(now / 1000, UTC).strftime(_NAME_FORMAT)
-    temporary = target.with_suffix(".new")
+    target = folder / datetime.fromtimestamp(now / 1000, UTC).strftime(_BACKUP_FILE_NAME_FORMAT)
+    temporary_path = target.with_suffix(".new")
     try:
-        temporary.touch(mode=0o600)
-        with contextlib.closing(sqlite3.connect(temporary, isolation_level=None)) as copy:
+        temporary_path.touch(mode=0o600)
+        with contextlib.closing(sqlite3.connect(temporary_path, isolation_level=None)) as copy:
             copy.execute("PRAGMA synchronous = OFF")
 
             def on_progress(*_: int) -> None:
                 check_cancelled()
                 # Otherwise the next write's fsync would wait for the whole copy.
-                system.sync_path(temporary)
+                system.sync_path(temporary_path)
 
             _copy_database(source, copy, on_progress)
             # Keep the copy in one file, without a log.
@@ -123,22 +125,22 @@ def make_backup(
             if problem is None:
                 # A user may restore the copy by hand.
                 save_rollback(copy, Rollback(COPY, as_of=now))
-                problem = erase_from_copy(temporary)
-            system.sync_path(temporary)
+                problem = erase_from_copy(temporary_path)
+            system.sync_path(temporary_path)
         check_cancelled()
         if problem is not None:
             is_source_intact = check_integrity(source) is None
             raise BackupFailed(folder, problem) if is_source_intact else StoreDamaged(database, problem)
-        system.rename(temporary, target)
+        system.rename(temporary_path, target)
         system.sync_path(folder)
     except BaseException:
-        system.delete(temporary)
+        system.delete(temporary_path)
         raise
-    others = [path for path in list_backups(home) if path != target]
+    other_backups = [path for path in list_backups(home) if path != target]
     # A backup dated in the future by a wrong clock must not count as the newest.
-    others.sort(key=lambda path: path.name > target.name)
-    for old in others if replace_all else others[KEPT_BACKUPS - 1 :]:
-        system.delete(old)
+    other_backups.sort(key=lambda path: path.name > target.name)
+    for old_backup in other_backups if replace_all else other_backups[KEPT_BACKUPS - 1 :]:
+        system.delete(old_backup)
     system.sync_path(folder)
     return target
 
@@ -163,7 +165,7 @@ def remove_unfinished_backups(home: Path) -> None:
 
     Only the daemon may call this. Another process could delete the backup that the daemon is just writing.
     """
-    for path in (home / BACKUPS_NAME).glob("pkn-*.new*"):
+    for path in (home / BACKUPS_FOLDER_NAME).glob("pkn-*.new*"):
         system.delete(path)
     remove_orphaned_snapshots(home)
 

@@ -68,11 +68,11 @@ class CorruptionState:
 
     def _was_checkpointed(self, connection: sqlite3.Connection) -> bool:
         """Tell whether another program has emptied the write-ahead log by a harmless checkpoint."""
-        before = self._file_stats[self._wal_path]
-        current = _stat(self._wal_path)
-        if before is None or current is None or not os.path.samestat(before, current):
+        previous_stat = self._file_stats[self._wal_path]
+        current_stat = _stat(self._wal_path)
+        if previous_stat is None or current_stat is None or not os.path.samestat(previous_stat, current_stat):
             return False
-        if current.st_size or not before.st_size:
+        if current_stat.st_size or not previous_stat.st_size:
             return False
         try:
             _, frames, _ = connection.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()

@@ -42,11 +42,11 @@ ALWAYS_CHECKED_BYTES = 64 * 1024 * 1024
 A larger database is checked during the start only after a crash. After a clean stop, it is checked in the
 background.
 """
-_CACHED_STATEMENTS = 128
+_STATEMENT_CACHE_SIZE = 128
 """Number of prepared statements that Python's `sqlite3` caches for each connection by default."""
 # Room for one group commit. Beyond it SQLite harmlessly spills into the log.
 _WRITER_CACHE_KIB = 16 * 1024
-_CHECKPOINT_PAGES = 4000
+_WAL_AUTOCHECKPOINT_PAGES = 4000
 """Size of the write-ahead log, in pages, at which SQLite checkpoints it: about 16 MiB.
 
 With a log this large, a page that many writes have changed is copied and flushed only once.
@@ -95,7 +95,7 @@ def empty_caches(connection: sqlite3.Connection) -> None:
     The statements matter because each one holds on to the values that it was last run with.
     """
     # sqlite3 has no call for this, so short statements push the others out.
-    for number in range(_CACHED_STATEMENTS):
+    for number in range(_STATEMENT_CACHE_SIZE):
         connection.execute(f"SELECT {number}").close()
     connection.execute("PRAGMA shrink_memory")
 
@@ -190,22 +190,22 @@ def _configure_and_migrate(connection: sqlite3.Connection, path: Path, now: int)
     # macOS: fsync leaves data in the drive's cache. Elsewhere these change nothing.
     connection.execute("PRAGMA fullfsync = ON")
     connection.execute("PRAGMA checkpoint_fullfsync = ON")
-    connection.execute(f"PRAGMA wal_autocheckpoint = {_CHECKPOINT_PAGES}")
+    connection.execute(f"PRAGMA wal_autocheckpoint = {_WAL_AUTOCHECKPOINT_PAGES}")
     connection.execute("PRAGMA secure_delete = ON").fetchall()
     connection.execute("PRAGMA foreign_keys = ON")
     # Without it, a row that REPLACE deletes fires no trigger.
     connection.execute("PRAGMA recursive_triggers = ON")
     # Statement journals and sorters hold texts, so keep them off the disk.
     connection.execute("PRAGMA temp_store = MEMORY")
-    applied = count_applied_migrations(connection)
+    applied_migration_count = count_applied_migrations(connection)
     # An interrupted migration already has a backup. Another would displace the last consistent state.
     is_migration_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
-    if not is_migration_begun and 0 < applied < SCHEMA_VERSION:
+    if not is_migration_begun and 0 < applied_migration_count < SCHEMA_VERSION:
         _report_upgrade(path, "making a backup")
         make_backup(connection, path.parent, now=now)
     # Set this first, so that an older pkn cannot write to a half-migrated schema.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
-    if 0 < applied < SCHEMA_VERSION:
+    if 0 < applied_migration_count < SCHEMA_VERSION:
         _report_upgrade(path, "changing the tables")
     migrate(connection, MIGRATIONS)
     if connection.execute("SELECT 1 FROM recomputation").fetchall():

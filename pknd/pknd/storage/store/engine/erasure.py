@@ -36,11 +36,11 @@ from pknd.storage.store.index.index import purge_removed_documents
 
 IN_FILE = 1
 """Value of the column `block.place` for a block that is stored as a file (SPEC, On disk)."""
-_COOLDOWN_FACTOR, _MAX_COOLDOWN_SECONDS = 100, 3600.0
+_COOLDOWN_TO_PASS_TIME_RATIO, _MAX_COOLDOWN_SECONDS = 100, 3600.0
 """Spacing of the erasure passes that other people's deletions cause.
 
 The time from the start of one pass to the start of the next is the last pass's duration times
-`_COOLDOWN_FACTOR`, but at most `_MAX_COOLDOWN_SECONDS`.
+`_COOLDOWN_TO_PASS_TIME_RATIO`, but at most `_MAX_COOLDOWN_SECONDS`.
 """
 IDLE_SECONDS = 0.5
 """Idle time before erasing, so that a series of retractions shares one pass."""
@@ -48,7 +48,7 @@ _PAUSE_SECONDS = 0.02
 """Pause between two steps of an erasure, in which waiting writes can run."""
 _READER_RETRY_SECONDS = 0.25
 """Delay before a checkpoint is tried again, when an open read still needs the write-ahead log."""
-_MAX_TRIES = 8
+_MAX_WAITS_FOR_READER = 8
 _PAGES_FREED_PER_STEP = 1024
 """Pages returned to the system per step."""
 
@@ -101,10 +101,10 @@ class Eraser:
         self._page_file = page_file
         self._corruption = corruption
         self._maintenance = maintenance
-        self._backup: Future[Path] | None = None
+        self._backup_future: Future[Path] | None = None
         self._next_offset: int | None = None
         self._page_count = 0
-        self._tries = 0
+        self._reader_wait_count = 0
         self._is_postponed = False
         self.problem: str | None = None
         """The reason why backups may still hold retracted texts."""
@@ -120,10 +120,10 @@ class Eraser:
         if (
             self._is_postponed
             or self._corruption.damage is not None
-            or not (pending := self._pending_tasks())
+            or not (pending_tasks := self._pending_tasks())
         ):
             return None
-        return max(0, self._cooldown_until - self._monotonic()) if pending == {DEFERRED_TRACES} else 0
+        return max(0, self._cooldown_until - self._monotonic()) if pending_tasks == {DEFERRED_TRACES} else 0
 
     @property
     def is_done(self) -> bool:
@@ -133,7 +133,7 @@ class Eraser:
     def retry(self) -> None:
         """Let erasure work run again that was postponed after a failure."""
         self._is_postponed = False
-        self._tries = 0
+        self._reader_wait_count = 0
 
     def step(self) -> float | None:
         """Do one step of the erasure.
@@ -232,19 +232,19 @@ class Eraser:
         if not self._checkpoint("TRUNCATE"):
             return self._wait_for_reader()
         self._next_offset = None
-        self._tries = 0
+        self._reader_wait_count = 0
         # A backup in progress may predate the erasure.
-        self._backup = None
+        self._backup_future = None
         self._update_tasks(done=[PASS_IN_PROGRESS], added=[BACKUP_TRACES])
         return 0
 
     def _renew_backups(self) -> float | None:
-        if self._backup is None:
-            self._backup = self._maintenance.back_up(replace_all=True)
-        if not self._backup.done():
+        if self._backup_future is None:
+            self._backup_future = self._maintenance.back_up(replace_all=True)
+        if not self._backup_future.done():
             return _PAUSE_SECONDS
-        backup = self._backup
-        self._backup = None
+        backup = self._backup_future
+        self._backup_future = None
         try:
             backup.result()
         except Exception as error:
@@ -254,15 +254,15 @@ class Eraser:
         self._update_tasks(done=[BACKUP_TRACES])
         if (began := self._pass_started_at) is not None:
             self._cooldown_until = min(
-                self._cooldown_until, began + _COOLDOWN_FACTOR * (self._monotonic() - began)
+                self._cooldown_until, began + _COOLDOWN_TO_PASS_TIME_RATIO * (self._monotonic() - began)
             )
             self._pass_started_at = None
         return 0
 
     def _wait_for_reader(self) -> float | None:
         # Waiting for a backup does not count, since it ends.
-        self._tries += not self._maintenance.is_backing_up
-        if self._tries < _MAX_TRIES:
+        self._reader_wait_count += not self._maintenance.is_backing_up
+        if self._reader_wait_count < _MAX_WAITS_FOR_READER:
             return _READER_RETRY_SECONDS
         log.event("store.erasure_delayed", LogLevel.WARNING, reason="the database is being read")
         self._is_postponed = True

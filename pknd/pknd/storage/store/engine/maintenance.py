@@ -24,7 +24,7 @@ _CLOSE_TIMEOUT_SECONDS = 1.0
 _PAUSE_TO_WORK_RATIO = 9
 """How much longer the damage check pauses than it works. Other work gets nine tenths of the disk's time."""
 _MIN_PAUSE_SECONDS = 0.1
-_FULL_SPEED_SECONDS = 1.0
+_UNTHROTTLED_SCAN_SECONDS = 1.0
 """Time for which the damage check runs without pauses. In most homes the check is finished by then."""
 
 
@@ -118,15 +118,15 @@ class Maintenance:
 
     def _scan_for_damage(self, initial_check: Future[None]) -> None:
         offset = 0
-        start = time.perf_counter()
+        scan_start_time = time.perf_counter()
         try:
             while offset < self._page_file.size and self._corruption.damage is None:
-                piece_start = time.perf_counter()
-                offset = self._check_piece(offset)
+                step_start_time = time.perf_counter()
+                offset = self._check_pages_at_offset(offset)
                 pause = 0.0
-                if piece_start > start + _FULL_SPEED_SECONDS:
+                if step_start_time > scan_start_time + _UNTHROTTLED_SCAN_SECONDS:
                     pause = max(
-                        (time.perf_counter() - piece_start) * _PAUSE_TO_WORK_RATIO, _MIN_PAUSE_SECONDS
+                        (time.perf_counter() - step_start_time) * _PAUSE_TO_WORK_RATIO, _MIN_PAUSE_SECONDS
                     )
                     if not initial_check.done():
                         initial_check.set_result(None)
@@ -140,7 +140,7 @@ class Maintenance:
             if not initial_check.done():
                 initial_check.set_result(None)
 
-    def _check_piece(self, offset: int) -> int:
+    def _check_pages_at_offset(self, offset: int) -> int:
         try:
             return self._page_file.check_piece(offset)
         except PageDamaged:

@@ -26,8 +26,8 @@ def count_applied_migrations(connection: sqlite3.Connection) -> int:
 def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) -> None:
     """Apply the missing migrations, each in a transaction."""
     connection.execute(_CREATE_RECOMPUTATION_SQL)
-    applied = count_applied_migrations(connection)
-    if applied >= len(files):
+    applied_migration_count = count_applied_migrations(connection)
+    if applied_migration_count >= len(files):
         return
     # These imports take 3 MiB, and most starts do not need them.
     from sqlite_utils import Database
@@ -38,7 +38,7 @@ def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) 
         steps(name=file.stem)(lambda db, file=file: db.executescript(file.read_text("utf-8")))
     database = Database(connection, execute_plugins=False)
     # A new database takes all steps with one sync, and has nothing to recompute.
-    with contextlib.nullcontext() if applied else database.atomic():
+    with contextlib.nullcontext() if applied_migration_count else database.atomic():
         steps.apply(database)
-        if not applied:
+        if not applied_migration_count:
             connection.execute("DELETE FROM recomputation")

@@ -68,20 +68,20 @@ class PageFile:
         """Yield offset, bytes and unused ranges of each page in a piece."""
         layout = PageLayout.from_header(system.read_at(self._descriptor, 100, 0))
         size = layout.page_size
-        piece = system.read_at(self._descriptor, PIECE_BYTES, begin)
+        pages_data = system.read_at(self._descriptor, PIECE_BYTES, begin)
         entries = b""
-        loaded_map = 0
-        for offset in range(0, len(piece) - size + 1, size):
+        loaded_pointer_map_page = 0
+        for offset in range(0, len(pages_data) - size + 1, size):
             number = (begin + offset) // size + 1
-            page = piece[offset : offset + size]
+            page = pages_data[offset : offset + size]
             kind = None
             covering_map = layout.pointer_map_page(number)
             unused_ranges: list[tuple[int, int]] = []
             if covering_map is not None and covering_map != number and number != layout.lock_page:
-                if covering_map != loaded_map:
-                    loaded_map = covering_map
+                if covering_map != loaded_pointer_map_page:
+                    loaded_pointer_map_page = covering_map
                     entries = system.read_at(self._descriptor, size, (covering_map - 1) * size)
-                kind = pointer_map_type(layout, entries, loaded_map, number)
+                kind = pointer_map_type(layout, entries, loaded_pointer_map_page, number)
             if covering_map != number and number != layout.lock_page and is_btree_page(kind, page):
                 unused_ranges = find_unused_ranges(page, number, layout.usable_bytes)
             yield begin + offset, page, unused_ranges

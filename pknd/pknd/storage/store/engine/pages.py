@@ -12,15 +12,15 @@ from pkn_protocol.values import value_class
 
 _HEADER_BYTES = 100
 """Size of the database file's header. Page 1 begins with this header, and its B-tree data follows."""
-_LOCK_BYTE = 0x4000_0000
+_LOCK_BYTE_OFFSET = 0x4000_0000
 """File offset of the byte that SQLite uses for locking. The page that contains this byte holds no data."""
 _MAP_ENTRY_BYTES = 5
 _INTERIOR_PAGE_TYPES = frozenset({2, 5})
 _LEAF_PAGE_TYPES = frozenset({10, 13})
-_BTREE_MAP_TYPES = frozenset({1, 5})
+_BTREE_POINTER_MAP_TYPES = frozenset({1, 5})
 """The types in a pointer map that mark a B-tree page: 1 for a root page, and 5 for any other."""
-_VALID_MAP_TYPES = range(1, 6)
-_TREE_HEADER = struct.Struct(">BHHHB")
+_VALID_POINTER_MAP_TYPES = range(1, 6)
+_BTREE_PAGE_HEADER_STRUCT = struct.Struct(">BHHHB")
 _FREEBLOCK_HEADER = struct.Struct(">HH")
 
 
@@ -60,14 +60,14 @@ class PageLayout:
 
     @property
     def lock_page(self) -> int:
-        return _LOCK_BYTE // self.page_size + 1
+        return _LOCK_BYTE_OFFSET // self.page_size + 1
 
 
 def pointer_map_type(layout: PageLayout, entries: bytes, map_page: int, number: int) -> int:
     """Return a page's type from its pointer map. Raises PageDamaged for an unknown type."""
     offset = _MAP_ENTRY_BYTES * (number - map_page - 1)
     kind = entries[offset] if 0 <= offset < layout.usable_bytes else 0
-    if kind not in _VALID_MAP_TYPES:
+    if kind not in _VALID_POINTER_MAP_TYPES:
         raise PageDamaged(map_page, f"page {number} has the kind {kind}")
     return kind
 
@@ -75,13 +75,13 @@ def pointer_map_type(layout: PageLayout, entries: bytes, map_page: int, number: 
 def is_btree_page(kind: int | None, page: bytes) -> bool:
     """Tell whether a page belongs to a B-tree. `kind` is its pointer map type, if any."""
     # Other pages start with a page number, whose first byte is 0 below 64 GiB.
-    return page[0] != 0 if kind is None else kind in _BTREE_MAP_TYPES
+    return page[0] != 0 if kind is None else kind in _BTREE_POINTER_MAP_TYPES
 
 
 def find_unused_ranges(page: bytes, number: int, usable_bytes: int) -> list[tuple[int, int]]:
     """Return the unused (begin, end) ranges of a B-tree page. Raises PageDamaged."""
     start = _HEADER_BYTES if number == 1 else 0
-    kind, freeblock, cell_count, content_start, _ = _TREE_HEADER.unpack_from(page, start)
+    kind, freeblock, cell_count, content_start, _ = _BTREE_PAGE_HEADER_STRUCT.unpack_from(page, start)
     if kind not in _LEAF_PAGE_TYPES and kind not in _INTERIOR_PAGE_TYPES:
         raise PageDamaged(number, f"{kind} is no kind of page")
     content_start = content_start or 65536

@@ -42,7 +42,7 @@ def save_damaged_database(database: Path, *, now: int) -> Path:
         except FileExistsError:
             number += 1
             folder = parent / f"{name}-{number}"
-    for path in (database, _with_ending(database, "-wal")):
+    for path in (database, _append_name_suffix(database, "-wal")):
         if path.exists():
             link_or_copy(path, folder / path.name)
     system.sync_path(folder)
@@ -74,17 +74,17 @@ def finish_replacing(database: Path) -> bool:
     The caller holds the home's lock.
     """
     home = database.parent
-    repaired = home / REPAIRED_DATABASE_NAME
-    was_pending = repaired.exists()
-    if was_pending:
-        for path in (_with_ending(database, "-wal"), _with_ending(database, "-shm")):
+    repaired_database = home / REPAIRED_DATABASE_NAME
+    was_replacement_pending = repaired_database.exists()
+    if was_replacement_pending:
+        for path in (_append_name_suffix(database, "-wal"), _append_name_suffix(database, "-shm")):
             system.delete(path)
         system.sync_path(home)
-        system.rename(repaired, database)
+        system.rename(repaired_database, database)
         system.sync_path(home)
     if (home / WORK_FOLDER_NAME).exists():
         shutil.rmtree(home / WORK_FOLDER_NAME)
-    return was_pending
+    return was_replacement_pending
 
 
 def make_work_folder(home: Path) -> Path:
@@ -96,5 +96,5 @@ def make_work_folder(home: Path) -> Path:
     return folder
 
 
-def _with_ending(database: Path, ending: str) -> Path:
+def _append_name_suffix(database: Path, ending: str) -> Path:
     return database.with_name(database.name + ending)

@@ -88,11 +88,11 @@ def salvage(
         for table in (*SETUP_TABLES, *MERGED_TABLES):
             _copy_table(source, target, table, result)
         _reapply_departures(target)
-        _remove_retracted(target)
+        _remove_retracted_records(target)
     block_copier = _BlockCopier(source, target, files)
     with target:
         target.execute("BEGIN IMMEDIATE")
-        _copy_kept_words(source, target, block_copier, result)
+        _copy_rescued_own_texts(source, target, block_copier, result)
     epochs = {tag: EpochKey(secret) for tag, secret in target.execute("SELECT tag, secret FROM epoch")}
     # Devices go first, since ingesting their records needs them.
     for devices in (True, False):
@@ -229,7 +229,7 @@ def _reapply_departures(target: sqlite3.Connection) -> None:
     target.execute("UPDATE former_member SET parts = x''")
 
 
-def _copy_kept_words(
+def _copy_rescued_own_texts(
     source: sqlite3.Connection, target: sqlite3.Connection, block_copier: _BlockCopier, result: SalvageResult
 ) -> None:
     with suppress(sqlite3.Error):
@@ -247,7 +247,7 @@ def _copy_kept_words(
         block_copier.copy_unused_block(Cid(cid))
 
 
-def _remove_retracted(target: sqlite3.Connection) -> None:
+def _remove_retracted_records(target: sqlite3.Connection) -> None:
     """Apply retractions that are newer than the backup."""
     rows = target.execute("SELECT rowid FROM record WHERE id IN (SELECT id FROM retracted_record)").fetchall()
     if rows:
@@ -273,10 +273,10 @@ class _SalvagedRecord:
 def _read_unknown_records(
     source: sqlite3.Connection, target: sqlite3.Connection, result: SalvageResult, *, devices: bool
 ) -> Iterator[_SalvagedRecord]:
-    for number, cid, kind, wire, inner, block in readable_rows(
+    for number, cid, kind, is_wire_record, inner, block in readable_rows(
         source, "record", "id, kind, wire, inner, block", result.damaged_tables
     ):
-        if not wire or not isinstance(block, bytes) or (kind == "device") is not devices:
+        if not is_wire_record or not isinstance(block, bytes) or (kind == "device") is not devices:
             continue
         if target.execute("SELECT 1 FROM record WHERE id = ?", (cid,)).fetchone() is None:
             yield _SalvagedRecord(block, inner if isinstance(inner, int) else int(str(number)))
@@ -332,14 +332,14 @@ class _BlockCopier:
             was_complete = self._source.execute(
                 "SELECT complete FROM payload WHERE record = ?", (source_rowid,)
             ).fetchone()
-            uses = self._source.execute(
+            used_cid_rows = self._source.execute(
                 "SELECT cid FROM block_use WHERE record = ?", (source_rowid,)
             ).fetchall()
         except sqlite3.Error:
             # A short text is one block, named in the record.
-            was_complete, uses = (True,), [(payload[0],)]
-        copied = [self._copy_block(Cid(cid), target_rowid) for (cid,) in uses]
-        if was_complete is not None and was_complete[0] and copied and all(copied):
+            was_complete, used_cid_rows = (True,), [(payload[0],)]
+        copy_success_flags = [self._copy_block(Cid(cid), target_rowid) for (cid,) in used_cid_rows]
+        if was_complete is not None and was_complete[0] and copy_success_flags and all(copy_success_flags):
             set_complete(self._target, target_rowid)
 
     def copy_unused_block(self, cid: Cid) -> None:
@@ -392,10 +392,10 @@ class _BlockCopier:
             original,
         ).fetchone()
         if own_file is None:
-            inserted = self._target.execute(
+            insert_cursor = self._target.execute(
                 "INSERT INTO own_file (path, size, mtime_ns, key, pieces) VALUES (?, ?, ?, ?, ?)", original
             )
-            own_file = (inserted.lastrowid,)
+            own_file = (insert_cursor.lastrowid,)
         self._target.execute(
             "INSERT OR IGNORE INTO block (cid, size, place, own_file, position) VALUES (?, ?, ?, ?, ?)",
             (cid, size, place, own_file[0], position),

@@ -19,10 +19,10 @@ import numpy.typing as npt
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.pages import PageDamaged, PageLayout
 
-_HEADER = struct.Struct(">8I")
+_WAL_HEADER_STRUCT = struct.Struct(">8I")
 _FRAME_HEADER_BYTES = 24
-_MAGIC = 0x377F0682
-_BIG_ENDIAN = 1
+_WAL_MAGIC_NUMBER = 0x377F0682
+_BIG_ENDIAN_MAGIC_BIT = 1
 _FRAMES_PER_BATCH = 1024
 _PAGE_SIZES = frozenset(1 << power for power in range(9, 17))
 
@@ -130,12 +130,12 @@ def _salts_in_header(log: Path) -> int | None:
     current frames.
     """
     with log.open("rb") as file:
-        header = file.read(_HEADER.size)
-    if len(header) < _HEADER.size:
+        header = file.read(_WAL_HEADER_STRUCT.size)
+    if len(header) < _WAL_HEADER_STRUCT.size:
         return None
     words = np.frombuffer(header, _checksum_dtype(header), 6).reshape(1, 6)
-    fields = _HEADER.unpack(header)
-    if fields[0] | _BIG_ENDIAN != _MAGIC | _BIG_ENDIAN:
+    fields = _WAL_HEADER_STRUCT.unpack(header)
+    if fields[0] | _BIG_ENDIAN_MAGIC_BIT != _WAL_MAGIC_NUMBER | _BIG_ENDIAN_MAGIC_BIT:
         return None
     checksums = _checksums(np.zeros((1, 2), np.uint32), words)
     return (fields[4] << 32) + fields[5] if checksums[0].tolist() == [*fields[6:]] else None
@@ -143,44 +143,44 @@ def _salts_in_header(log: Path) -> int | None:
 
 def _checksum_dtype(header: bytes) -> str:
     """Return the dtype of checksum words, little-endian by default."""
-    return ">u4" if header[:4] == (_MAGIC | _BIG_ENDIAN).to_bytes(4, "big") else "<u4"
+    return ">u4" if header[:4] == (_WAL_MAGIC_NUMBER | _BIG_ENDIAN_MAGIC_BIT).to_bytes(4, "big") else "<u4"
 
 
 def _first_intact_salts(frames: _FrameBatch) -> int | None:
     """Return the first intact frame's salts."""
-    intact = np.flatnonzero(frames.valid_checksums)
-    return int(frames.salts[intact[0]]) if len(intact) else None
+    intact_frame_indices = np.flatnonzero(frames.valid_checksums)
+    return int(frames.salts[intact_frame_indices[0]]) if len(intact_frame_indices) else None
 
 
 def _read_frames(log: Path, page_size: int) -> Iterator[_FrameBatch]:
     """Yield a log's frames in batches."""
     frame_bytes = _FRAME_HEADER_BYTES + page_size
     with log.open("rb") as file:
-        header = file.read(_HEADER.size)
-        if len(header) < _HEADER.size:
+        header = file.read(_WAL_HEADER_STRUCT.size)
+        if len(header) < _WAL_HEADER_STRUCT.size:
             return
-        previous_checksum = np.array([_HEADER.unpack(header)[6:]], np.uint32)
+        previous_checksum = np.array([_WAL_HEADER_STRUCT.unpack(header)[6:]], np.uint32)
         word_dtype = _checksum_dtype(header)
         while len(chunk := file.read(_FRAMES_PER_BATCH * frame_bytes)) >= frame_bytes:
             count = len(chunk) // frame_bytes
             raw = np.frombuffer(chunk, np.uint8, count * frame_bytes).reshape(count, frame_bytes)
             headers = raw[:, :_FRAME_HEADER_BYTES].copy().view(">u4").astype(np.uint32)
-            seeds = np.concatenate((previous_checksum, headers[:-1, 4:]))
+            checksum_seeds = np.concatenate((previous_checksum, headers[:-1, 4:]))
             checksums = _checksums(
-                seeds, np.hstack((raw[:, :8], raw[:, _FRAME_HEADER_BYTES:])).view(word_dtype)
+                checksum_seeds, np.hstack((raw[:, :8], raw[:, _FRAME_HEADER_BYTES:])).view(word_dtype)
             )
             salts = headers[:, 2].astype(np.uint64) << np.uint64(32) | headers[:, 3]
-            valid = (checksums == headers[:, 4:]).all(axis=1) & (headers[:, 0] != 0)
-            yield _FrameBatch(headers[:, 0], headers[:, 1], salts, valid, raw)
+            valid_frame_mask = (checksums == headers[:, 4:]).all(axis=1) & (headers[:, 0] != 0)
+            yield _FrameBatch(headers[:, 0], headers[:, 1], salts, valid_frame_mask, raw)
             previous_checksum = headers[-1:, 4:]
 
 
 def _checksums(seeds: _Uint32Array, words: npt.NDArray[np.uint32]) -> _Uint32Array:
     """Compute each frame's checksum over its `words`, starting from the frame's value in `seeds`."""
     columns = np.ascontiguousarray(words.T).astype(np.uint32)
-    first = seeds[:, 0].copy()
-    second = seeds[:, 1].copy()
+    first_sum = seeds[:, 0].copy()
+    second_sum = seeds[:, 1].copy()
     for index in range(0, len(columns), 2):
-        first += columns[index] + second
-        second += columns[index + 1] + first
-    return np.stack((first, second), axis=1)
+        first_sum += columns[index] + second_sum
+        second_sum += columns[index + 1] + first_sum
+    return np.stack((first_sum, second_sum), axis=1)

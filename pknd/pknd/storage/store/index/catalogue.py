@@ -28,7 +28,7 @@ _SELECT_DOCUMENTS = (
     " author, audience, scope, document.lang"
     " FROM document CROSS JOIN record ON record.rowid = doc"
 )
-_SELECT_CHANGED = "SELECT doc FROM document_change WHERE seq > ?"
+_SELECT_CHANGED_DOCS_SQL = "SELECT doc FROM document_change WHERE seq > ?"
 _MAX_SNAPSHOTS = 3
 """Number of catalogue snapshots to keep.
 
@@ -116,18 +116,18 @@ def _read_snapshot(
         rows = db.execute(_SELECT_DOCUMENTS)
     else:
         groups = dict(earlier.groups)
-        overlap = min(size, len(earlier.group_numbers))
-        group_numbers[:overlap], lengths[:overlap] = (
-            earlier.group_numbers[:overlap],
-            earlier.lengths[:overlap],
+        reused_doc_count = min(size, len(earlier.group_numbers))
+        group_numbers[:reused_doc_count], lengths[:reused_doc_count] = (
+            earlier.group_numbers[:reused_doc_count],
+            earlier.lengths[:reused_doc_count],
         )
-        changed = [doc for (doc,) in db.execute(_SELECT_CHANGED, (earlier.seq,))]
-        group_numbers[[doc for doc in changed if doc < size]] = 0
-        if stale_docs := docs.intersection(changed):
+        changed_docs = [doc for (doc,) in db.execute(_SELECT_CHANGED_DOCS_SQL, (earlier.seq,))]
+        group_numbers[[doc for doc in changed_docs if doc < size]] = 0
+        if stale_docs := docs.intersection(changed_docs):
             docs = docs - stale_docs
             postings = postings.where(~np.isin(postings.docs, [*stale_docs]))
-        rows = db.execute(f"{_SELECT_DOCUMENTS} WHERE doc IN ({_SELECT_CHANGED})", (earlier.seq,))
-    new_stand_ins = []
+        rows = db.execute(f"{_SELECT_DOCUMENTS} WHERE doc IN ({_SELECT_CHANGED_DOCS_SQL})", (earlier.seq,))
+    new_substitute_terms = []
     for doc, length, bookmark_block, *group_fields in rows:
         group_numbers[doc], lengths[doc] = (
             groups.setdefault(DocumentGroup(*group_fields), len(groups) + 1),
@@ -137,10 +137,10 @@ def _read_snapshot(
         if bookmark_block and saved_page(db, record := decode_stored(bookmark_block)):
             terms = terms_of(record, page=page_words(record))
             names, lengths[doc] = title_index_keys(body_of(record)) | terms.names, terms.length
-            new_stand_ins.append(
+            new_substitute_terms.append(
                 IndexedTerms(doc, terms.classes, terms.length, record.audience is None, names)
             )
-    if new_stand_ins:
-        docs = docs.union(terms.doc for terms in new_stand_ins)
-        postings = merge_postings([postings, postings_of(new_stand_ins)])
+    if new_substitute_terms:
+        docs = docs.union(terms.doc for terms in new_substitute_terms)
+        postings = merge_postings([postings, postings_of(new_substitute_terms)])
     return _CatalogueSnapshot(seq, groups, group_numbers, lengths, SubstitutePostings(docs, postings))

@@ -57,26 +57,26 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
     if not index.has_comments():
         return {}
     index.prefetch(map(comment_key, query.stems))
-    term_matches = [_comments_with(index, term.stems) for term in query.terms]
+    term_matches = [_find_comments_with_stems(index, term.stems) for term in query.terms]
     if not any(len(docs) for docs, _ in term_matches):
         return {}
     docs, first_indices, doc_indices = np.unique(
         np.concatenate([docs for docs, _ in term_matches]), return_index=True, return_inverse=True
     )
-    codes = np.concatenate([codes for _, codes in term_matches])[first_indices]
+    length_codes = np.concatenate([length_codes for _, length_codes in term_matches])[first_indices]
     match_counts = [len(docs) for docs, _ in term_matches]
-    significant = [not stop_languages(term.word) for term in query.terms]
+    non_stop_word_flags = [not stop_languages(term.word) for term in query.terms]
     scores = np.bincount(doc_indices, np.repeat(statistics.weights(), match_counts), len(docs))
-    significant_counts = np.bincount(doc_indices, np.repeat(significant, match_counts), len(docs))
+    non_stop_word_counts = np.bincount(doc_indices, np.repeat(non_stop_word_flags, match_counts), len(docs))
     lengths = [max(length_of_code(code), round(statistics.mean_length)) for code in range(LENGTH_CODES)]
     gains = np.array([(K1 + 1) / (1 + norm_of(length, statistics.mean_length)) for length in lengths])
-    eligible = _eligible_mask(index, query, docs)
+    eligible_doc_mask = _eligible_mask(index, query, docs)
     return {
         doc: CommentScore(score, has_all_words)
         for doc, score, has_all_words in zip(
-            docs[eligible].tolist(),
-            (scores * gains[codes])[eligible].tolist(),
-            (significant_counts == sum(significant))[eligible].tolist(),
+            docs[eligible_doc_mask].tolist(),
+            (scores * gains[length_codes])[eligible_doc_mask].tolist(),
+            (non_stop_word_counts == sum(non_stop_word_flags))[eligible_doc_mask].tolist(),
             strict=True,
         )
     }
@@ -84,22 +84,22 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
 
 def _eligible_mask(index: IndexReader, query: Query, docs: Uint32Array) -> NDArray[np.bool_]:
     """Return a mask of the comments that still exist, have all phrase words, and have no excluded word."""
-    eligible = ~are_among(docs, np.array(sorted(index.removed_docs), np.uint32))
+    eligible_doc_mask = ~are_among(docs, np.array(sorted(index.removed_docs), np.uint32))
     for term in query.excluded:
-        eligible &= ~are_among(docs, _comments_with(index, term.stems)[0])
+        eligible_doc_mask &= ~are_among(docs, _find_comments_with_stems(index, term.stems)[0])
     for term in query.quoted:
         # Stop words are in the index for some languages only.
         if not stop_languages(term.word):
-            eligible &= are_among(docs, _comments_with(index, term.stems)[0])
-    return eligible
+            eligible_doc_mask &= are_among(docs, _find_comments_with_stems(index, term.stems)[0])
+    return eligible_doc_mask
 
 
 def any_comment_has(index: IndexReader, stems: frozenset[int]) -> bool:
     """Tell whether any comment has one of the stems."""
-    return len(_comments_with(index, stems)[0]) > 0
+    return len(_find_comments_with_stems(index, stems)[0]) > 0
 
 
-def _comments_with(index: IndexReader, stems: frozenset[int]) -> tuple[Uint32Array, LengthCodes]:
+def _find_comments_with_stems(index: IndexReader, stems: frozenset[int]) -> tuple[Uint32Array, LengthCodes]:
     """Return the comments with any of the stems, and their length codes."""
     parts = [part for stem in stems for part in index.posting_list(comment_key(stem)).comment_postings()]
     if not parts:

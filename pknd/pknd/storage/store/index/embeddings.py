@@ -19,7 +19,7 @@ from pknd.storage.store.rows import select_in
 SUMMARY_STAGE, PASSAGES_STAGE = 0, 1
 """The two stages of embedding a document: first its summary, then the passages of its full text."""
 _ITEM_OF_DOC = "(SELECT item FROM record WHERE rowid = ?1)"
-_SELECT_QUEUED = (
+_SELECT_QUEUED_DOCS_SQL = (
     "SELECT doc, stage, record.id, doc IN (SELECT doc FROM whole_document)"
     " FROM unembedded_document CROSS JOIN record ON record.rowid = doc"
 )
@@ -73,7 +73,7 @@ def next_queued(db: sqlite3.Connection, limit: int) -> list[QueuedDocument]:
     """Return the head of the queue: summaries before passages, and the newest first."""
     return [
         QueuedDocument(*row)
-        for row in db.execute(f"{_SELECT_QUEUED} ORDER BY stage, doc DESC LIMIT ?", (limit,))
+        for row in db.execute(f"{_SELECT_QUEUED_DOCS_SQL} ORDER BY stage, doc DESC LIMIT ?", (limit,))
     ]
 
 
@@ -84,7 +84,7 @@ def put_vectors(db: sqlite3.Connection, embedded: Iterable[tuple[QueuedDocument,
     skipped.
     """
     for queued, vectors, sentences in embedded:
-        row = db.execute(f"{_SELECT_QUEUED} WHERE doc = ?", (queued.doc,)).fetchone()
+        row = db.execute(f"{_SELECT_QUEUED_DOCS_SQL} WHERE doc = ?", (queued.doc,)).fetchone()
         if row is None or QueuedDocument(*row) != queued:
             continue
         db.execute(

@@ -29,12 +29,12 @@ from pkn_protocol.values import value_class
 Uint32Array: TypeAlias = NDArray[np.uint32]
 LengthCodes: TypeAlias = NDArray[np.uint8]
 
-_DOC_SHIFT = 3
+_DOC_NUMBER_BIT_SHIFT = 3
 _PUBLIC_FLAG = 4
 CLASS_MASK = 3
 _NAME_FLAG = 1 << 31
 _COMMENT_FLAG = 1 << 30
-MAX_DOCUMENT = (_COMMENT_FLAG >> _DOC_SHIFT) - 1
+MAX_DOCUMENT_NUMBER = (_COMMENT_FLAG >> _DOC_NUMBER_BIT_SHIFT) - 1
 """Highest document number that fits in an entry, 134,217,727. Document numbers are rowids of records."""
 _NAME_KEY_MASK = 0x5A5A5A
 """Arbitrary bits that are XORed with a stem to give the key of its postings in titles and tags.
@@ -97,62 +97,62 @@ def postings_of_sketches(documents: Sequence[SketchedDocument | None], decoded: 
     """Build the postings of documents from their decoded sketches (compact word lists).
 
     `documents` are in the same order as the sketches in `decoded`. A sketch whose document is None is
-    skipped. Raises ValueError for a document number above `MAX_DOCUMENT`.
+    skipped. Raises ValueError for a document number above `MAX_DOCUMENT_NUMBER`.
     """
     base_entries = np.array(
         [
-            0 if document is None else _base_entry(document.doc, public=document.public)
+            0 if document is None else _pack_doc_and_public_flag(document.doc, public=document.public)
             for document in documents
         ],
         np.uint32,
     )
-    codes = np.array(
+    length_codes = np.array(
         [0 if document is None else length_code(document.length) for document in documents], np.uint8
     )
     mask = np.array([document is not None for document in documents], np.bool_)[decoded.owners]
     document_indices = decoded.owners[mask]
-    from_sketches = Postings(
+    sketch_postings = Postings(
         decoded.stems[mask],
         base_entries[document_indices] | decoded.classes[mask].astype(np.uint32),
-        codes[document_indices],
+        length_codes[document_indices],
     )
     extra_stems = [() if document is None else document.extra_stems for document in documents]
     if not any(extra_stems):
-        return sort_postings(from_sketches)
+        return sort_postings(sketch_postings)
     counts = np.fromiter(map(len, extra_stems), np.intp)
-    extra = Postings(
+    extra_postings = Postings(
         np.fromiter(chain.from_iterable(extra_stems), np.uint32),
         base_entries.repeat(counts),
-        codes.repeat(counts),
+        length_codes.repeat(counts),
     )
     # Sorting puts the highest class of a repeated stem last.
-    combined = sort_postings(
+    combined_postings = sort_postings(
         Postings(
-            np.concatenate([from_sketches.stems, extra.stems]),
-            np.concatenate([from_sketches.entries, extra.entries]),
-            np.concatenate([from_sketches.codes, extra.codes]),
+            np.concatenate([sketch_postings.stems, extra_postings.stems]),
+            np.concatenate([sketch_postings.entries, extra_postings.entries]),
+            np.concatenate([sketch_postings.codes, extra_postings.codes]),
         )
     )
-    pair_keys = combined.stems.astype(np.uint64) << np.uint64(32) | combined.docs
-    return combined.where(np.append(pair_keys[1:] != pair_keys[:-1], True))
+    pair_keys = combined_postings.stems.astype(np.uint64) << np.uint64(32) | combined_postings.docs
+    return combined_postings.where(np.append(pair_keys[1:] != pair_keys[:-1], True))
 
 
-def _base_entry(doc: int, *, public: bool) -> int:
+def _pack_doc_and_public_flag(doc: int, *, public: bool) -> int:
     """Return the bits that all entries of a document share: its number and its public flag."""
-    if not 0 <= doc <= MAX_DOCUMENT:
+    if not 0 <= doc <= MAX_DOCUMENT_NUMBER:
         raise ValueError(f"document {doc} is beyond what postings can name")
-    return doc << _DOC_SHIFT | (_PUBLIC_FLAG if public else 0)
+    return doc << _DOC_NUMBER_BIT_SHIFT | (_PUBLIC_FLAG if public else 0)
 
 
 def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
-    """Build the documents' postings. Raises ValueError for a document number above `MAX_DOCUMENT`."""
+    """Build the documents' postings. Raises ValueError for a document number above `MAX_DOCUMENT_NUMBER`."""
     stems: list[int] = []
     classes: list[int] = []
     # Two values per document, for text and names.
     base_entries: list[int] = []
     sizes: list[int] = []
     for document in documents:
-        base_entry = _base_entry(document.doc, public=document.public)
+        base_entry = _pack_doc_and_public_flag(document.doc, public=document.public)
         stems += document.classes
         classes += document.classes.values()
         stems += document.names
@@ -172,12 +172,16 @@ def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
 def postings_of_comments(comments: Sequence[IndexedTerms]) -> Postings:
     """Build the postings of comments. These postings have no frequency classes.
 
-    Raises ValueError for a document number above `MAX_DOCUMENT`.
+    Raises ValueError for a document number above `MAX_DOCUMENT_NUMBER`.
     """
     sizes = [len(comment.classes) for comment in comments]
     stems = np.array([comment_key(stem) for comment in comments for stem in comment.classes], np.uint32)
     entries = np.array(
-        [_COMMENT_FLAG | _base_entry(comment.doc, public=comment.public) for comment in comments], np.uint32
+        [
+            _COMMENT_FLAG | _pack_doc_and_public_flag(comment.doc, public=comment.public)
+            for comment in comments
+        ],
+        np.uint32,
     )
     codes = np.array([length_code(comment.length) for comment in comments], np.uint8)
     return sort_postings(Postings(stems, np.repeat(entries, sizes), np.repeat(codes, sizes)))
@@ -199,16 +203,16 @@ def sort_postings(postings: Postings, *, has_sorted_parts: bool = False) -> Post
 
 def merge_postings(parts: Iterable[Postings]) -> Postings:
     """Merge sorted postings."""
-    non_empty = [part for part in parts if len(part)]
-    if len(non_empty) == 1:
-        return non_empty[0]
-    if not non_empty:
+    non_empty_parts = [part for part in parts if len(part)]
+    if len(non_empty_parts) == 1:
+        return non_empty_parts[0]
+    if not non_empty_parts:
         return postings_of(())
     return sort_postings(
         Postings(
-            np.concatenate([part.stems for part in non_empty]),
-            np.concatenate([part.entries for part in non_empty]),
-            np.concatenate([part.codes for part in non_empty]),
+            np.concatenate([part.stems for part in non_empty_parts]),
+            np.concatenate([part.entries for part in non_empty_parts]),
+            np.concatenate([part.codes for part in non_empty_parts]),
         ),
         has_sorted_parts=True,
     )
@@ -252,12 +256,12 @@ def pack_pairs(stems: Uint32Array, docs: Uint32Array) -> NDArray[np.uint64]:
 
 
 def documents_of(entries: Uint32Array) -> Uint32Array:
-    return (entries & np.uint32(_COMMENT_FLAG - 1)) >> np.uint32(_DOC_SHIFT)
+    return (entries & np.uint32(_COMMENT_FLAG - 1)) >> np.uint32(_DOC_NUMBER_BIT_SHIFT)
 
 
 def lowest_entries(docs: Uint32Array) -> Uint32Array:
     """Return the lowest posting entry that each document can have, for a binary search among entries."""
-    return docs << np.uint32(_DOC_SHIFT)
+    return docs << np.uint32(_DOC_NUMBER_BIT_SHIFT)
 
 
 def clear_low_bits(entries: Uint32Array) -> Uint32Array:

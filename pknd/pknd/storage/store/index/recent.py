@@ -30,7 +30,7 @@ MAX_SMALL_ROWS = 8
 
 Many rows are slow, since a query searches each row for each stem.
 """
-_SMALL_ROW_POSTINGS = 16 * 1024
+_SMALL_ROW_POSTING_LIMIT = 16 * 1024
 """Number of postings below which a row counts as small.
 
 Larger rows are not merged with other rows. They stay until their postings go into a run.
@@ -53,12 +53,12 @@ def put_postings(db: sqlite3.Connection, postings: Postings) -> None:
         return
     _insert_row(db, postings)
     total_postings, small_rows = db.execute(
-        "SELECT total(count), total(count < ?) FROM recent_posting", (_SMALL_ROW_POSTINGS,)
+        "SELECT total(count), total(count < ?) FROM recent_posting", (_SMALL_ROW_POSTING_LIMIT,)
     ).fetchone()
     if total_postings >= MAX_POSTINGS:
         write_run(db, _pop_rows(db, below=total_postings + 1), level=0)
     elif small_rows >= MAX_SMALL_ROWS:
-        _insert_row(db, _pop_rows(db, below=_SMALL_ROW_POSTINGS))
+        _insert_row(db, _pop_rows(db, below=_SMALL_ROW_POSTING_LIMIT))
 
 
 def read_all(db: sqlite3.Connection) -> list[Postings]:
@@ -100,14 +100,14 @@ def drop_postings(db: sqlite3.Connection, stems: Uint32Array, docs: Uint32Array)
 
 def _filter_rows(db: sqlite3.Connection, make_keep_mask: Callable[[Postings], NDArray[np.bool_]]) -> int:
     """Rewrite the rows with only the postings that the mask keeps, and return how many were dropped."""
-    dropped = 0
+    dropped_count = 0
     for rowid, postings in list(_read_rows(db)):
         keep_mask = make_keep_mask(postings)
         if not keep_mask.all():
             db.execute("DELETE FROM recent_posting WHERE rowid = ?", (rowid,))
             _insert_row(db, postings.where(keep_mask))
-            dropped += int((~keep_mask).sum())
-    return dropped
+            dropped_count += int((~keep_mask).sum())
+    return dropped_count
 
 
 def _read_rows(db: sqlite3.Connection) -> Iterator[tuple[int, Postings]]:

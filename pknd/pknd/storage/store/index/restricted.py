@@ -89,7 +89,7 @@ class RestrictedIndex(IndexReader):
                 self._posting_lists[stem] = PostingList(self._db, parts, ())
 
     def document_counts(self, stems: Uint32Array) -> NDArray[np.int64]:
-        return _recount_in_view(self, stems, super().document_counts(stems))
+        return _recount_stems_in_view(self, stems, super().document_counts(stems))
 
     def totals(self, *, public_only: bool = False) -> IndexTotals:
         return IndexTotals(
@@ -113,10 +113,10 @@ class RestrictedIndex(IndexReader):
 
     @cached_property
     def _vocabulary(self) -> str | None:
-        is_small = self._document_count <= _MAX_SMALL_VIEW_DOCS
+        has_few_documents = self._document_count <= _MAX_SMALL_VIEW_DOCS
         return (
             vocabulary.read_word_lists(self._db, self._subset.mask.nonzero()[0].tolist())
-            if is_small
+            if has_few_documents
             else None
         )
 
@@ -166,7 +166,7 @@ class ReducedIndex(IndexReader):
                 self._posting_lists[stem] = PostingList(self._db, parts, ())
 
     def document_counts(self, stems: Uint32Array) -> NDArray[np.int64]:
-        return _recount_in_view(self, stems, super().document_counts(stems))
+        return _recount_stems_in_view(self, stems, super().document_counts(stems))
 
     def totals(self, *, public_only: bool = False) -> IndexTotals:
         full_totals = super().totals(public_only=public_only)
@@ -210,7 +210,9 @@ class ExtendedIndex(IndexReader):
         return [*dict.fromkeys((*self._get_core().completions(prefix), *words))]
 
 
-def _recount_in_view(index: IndexReader, stems: Uint32Array, counts: NDArray[np.int64]) -> NDArray[np.int64]:
+def _recount_stems_in_view(
+    index: IndexReader, stems: Uint32Array, counts: NDArray[np.int64]
+) -> NDArray[np.int64]:
     """Recount how many documents have each stem, within one view of the index.
 
     `counts` has the counts for the whole index. It is updated in place and returned.

@@ -44,7 +44,7 @@ The merged runs all have the same level (size tier), and the resulting run has t
 """
 MERGE_STEP_POSTINGS = 256 * 1024
 """Number of postings that one transaction merges, which takes some tens of milliseconds."""
-_STEM_LIMIT = 1 << 24
+_STEM_VALUE_UPPER_BOUND = 1 << 24
 _UINT32 = struct.Struct("<I")
 
 
@@ -90,7 +90,7 @@ class PostingSpan(NamedTuple):
 def find_spans(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[PostingSpan]]:
     """Locate the stems' postings in all runs, without reading them."""
     spans: dict[int, list[PostingSpan]] = {}
-    for stem, chunk, chunk_stems, ends, public_counts in db.execute(
+    for stem, chunk, chunk_stems, stem_end_offsets, public_counts in db.execute(
         "SELECT stem.value, chunk.rowid, stems, ends, publics FROM json_each(?) AS stem"
         " CROSS JOIN posting_run CROSS JOIN posting AS chunk ON chunk.rowid = (SELECT rowid FROM posting"
         "  WHERE run = posting_run.run AND first <= stem.value ORDER BY first DESC LIMIT 1)",
@@ -101,9 +101,9 @@ def find_spans(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[P
         while offset > 0 and offset % _UINT32.size:
             offset = chunk_stems.find(pattern, offset + 1)
         if offset >= 0:
-            [start] = _UINT32.unpack_from(ends, offset - _UINT32.size) if offset else [0]
+            [start] = _UINT32.unpack_from(stem_end_offsets, offset - _UINT32.size) if offset else [0]
             [end], [public_count] = (
-                _UINT32.unpack_from(ends, offset),
+                _UINT32.unpack_from(stem_end_offsets, offset),
                 _UINT32.unpack_from(public_counts, offset),
             )
             spans.setdefault(stem, []).append(PostingSpan(chunk, start, end, public_count))
@@ -146,15 +146,15 @@ def advance_merge(db: sqlite3.Connection, removed_docs: Collection[int]) -> None
         return
     # Small merges do not wait for a large one.
     if full_level is not None and (active_merge is None or full_level < active_merge[0]):
-        target = _new_run(db, full_level + 1)
+        target_run = _new_run(db, full_level + 1)
         db.execute(
             "UPDATE posting_run SET target = ? WHERE run IN (SELECT run FROM posting_run WHERE level = ?"
             " AND target IS NULL ORDER BY run LIMIT ?)",
-            (target, full_level, FAN_IN),
+            (target_run, full_level, FAN_IN),
         )
     elif active_merge is not None:
-        target = active_merge[1]
-    _merge_step(db, target, removed_docs)
+        target_run = active_merge[1]
+    _merge_step(db, target_run, removed_docs)
 
 
 def drop_documents(db: sqlite3.Connection, docs: Collection[int]) -> None:
@@ -229,7 +229,7 @@ def _merge_step(db: sqlite3.Connection, target: int, removed_docs: Collection[in
     if removed_docs:
         merged = merged.where(~are_among(merged.docs, np.array(list(removed_docs), np.uint32)))
     _write_chunks(db, target, merged)
-    if end_stem == _STEM_LIMIT:
+    if end_stem == _STEM_VALUE_UPPER_BOUND:
         db.execute("DELETE FROM posting_run WHERE target = ?", (target,))
 
 
@@ -242,7 +242,7 @@ def _next_chunks(db: sqlite3.Connection, target: int) -> tuple[list[_Chunk], int
             return chunks, chunk.first_stem
         chunks.append(chunk)
         size += chunk.count
-    return chunks, _STEM_LIMIT
+    return chunks, _STEM_VALUE_UPPER_BOUND
 
 
 def _select_chunks(db: sqlite3.Connection, condition: str, values: Sequence[object]) -> Iterator[_Chunk]:
@@ -277,7 +277,7 @@ def _write_chunks(db: sqlite3.Connection, run: int, postings: Postings) -> None:
 
 def _stem_starts(stems: Uint32Array) -> NDArray[np.intp]:
     """Return the index at which each distinct stem first occurs in the sorted array `stems`."""
-    return np.flatnonzero(np.diff(stems, prepend=np.uint32(_STEM_LIMIT)))
+    return np.flatnonzero(np.diff(stems, prepend=np.uint32(_STEM_VALUE_UPPER_BOUND)))
 
 
 def _write_chunk(db: sqlite3.Connection, run: int, postings: Postings, start: int, end: int) -> None:
@@ -285,9 +285,9 @@ def _write_chunk(db: sqlite3.Connection, run: int, postings: Postings, start: in
     entries = postings.entries[start:end]
     stem_starts = _stem_starts(stems)
     distinct_stems = stems[stem_starts]
-    ends = np.append(stem_starts[1:], len(stems)).astype(np.uint32)
+    stem_end_offsets = np.append(stem_starts[1:], len(stems)).astype(np.uint32)
     public_before = np.concatenate((np.zeros(1, np.uint32), np.cumsum(are_public(entries), dtype=np.uint32)))
-    public_counts: NDArray[np.uint32] = public_before[ends] - public_before[stem_starts]
+    public_counts: NDArray[np.uint32] = public_before[stem_end_offsets] - public_before[stem_starts]
     db.execute(
         "INSERT INTO posting (run, first, last, count, stems, ends, publics, codes, entries)"
         " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -297,7 +297,7 @@ def _write_chunk(db: sqlite3.Connection, run: int, postings: Postings, start: in
             int(distinct_stems[-1]),
             len(stems),
             uint32s_to_blob(distinct_stems),
-            uint32s_to_blob(ends),
+            uint32s_to_blob(stem_end_offsets),
             uint32s_to_blob(public_counts),
             postings.codes[start:end].tobytes(),
             uint32s_to_blob(entries),

@@ -30,8 +30,8 @@ from pknd.storage.store.index.index import IndexReader, in_other_languages
 from pknd.storage.store.index.postings import LengthCodes, Uint32Array, classes_of, documents_of, name_key
 
 Scores: TypeAlias = NDArray[np.float64]
-_CODE_BITS = 8
-_CODE_MASK = (1 << _CODE_BITS) - 1
+_LENGTH_CODE_BITS = 8
+_LENGTH_CODE_MASK = (1 << _LENGTH_CODE_BITS) - 1
 _FIRST_BATCH_SIZE = 64
 _BATCH_GROWTH = 8
 _LOOKUP_COST = 8
@@ -113,20 +113,20 @@ class RankedMatches:
         self._plan = self._plan_terms(statistics)
         # Upper bounds of the terms from each position on.
         max_gains = [float(term.gains.max()) for term in self._plan]
-        self._remaining_gain = [
+        self._max_remaining_scores = [
             sum(max_gains[position:]) * (1 + _ROUNDING_MARGIN) for position in range(len(max_gains) + 1)
         ]
         sizes = [term.posting_count for term in self._plan]
         self._remaining_postings = [sum(sizes[position:]) for position in range(len(sizes) + 1)]
         # Fill it now, since untouched pages would fault on the first read and again on the write.
         self._scores: Scores = np.full(self._index.last_document() + 1, 0.0)
-        self._terms_added = 0
+        self._scored_term_count = 0
         self._scored_docs: list[Uint32Array] = []
         """The documents that have a score so far, each listed once.
 
-        `_scored_codes` has their length codes.
+        `_scored_length_codes` has their length codes.
         """
-        self._scored_codes: list[LengthCodes] = []
+        self._scored_length_codes: list[LengthCodes] = []
         if not plain:
             self._score_name_matches()
         self._apply_exclusions()
@@ -137,12 +137,12 @@ class RankedMatches:
         limit = _FIRST_BATCH_SIZE
         if self._query.quoted:
             # Phrase words are required, so score bounds cannot prune.
-            self._accumulate_remaining()
+            self._accumulate_remaining_terms()
             self._require_phrase_words()
         while True:
-            best = self._top_documents(limit)
-            yield from best[yielded_count:]
-            yielded_count = len(best)
+            best_matches = self._top_documents(limit)
+            yield from best_matches[yielded_count:]
+            yielded_count = len(best_matches)
             if yielded_count < limit:
                 return
             limit *= _BATCH_GROWTH
@@ -152,7 +152,7 @@ class RankedMatches:
 
         Documents that the query excludes are left out.
         """
-        self._accumulate_remaining()
+        self._accumulate_remaining_terms()
         scores = {doc: float(self._scores[doc]) for doc in docs if doc < len(self._scores)}
         return {doc: score for doc, score in scores.items() if score >= 0}
 
@@ -167,7 +167,7 @@ class RankedMatches:
         for keys, weight in zip(self._query.heading_keys, statistics.weights(), strict=True):
             if not self._is_plain and any(map(self._index.posting_list, keys)):
                 weights[keys] += HEADING_WEIGHT * weight
-        gains = _gain_table(statistics.mean_length)
+        gains = _build_bm25_factor_table(statistics.mean_length)
         ordered = sorted(weights.items(), key=lambda pair: -pair[1])
         return [
             _PlannedTerm(
@@ -179,35 +179,39 @@ class RankedMatches:
     def _top_documents(self, limit: int) -> list[tuple[int, float]]:
         """Return the best `limit` documents in order, plus any that tie with the last."""
         candidates = self._collect_candidates(limit)
-        for position in range(self._terms_added, len(self._plan)):
+        for position in range(self._scored_term_count, len(self._plan)):
             candidates = self._add_term_by_lookup(candidates, position)
             threshold = _kth_largest(candidates.scores, limit)
-            candidates = candidates.where(candidates.scores + self._remaining_gain[position + 1] >= threshold)
-        return _sort_top(candidates, limit)
+            candidates = candidates.where(
+                candidates.scores + self._max_remaining_scores[position + 1] >= threshold
+            )
+        return _sort_best_candidates(candidates, limit)
 
     def _collect_candidates(self, limit: int) -> _Candidates:
         """Add up scores term by term, until the remaining terms cannot bring a new document to the top."""
-        while self._terms_added < len(self._plan):
-            remaining_postings = self._remaining_postings[self._terms_added]
+        while self._scored_term_count < len(self._plan):
+            remaining_postings = self._remaining_postings[self._scored_term_count]
             scored_count = sum(map(len, self._scored_docs))
             if limit <= scored_count and _FIXED_COST + _CHECK_COST * scored_count < remaining_postings:
                 candidates = self._current_candidates().prune_to_top(
-                    limit, self._remaining_gain[self._terms_added]
+                    limit, self._max_remaining_scores[self._scored_term_count]
                 )
                 if (
                     candidates is not None
                     and _FIXED_COST + _LOOKUP_COST * len(candidates.docs) < remaining_postings
                 ):
                     return candidates
-            self._accumulate_term(self._plan[self._terms_added])
-            self._terms_added += 1
+            self._accumulate_term(self._plan[self._scored_term_count])
+            self._scored_term_count += 1
         return self._current_candidates()
 
     def _current_candidates(self) -> _Candidates:
         if len(self._scored_docs) != 1:
             self._scored_docs = [np.concatenate([*self._scored_docs, np.zeros(0, np.uint32)])]
-            self._scored_codes = [np.concatenate([*self._scored_codes, np.zeros(0, np.uint8)])]
-        return _Candidates(self._scored_docs[0], self._scored_codes[0], self._scores[self._scored_docs[0]])
+            self._scored_length_codes = [np.concatenate([*self._scored_length_codes, np.zeros(0, np.uint8)])]
+        return _Candidates(
+            self._scored_docs[0], self._scored_length_codes[0], self._scores[self._scored_docs[0]]
+        )
 
     def _accumulate_term(self, term: _PlannedTerm) -> None:
         matches = self._find_text_matches(term.stems)
@@ -218,12 +222,12 @@ class RankedMatches:
         self._scores[indices] = old_scores + term.gains[matches.class_codes]
         is_new = old_scores == 0.0
         self._scored_docs.append(matches.docs[is_new])
-        self._scored_codes.append((matches.class_codes[is_new] & _CODE_MASK).astype(np.uint8))
+        self._scored_length_codes.append((matches.class_codes[is_new] & _LENGTH_CODE_MASK).astype(np.uint8))
 
-    def _accumulate_remaining(self) -> None:
-        for term in self._plan[self._terms_added :]:
+    def _accumulate_remaining_terms(self) -> None:
+        for term in self._plan[self._scored_term_count :]:
             self._accumulate_term(term)
-        self._terms_added = len(self._plan)
+        self._scored_term_count = len(self._plan)
 
     def _add_term_by_lookup(self, candidates: _Candidates, position: int) -> _Candidates:
         """Add one term's score to the candidates, by looking them up in the term's posting lists."""
@@ -234,7 +238,7 @@ class RankedMatches:
             classes = np.where(has_stem, np.maximum(classes, classes_of(entries).astype(np.intp)), classes)
         has_stem = classes >= 0
         scores = candidates.scores.copy()
-        scores[has_stem] += term.gains[classes[has_stem] << _CODE_BITS | candidates.codes[has_stem]]
+        scores[has_stem] += term.gains[classes[has_stem] << _LENGTH_CODE_BITS | candidates.codes[has_stem]]
         return replace(candidates, scores=scores)
 
     def _score_name_matches(self) -> None:
@@ -263,12 +267,12 @@ class RankedMatches:
         total_weight = sum(term.weight for term in plan)
         docs = docs[is_last]
         class_codes = class_codes[is_last]
-        role_weights = np.array(WEIGHTS)[class_codes >> _CODE_BITS]
+        role_weights = np.array(WEIGHTS)[class_codes >> _LENGTH_CODE_BITS]
         self._scores[docs] = (
             role_weights * total_weight * (matched_weights / total_weight) ** (2 * len(plan) - 1)
         )
         self._scored_docs.append(docs)
-        self._scored_codes.append((class_codes & _CODE_MASK).astype(np.uint8))
+        self._scored_length_codes.append((class_codes & _LENGTH_CODE_MASK).astype(np.uint8))
 
     def _find_name_matches(self, stems: frozenset[int]) -> _TermMatches:
         """Find the documents that have any of the stems in their title or tags."""
@@ -289,7 +293,7 @@ class RankedMatches:
         if self._scored_docs:
             candidates = self._current_candidates()
             keep_mask = candidates.scores > 0
-            self._scored_docs, self._scored_codes = (
+            self._scored_docs, self._scored_length_codes = (
                 [candidates.docs[keep_mask]],
                 [candidates.codes[keep_mask]],
             )
@@ -303,14 +307,17 @@ class RankedMatches:
             has_term = np.zeros(len(self._scores), np.bool_)
             has_term[self._find_text_matches(term.stems).docs] = True
             missing_docs = candidates.docs[keep_mask & ~has_term[candidates.docs]]
-            stop_langs = stop_languages(term.word)
-            if stop_langs and len(missing_docs):
+            stop_word_languages = stop_languages(term.word)
+            if stop_word_languages and len(missing_docs):
                 # Sketches omit stop words, so only texts in other languages can fail this test.
                 missing_docs = np.array(
-                    in_other_languages(self._db, missing_docs.tolist(), stop_langs), np.uint32
+                    in_other_languages(self._db, missing_docs.tolist(), stop_word_languages), np.uint32
                 )
             keep_mask &= ~are_among(candidates.docs, missing_docs)
-        self._scored_docs, self._scored_codes = [candidates.docs[keep_mask]], [candidates.codes[keep_mask]]
+        self._scored_docs, self._scored_length_codes = (
+            [candidates.docs[keep_mask]],
+            [candidates.codes[keep_mask]],
+        )
 
     def _find_text_matches(self, stems: frozenset[int]) -> _TermMatches:
         lists = [posting_list for stem in stems if (posting_list := self._index.posting_list(stem))]
@@ -333,15 +340,15 @@ def _merge_matches(
     entries = np.concatenate([entries for entries, _ in parts])
     codes = np.concatenate([codes for _, codes in parts])
     docs = documents_of(entries)
-    class_codes = classes_of(entries).astype(np.intp) << _CODE_BITS | codes
+    class_codes = classes_of(entries).astype(np.intp) << _LENGTH_CODE_BITS | codes
     if is_distinct or len(parts) == 1:
         return _TermMatches(docs, class_codes)
     # Score a word once, by its best stem. Sorting puts a document's highest class last.
     order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | class_codes.astype(np.uint64))
     docs = docs[order]
     class_codes = class_codes[order]
-    is_last = np.append(docs[1:] != docs[:-1], True)
-    return _TermMatches(docs[is_last], class_codes[is_last])
+    is_last_entry_of_doc = np.append(docs[1:] != docs[:-1], True)
+    return _TermMatches(docs[is_last_entry_of_doc], class_codes[is_last_entry_of_doc])
 
 
 def _require_whole_words(term_matches: Sequence[_TermMatches], words: Sequence[str]) -> list[_TermMatches]:
@@ -350,18 +357,18 @@ def _require_whole_words(term_matches: Sequence[_TermMatches], words: Sequence[s
     In a script without spaces, such as Chinese, one word of the query is split into several terms. A document
     must match all terms of that word.
     """
-    filtered = []
+    filtered_matches = []
     for matches, word in zip(term_matches, words, strict=True):
-        others = [
+        same_word_matches = [
             other
             for other, other_word in zip(term_matches, words, strict=True)
             if other_word == word and other is not matches
         ]
-        for other in others:
+        for other in same_word_matches:
             keep_mask = are_among(matches.docs, other.docs)
             matches = _TermMatches(matches.docs[keep_mask], matches.class_codes[keep_mask])
-        filtered.append(matches)
-    return filtered
+        filtered_matches.append(matches)
+    return filtered_matches
 
 
 def _kth_largest(scores: Scores, k: int) -> float:
@@ -371,7 +378,7 @@ def _kth_largest(scores: Scores, k: int) -> float:
     return float(np.partition(scores, len(scores) - k)[len(scores) - k])
 
 
-def _sort_top(candidates: _Candidates, limit: int) -> list[tuple[int, float]]:
+def _sort_best_candidates(candidates: _Candidates, limit: int) -> list[tuple[int, float]]:
     """Return the best `limit` candidates in order, plus any that tie with the last."""
     docs = candidates.docs
     scores = candidates.scores
@@ -383,7 +390,7 @@ def _sort_top(candidates: _Candidates, limit: int) -> list[tuple[int, float]]:
 
 
 @lru_cache(maxsize=16)
-def _gain_table(mean_length: float) -> Scores:
+def _build_bm25_factor_table(mean_length: float) -> Scores:
     """Return BM25's term frequency factor for each combination of frequency class and length code."""
     norms = np.array([norm_of(length_of_code(code), mean_length) for code in range(LENGTH_CODES)])
     gains: Scores = np.concatenate([count * (K1 + 1) / (count + norms) for count in CLASS_FREQUENCY])

@@ -41,12 +41,12 @@ def put_texts(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch 
         for doc, record, text in texts
         if isinstance(text, IndexedText)
     }
-    if with_headings := [doc for doc, text in full_texts.items() if text.headings]:
+    if docs_with_headings := [doc for doc, text in full_texts.items() if text.headings]:
         # A document has the postings of its headings as soon as it has passages.
         new_rows = db.execute(
             "SELECT doc, length, public FROM document WHERE doc IN (SELECT value FROM json_each(?))"
             " AND doc NOT IN (SELECT doc FROM passage_index)",
-            (json.dumps(with_headings),),
+            (json.dumps(docs_with_headings),),
         )
         terms = [
             IndexedTerms(doc, full_texts[doc].headings, length, public) for doc, length, public in new_rows

@@ -22,19 +22,19 @@ from pknd.storage.store.rows import insert_rows
 
 MAX_COMPLETIONS = 200
 """Most words that a prefix is expanded to. The most frequent words are chosen."""
-_MAX_SCANNED_LISTS = 10_000
+_MAX_SCANNED_WORD_LISTS = 10_000
 """Most word lists that are scanned to expand a prefix, newest first.
 
 Only the lists that are not yet in the table of word counts need scanning.
 """
-_MAX_UNCOUNTED_LISTS = 100
+_MAX_UNCOUNTED_WORD_LISTS = 100
 """Number of word lists that may wait before they are added to the table of word counts.
 
 Scanning this many lists costs less than updating rows all over that table after each new note.
 """
-_CHARS_PER_STEP = 200_000
+_CHARS_COUNTED_PER_STEP = 200_000
 """Characters of word lists that are counted in one step."""
-_LISTS_PER_BATCH = 64
+_WORD_LISTS_PER_BATCH = 64
 _UNCOUNTED_LISTS_SQL = "uncounted_words CROSS JOIN document_words USING (doc)"
 
 
@@ -52,7 +52,7 @@ def put_word_lists(db: sqlite3.Connection, documents: Iterable[tuple[int, Record
 
 
 def is_count_due(db: sqlite3.Connection) -> bool:
-    cursor = db.execute("SELECT 1 FROM uncounted_words LIMIT 1 OFFSET ?", (_MAX_UNCOUNTED_LISTS,))
+    cursor = db.execute("SELECT 1 FROM uncounted_words LIMIT 1 OFFSET ?", (_MAX_UNCOUNTED_WORD_LISTS,))
     return cursor.fetchone() is not None
 
 
@@ -62,7 +62,7 @@ def count_oldest_lists(db: sqlite3.Connection) -> None:
     last_doc = -1
     chars = 0
     with closing(db.execute(f"SELECT doc, words FROM {_UNCOUNTED_LISTS_SQL} ORDER BY doc")) as lists:  # noqa: S608
-        while chars < _CHARS_PER_STEP and (row := lists.fetchone()):
+        while chars < _CHARS_COUNTED_PER_STEP and (row := lists.fetchone()):
             last_doc, words = row
             counts.update(set(words.split("\n")[1:]))
             chars += len(words)
@@ -87,7 +87,8 @@ def has_word(db: sqlite3.Connection, docs: Uint32Array, word: str) -> bool:
         " WHERE instr(words || x'0a', x'0a' || ? || x'0a') LIMIT 1"
     )
     batches = (
-        docs[start : start + _LISTS_PER_BATCH].tolist() for start in range(0, len(docs), _LISTS_PER_BATCH)
+        docs[start : start + _WORD_LISTS_PER_BATCH].tolist()
+        for start in range(0, len(docs), _WORD_LISTS_PER_BATCH)
     )
     return any(db.execute(query, (json.dumps(batch), word)).fetchone() for batch in batches)
 
@@ -115,7 +116,7 @@ def long_words(db: sqlite3.Connection, min_chars: int) -> str:
     uncounted: set[str] = set()
     for (words,) in db.execute(
         f"SELECT words FROM {_UNCOUNTED_LISTS_SQL} ORDER BY doc DESC LIMIT ?",  # noqa: S608
-        (_MAX_SCANNED_LISTS,),
+        (_MAX_SCANNED_WORD_LISTS,),
     ):
         uncounted.update(words.split("\n"))
     return "\n".join(("", counted or "", *(word for word in uncounted if len(word) >= min_chars), ""))
@@ -129,20 +130,20 @@ def words_beginning_with(
     db: sqlite3.Connection, prefix: str, limit: int | None = MAX_COMPLETIONS
 ) -> list[str]:
     """List the words that begin with a prefix. Words that occur in more documents come first."""
-    listed_prefix = listed_form(prefix)
-    counted = db.execute(
+    normalised_prefix = listed_form(prefix)
+    word_count_rows = db.execute(
         "SELECT word, documents FROM word WHERE word BETWEEN ? AND ? ORDER BY documents DESC LIMIT ?",
-        (listed_prefix, f"{listed_prefix}\U0010ffff", limit or -1),
+        (normalised_prefix, f"{normalised_prefix}\U0010ffff", limit or -1),
     )
-    counts = Counter(dict(counted.fetchall()))
+    counts = Counter(dict(word_count_rows.fetchall()))
     # Python finds bytes several times as fast as SQLite's GLOB.
     statement = f"SELECT CAST(words AS BLOB) FROM {_UNCOUNTED_LISTS_SQL} ORDER BY doc DESC LIMIT ?"  # noqa: S608
-    line_start = f"\n{listed_prefix}".encode()
-    for (words,) in db.execute(statement, (_MAX_SCANNED_LISTS,)):
-        if (first := words.find(line_start)) >= 0:
+    line_start = f"\n{normalised_prefix}".encode()
+    for (words,) in db.execute(statement, (_MAX_SCANNED_WORD_LISTS,)):
+        if (first_match_offset := words.find(line_start)) >= 0:
             counts.update(
-                listed_prefix + rest.partition(b"\n")[0].decode()
-                for rest in words[first:].split(line_start)[1:]
+                normalised_prefix + text_after_prefix.partition(b"\n")[0].decode()
+                for text_after_prefix in words[first_match_offset:].split(line_start)[1:]
             )
     return [word for word, _ in counts.most_common(limit)]
 

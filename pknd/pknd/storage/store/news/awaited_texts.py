@@ -45,10 +45,10 @@ def record_matches(db: sqlite3.Connection, arrival_seq: int, state: AwaitedText,
     if row is None:
         return
     watches = json.dumps(state.watches)
-    delete_refuted = (
+    delete_stale_matches_sql = (
         "DELETE FROM watch_match WHERE record = ? AND watch NOT IN (SELECT value FROM json_each(?))"
     )
-    if db.execute(delete_refuted, (*row, watches)).rowcount:
+    if db.execute(delete_stale_matches_sql, (*row, watches)).rowcount:
         db.execute("INSERT INTO news_change (item) SELECT about FROM news WHERE record = ?", row)
     if is_final:
         db.execute("DELETE FROM awaited_text WHERE record = ?", row)

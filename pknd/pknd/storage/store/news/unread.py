@@ -47,23 +47,23 @@ Over the limit, ordinary news are dropped first. Changes to watched pages go nex
 MAX_SEEN_NEWS = 1_000
 """Limit on the history of seen news. It applies once to personal news (the inbox), and once to the rest."""
 _ITEMS_PER_BATCH = 500
-_VERSIONS_WITH_NEWS = 20
+_MAX_VERSIONS_WITH_NEWS = 20
 """Number of an item's latest versions that keep their news entries although they were replaced.
 
 Such an entry can be shown again, after an automatic merge (a join) or the removal of a later version.
 """
-_WATCHED_REASON = "watched"
+_WATCHED_PAGE_NEWS_REASON = "watched"
 """The reason that is stored for news about a page or folder that the user watches.
 
 Clients are told the reason `version` or `comment` instead.
 """
 _IS_PERSONAL = "coalesce(reason, '') IN ({})".format(
-    ", ".join(f"'{reason}'" for reason in sorted({*PERSONAL, _WATCHED_REASON}))
+    ", ".join(f"'{reason}'" for reason in sorted({*PERSONAL, _WATCHED_PAGE_NEWS_REASON}))
 )
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
-_IN_AUDIENCE = "coalesce(? = coalesce(record.audience, 'public'), 1)"
+_MATCHES_AUDIENCE_SQL = "coalesce(? = coalesce(record.audience, 'public'), 1)"
 """SQL condition for records of one audience, or of any audience if the parameter is NULL."""
-_FEED_NUMBER = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
+_FEED_NUMBER_OF_ITEM_SQL = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
 # Published items are news while their author is trusted. Personal news stay while their author or
 # relayer is within the horizon. All members of a circle count. Matches are news from any author.
 # Outside a circle, a colleague counts for personal news and for items addressed to the user.
@@ -73,7 +73,7 @@ _VALID_REASON = (
     " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question')"
     f" AND (record.author IN (SELECT author FROM near) OR {IS_RELAYED_BY_NEAR}))"
     f" OR ({BY_COLLEAGUE} AND (news.reason NOT IN ('published', 'feed') OR record.audience LIKE 'did:%'))"
-    f" OR (news.reason = 'feed' AND {_FEED_NUMBER} IS NOT NULL) THEN news.reason END"
+    f" OR (news.reason = 'feed' AND {_FEED_NUMBER_OF_ITEM_SQL} IS NOT NULL) THEN news.reason END"
 )
 _IS_NEW_PAGE = (
     "(since IS 0 AND EXISTS (SELECT 1 FROM record AS one WHERE one.id = record.item"
@@ -104,16 +104,18 @@ _EVENT_STILL_APPLIES = (
     f" ELSE {_HAS_STATE.format('live')} END"
 )
 """SQL condition: the entry's event still applies. For example, a trashed page is still in the trash."""
-_IS_ORDINARY_NEWS = "(news.reason IS 'published' OR (news.reason IS 'watched' AND news.event IS NULL))"
+_IS_PUBLICATION_OR_EDIT_SQL = (
+    "(news.reason IS 'published' OR (news.reason IS 'watched' AND news.event IS NULL))"
+)
 """SQL condition: the entry reports an ordinary publication, or a watched change without an event."""
 # This omits news from people no longer trusted, matches of removed questions, and attachments.
-_IS_REPORTED = (
+_SHOULD_REPORT_NEWS_SQL = (
     f"({_VALID_REASON} IS NOT NULL OR record.rowid IN"  # noqa: S608
     " (SELECT record FROM watch_match JOIN watch ON watch.number = watch_match.watch))"
-    f" AND (NOT {_IS_ORDINARY_NEWS} OR {_IS_REMARK} OR {NO_ATTACHMENT}"
+    f" AND (NOT {_IS_PUBLICATION_OR_EDIT_SQL} OR {_IS_REMARK} OR {NO_ATTACHMENT}"
     " OR record.rowid IN (SELECT record FROM watch_match))"
     # An unread mention stands for the later versions of its text too.
-    f" AND NOT ({_IS_ORDINARY_NEWS} AND record.head AND EXISTS"
+    f" AND NOT ({_IS_PUBLICATION_OR_EDIT_SQL} AND record.head AND EXISTS"
     " (SELECT 1 FROM news AS too CROSS JOIN record AS one ON one.rowid = too.record"
     " WHERE too.about = record.item AND too.reason = 'mention' AND one.kind <> 'comment'))"
 )
@@ -163,7 +165,7 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
             (
                 news.seq,
                 news.rowid,
-                _WATCHED_REASON if news.is_watched else news.reason,
+                _WATCHED_PAGE_NEWS_REASON if news.is_watched else news.reason,
                 news.event,
                 news.actor,
                 news.since,
@@ -196,7 +198,7 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
         db.execute(
             "DELETE FROM news WHERE seq IN"  # noqa: S608
             f" (SELECT seq FROM news ORDER BY {_IS_PERSONAL}, reason IS NOT ?, seq LIMIT ?)",
-            (_WATCHED_REASON, count - MAX_NEWS),
+            (_WATCHED_PAGE_NEWS_REASON, count - MAX_NEWS),
         )
         _drop_orphaned_matches(db)
 
@@ -212,7 +214,7 @@ def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> N
         " AND EXISTS (SELECT 1 FROM version WHERE version.record = news.record AND NOT is_distinct"
         " AND number <= (SELECT max(number) FROM version WHERE item = ?1) - ?2)"
         " AND NOT EXISTS (SELECT 1 FROM watch_match WHERE watch_match.record = news.record)",
-        [(item, _VERSIONS_WITH_NEWS) for (item,) in rows],
+        [(item, _MAX_VERSIONS_WITH_NEWS) for (item,) in rows],
     )
 
 
@@ -255,10 +257,10 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
     rows = db.execute(
         "SELECT news.seq, record.rowid, coalesce(actor, record.author), record.time, record.item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_VALID_REASON}, {_IS_CHANGE}, "
-        f"{_FEED_NUMBER},"
+        f"{_FEED_NUMBER_OF_ITEM_SQL},"
         " coalesce(event, ''), coalesce(audience, 'public'), news.since"
         " FROM news CROSS JOIN record ON record.rowid = news.record"
-        f" WHERE {condition} AND {clause} AND {_IS_REPORTED} ORDER BY news.seq",
+        f" WHERE {condition} AND {clause} AND {_SHOULD_REPORT_NEWS_SQL} ORDER BY news.seq",
         (*item_values, *values),
     ).fetchall()
     watch_names: dict[int, list[str]] = defaultdict(list)
@@ -269,20 +271,20 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
     ):
         watch_names[record].append(name)
     entries = []
-    for seq, rowid, author, time, cid, remark, reason, changed, feed, event, audience, since in rows:
+    for seq, rowid, author, time, cid, remark, reason, is_item_edit, feed, event, audience, since in rows:
         reported_reason = _reported_reason(reason, remark)
         if reported_reason in (Reason.PUBLISHED, Reason.FEED) and rowid in watch_names:
             reported_reason = Reason.MATCH
         watches = tuple(watch_names[rowid])
         piece = NewsPiece(
-            seq, author, time, reported_reason, watches, remark, cid, feed or 0, bool(changed), event
+            seq, author, time, reported_reason, watches, remark, cid, feed or 0, bool(is_item_edit), event
         )
-        entries.append(NewsEntry(piece, rowid, None, audience, reason == _WATCHED_REASON, since))
+        entries.append(NewsEntry(piece, rowid, None, audience, reason == _WATCHED_PAGE_NEWS_REASON, since))
     return entries
 
 
 def _reported_reason(reason: str | None, remark: str) -> Reason:
-    if reason == _WATCHED_REASON:
+    if reason == _WATCHED_PAGE_NEWS_REASON:
         return Reason.COMMENT if remark else Reason.VERSION
     return Reason.MATCH if reason is None else Reason(reason)
 
@@ -315,9 +317,9 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
         "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN kind ELSE '' END, reason,"
         f" item <> id AND NOT {_IS_REMARK} AND event IS NULL AND NOT {_IS_NEW_PAGE},"
-        f" coalesce({_FEED_NUMBER}, 0), seen, coalesce(event, ''), since"
+        f" coalesce({_FEED_NUMBER_OF_ITEM_SQL}, 0), seen, coalesce(event, ''), since"
         " FROM seen_news CROSS JOIN record ON record.rowid = seen_news.record"
-        f" WHERE understood AND iif(event IS NULL, {clause}, {_ITEM_EXISTS}) AND {_IN_AUDIENCE} "
+        f" WHERE understood AND iif(event IS NULL, {clause}, {_ITEM_EXISTS}) AND {_MATCHES_AUDIENCE_SQL} "
         "ORDER BY seen DESC",
         (*values, audience),
     )
@@ -332,16 +334,16 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
                 remark,
                 item,
                 feed,
-                bool(changed),
+                bool(is_item_edit),
                 event,
             ),
             row,
             seen_at,
             None,
-            reason == _WATCHED_REASON,
+            reason == _WATCHED_PAGE_NEWS_REASON,
             since,
         )
-        for seq, row, actor, time, item, remark, reason, changed, feed, seen_at, event, since in rows
+        for seq, row, actor, time, item, remark, reason, is_item_edit, feed, seen_at, event, since in rows
     ]
 
 
@@ -352,12 +354,12 @@ def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:
     entry and arrived before the user last marked the news as seen.
     """
 
-    def is_in(table: str, stored: StoredRecord) -> bool:
+    def is_record_in_table(table: str, stored: StoredRecord) -> bool:
         return bool(db.execute(f"SELECT 1 FROM {table} WHERE record = ?", (stored.rowid,)).fetchone())  # noqa: S608
 
     return any(
-        is_in("seen_news", stored)
-        or (stored.received <= (last_seen_time(db) or 0) and not is_in("news", stored))
+        is_record_in_table("seen_news", stored)
+        or (stored.received <= (last_seen_time(db) or 0) and not is_record_in_table("news", stored))
         for stored in records
     )
 
@@ -370,7 +372,7 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
     clause, values = _visibility_clause(now)
     [count] = db.execute(
         "SELECT count(*) FROM news JOIN record ON record.rowid = news.record"  # noqa: S608
-        f" WHERE {clause} AND {_IS_REPORTED} AND (reason IS NOT 'feed' OR seq > ?)",
+        f" WHERE {clause} AND {_SHOULD_REPORT_NEWS_SQL} AND (reason IS NOT 'feed' OR seq > ?)",
         (*values, ENTRIES_COUNTED.get(db) or 0),
     ).fetchone()
     return int(count)
@@ -379,14 +381,14 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
 def _visibility_clause(now: int) -> tuple[str, list[object]]:
     """Build the SQL condition, with its parameters, for news about visible items and remarks on them."""
     item_clause, values = filter_clauses(ItemFilter(now=now))
-    item_is_visible, more_values = _visible_item_clause(now)
+    item_is_visible, visible_item_values = _visible_item_clause(now)
     # A mention is reported only once, so its entry must outlast its version.
     other_news = (
         f"({_IS_REMARK} OR news.reason = 'mention' OR {IS_MERGED_BY_JOIN})"
         f" AND record.shown AND {item_is_visible}"
     )
     is_visible = f"iif(news.event IS NULL, ({item_clause}) OR ({other_news}), {_EVENT_STILL_APPLIES})"
-    return f"(+record.time <= ? AND {is_visible})", [now + MAX_AHEAD_MS, *values, *more_values]
+    return f"(+record.time <= ? AND {is_visible})", [now + MAX_AHEAD_MS, *values, *visible_item_values]
 
 
 def _visible_item_clause(now: int) -> tuple[str, list[object]]:
@@ -419,7 +421,7 @@ def _move_to_history(db: sqlite3.Connection, condition: str, values: Sequence[ob
     db.execute(
         "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen, event, actor, since)"
         f" SELECT seq, record.rowid, coalesce(reason, 'published'), ?, event, actor, since {from_where}"
-        f" AND {clause} AND {_IS_REPORTED}",
+        f" AND {clause} AND {_SHOULD_REPORT_NEWS_SQL}",
         (now, *values, *more_values),
     )
     db.execute(f"DELETE FROM news WHERE seq IN (SELECT seq {from_where})", values)  # noqa: S608
@@ -453,7 +455,7 @@ def mark_seen(
             " (SELECT record FROM news WHERE reason = 'feed' AND seq <= ?)",
             (counted_seq,),
         )
-    condition = f"seq <= ? AND (reason IS NOT 'feed' OR seq > ?) AND {_IN_AUDIENCE}"
+    condition = f"seq <= ? AND (reason IS NOT 'feed' OR seq > ?) AND {_MATCHES_AUDIENCE_SQL}"
     _move_to_history(db, condition, [last_seq, counted_seq, audience], now)
     if audience is None:
         NEWS_SEEN_AT.put(db, now)

@@ -14,7 +14,9 @@ from pknd.storage.store.records.distinct_versions import distinct_rows_sql
 from pknd.storage.store.rows import insert_rows, select_from_values
 from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
-_CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
+_REPLACEMENT_CLAIMS_SQL = (
+    "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
+)
 """SQL for the versions that claim to replace an earlier item, whose id is in the column `old`."""
 _MAX_CHAIN_LENGTH = 16
 """Limit on the items that are visited when following a chain of replacements from an old id.
@@ -25,10 +27,10 @@ Peers can make such chains of any length.
 
 def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
     """Index which earlier items each version claims to replace. `items` has (rowid, body) pairs."""
-    if rows := [(old, row) for row, item in items for old in item.was]:
+    if rows := [(old_item, row) for row, item in items for old_item in item.was]:
         insert_rows(db, "INSERT INTO moved (old, record)", 2, rows, suffix="ON CONFLICT DO NOTHING")
-        for old, _ in rows:
-            transfer_source_files(db, old)
+        for old_item, _ in rows:
+            transfer_source_files(db, old_item)
 
 
 def replacement_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
@@ -59,11 +61,11 @@ def current_item_id(db: sqlite3.Connection, item: Cid) -> Cid:
 
 def current_item_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
     """Map each id to its `current_item_id`. One query first finds the few ids that may have moved."""
-    unchanged = {item: item for item in items}
+    identity_mapping = {item: item for item in items}
     query = "SELECT column1 FROM found WHERE EXISTS (SELECT 1 FROM moved WHERE old = column1)"
-    return unchanged | {
-        old: current_item_id(db, old)
-        for (old,) in select_from_values(db, query, [(item,) for item in unchanged])
+    return identity_mapping | {
+        old_item: current_item_id(db, old_item)
+        for (old_item,) in select_from_values(db, query, [(item,) for item in identity_mapping])
     }
 
 
@@ -98,15 +100,15 @@ def _follow_moves(db: sqlite3.Connection, old: Cid) -> tuple[list[Cid], list[Cid
     """
     successors = list[Cid]()
     visited = [old]
-    for earlier in islice(visited, _MAX_CHAIN_LENGTH):
-        claims = db.execute(
-            f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608
+    for earlier_item in islice(visited, _MAX_CHAIN_LENGTH):
+        replacement_claims = db.execute(
+            f"SELECT item, author FROM {_REPLACEMENT_CLAIMS_SQL} AND old = ?"  # noqa: S608
             " GROUP BY item, author ORDER BY min(time) DESC, item",
-            (earlier,),
+            (earlier_item,),
         ).fetchall()
-        owner = _find_owner(db, earlier) if claims else None
-        for item, author in claims:
-            if item not in visited and (author == owner or _is_admin_of(db, earlier, author)):
+        owner = _find_owner(db, earlier_item) if replacement_claims else None
+        for item, author in replacement_claims:
+            if item not in visited and (author == owner or _is_admin_of(db, earlier_item, author)):
                 # An admin's claim on a still earlier item may be invalid, so follow the items in between.
                 (successors if has_head(db, item) else visited).append(item)
         if successors:
@@ -123,7 +125,7 @@ def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
 def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
     """List the old ids that an item has replaced, also while it is in the trash."""
     rows = db.execute(f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows_sql('?1')})", (item,))  # noqa: S608
-    return [old for (old,) in rows.fetchall() if replacement_or_trashed(db, old) == item]
+    return [old_item for (old_item,) in rows.fetchall() if replacement_or_trashed(db, old_item) == item]
 
 
 def has_head(db: sqlite3.Connection, item: Cid) -> bool:
@@ -217,20 +219,20 @@ def _find_owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
 
     The owner has the right to declare, in a version's field `was`, that a new item replaces the old item.
     """
-    proven = db.execute(
+    proven_owner_row = db.execute(
         "SELECT author FROM record WHERE id = ?1"  # noqa: S608
         " UNION ALL SELECT author FROM retracted WHERE item = ?1 AND owner"
-        f" UNION ALL SELECT author FROM {_CLAIMS} AND old = ?1 AND author = {OWNER_SQL}",
+        f" UNION ALL SELECT author FROM {_REPLACEMENT_CLAIMS_SQL} AND old = ?1 AND author = {OWNER_SQL}",
         (item,),
     ).fetchone()
-    if proven is not None:
-        return bytes(proven[0])
+    if proven_owner_row is not None:
+        return bytes(proven_owner_row[0])
     if (notice := redirect_notice_of(db, item)) is not None:
         return notice.author
     # New readers never had the item, and anybody can name an id. So the claim must be the only one,
     # and must not put anything into a text that its author did not write on.
-    claims = db.execute(
-        f"SELECT DISTINCT author FROM {_CLAIMS} AND old = ?1"  # noqa: S608
+    claiming_author_rows = db.execute(
+        f"SELECT DISTINCT author FROM {_REPLACEMENT_CLAIMS_SQL} AND old = ?1"  # noqa: S608
         " AND (author IN (SELECT author FROM near) OR instr(audience, '/')) AND NOT EXISTS"
         " (SELECT 1 FROM link CROSS JOIN record AS text ON text.rowid = link.record"
         "  WHERE target IN (?1, substr(?1, 5, 8)) AND text.head AND NOT EXISTS (SELECT 1 FROM record AS own"
@@ -238,4 +240,4 @@ def _find_owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
         "   AND +own.kind IN (text.kind, 'page')))",
         (item,),
     ).fetchall()
-    return claims[0][0] if len(claims) == 1 else None
+    return claiming_author_rows[0][0] if len(claiming_author_rows) == 1 else None

@@ -81,11 +81,11 @@ def _needs_item_state(arrival: IncomingRecord) -> bool:
 
 def _is_new_item(arrival: IncomingRecord) -> bool:
     record = arrival.record
-    cited = arrival.cited_record
+    cited_record = arrival.cited_record
     return (
-        isinstance(cited.body, Item)
-        and cited.item is None
-        and cited.understood
+        isinstance(cited_record.body, Item)
+        and cited_record.item is None
+        and cited_record.understood
         and record.understood
         and (arrival.inner is not None or record.audience is None)
     )
@@ -122,11 +122,11 @@ class _NewItemBatch:
     def ingest_all(self) -> list[IngestOutcome]:
         outcomes: list[IngestOutcome] = []
         rows: list[NewRow] = []
-        deferred: list[tuple[int, IncomingRecord]] = []
+        deferred_arrivals: list[tuple[int, IncomingRecord]] = []
         for arrival in self._arrivals:
             ids = (arrival.record.id, arrival.cited_record.id)
             if not self._known_ids.isdisjoint(ids) or self._is_withheld(arrival):
-                deferred.append((len(outcomes), arrival))
+                deferred_arrivals.append((len(outcomes), arrival))
                 outcomes.append(IngestOutcome(IngestStatus.KNOWN))
                 continue
             outcome = refusal_of(arrival.record, arrival.inner, self._now, self._facts)
@@ -138,7 +138,7 @@ class _NewItemBatch:
         if rows:
             insert_records(self._db, rows)
             index_versions(self._db, [row for row in rows if row.head], self._near)
-        for position, arrival in deferred:
+        for position, arrival in deferred_arrivals:
             outcomes[position] = _ingest_single(self._db, arrival, self._now, self._near)
         return outcomes
 

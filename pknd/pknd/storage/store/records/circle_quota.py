@@ -16,7 +16,7 @@ from pknd.storage.store.records.floors import all_floors
 from pknd.storage.store.records.retention import database_bytes, trim_to_quota
 from pknd.storage.store.settings import SPARE_BYTES_AT_FLOOR
 
-_LIFT_DIVISOR = 10
+_REFETCH_HEADROOM_DIVISOR = 10
 """Sets how much space must become free before an author's evicted records are fetched again.
 
 The free space must have grown by the circles' quota divided by this number. After a smaller gain the records
@@ -38,17 +38,17 @@ class CircleQuota:
         """Evict authors' oldest records, by raising their floors, until all circles fit into the quota."""
         room = circles_room(self.max_disk)
         if self.circles and database_bytes(db) > room:
-            cuts = circle_cuts(self.circles, self._charged_bytes(db), room)
+            cuts = circle_cuts(self.circles, self._bytes_beyond_personal_quota(db), room)
             for author, size in cuts.items():
-                trim_to_quota(db, author, Quota(size + self._personal_bytes(author)))
+                trim_to_quota(db, author, Quota(size + self._personal_quota_bytes(author)))
             self.record_cuts(db, cuts)
 
     def record_cuts(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
         """Remember how much of the quota is free, just after these authors' old records were evicted."""
         if authors:
-            spare = self._spare_bytes(db)
+            spare_bytes = self._spare_bytes(db)
             for author in authors:
-                SPARE_BYTES_AT_FLOOR.of(author).put(db, spare)
+                SPARE_BYTES_AT_FLOOR.of(author).put(db, spare_bytes)
 
     def liftable_authors(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[AuthorId]:
         """Return those of `authors` whose evicted records may be fetched again.
@@ -60,11 +60,11 @@ class CircleQuota:
         }
         if not spare_by_author:
             return []
-        spare = self._spare_bytes(db) - circles_room(self.max_disk) // _LIFT_DIVISOR
+        spare_bytes = self._spare_bytes(db) - circles_room(self.max_disk) // _REFETCH_HEADROOM_DIVISOR
         return [
             author
-            for author, spare_at_cut in spare_by_author.items()
-            if spare_at_cut is None or spare_at_cut < spare
+            for author, spare_bytes_at_eviction in spare_by_author.items()
+            if spare_bytes_at_eviction is None or spare_bytes_at_eviction < spare_bytes
         ]
 
     def lift_floors(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
@@ -73,15 +73,17 @@ class CircleQuota:
             db.execute("DELETE FROM floor WHERE author = ?", (author,))
             SPARE_BYTES_AT_FLOOR.of(author).remove(db)
 
-    def _personal_bytes(self, author: AuthorId) -> int:
+    def _personal_quota_bytes(self, author: AuthorId) -> int:
         return self.personal_quotas[author].bytes if author in self.personal_quotas else 0
 
-    def _charged_bytes(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
+    def _bytes_beyond_personal_quota(self, db: sqlite3.Connection) -> dict[AuthorId, int]:
         authors = frozenset[AuthorId]().union(*self.circles)
         rows = db.execute("SELECT author, sum(bytes) FROM period_sum WHERE period <> 0 GROUP BY author")
         return {
-            author: max(0, size - self._personal_bytes(author)) for author, size in rows if author in authors
+            author: max(0, size - self._personal_quota_bytes(author))
+            for author, size in rows
+            if author in authors
         }
 
     def _spare_bytes(self, db: sqlite3.Connection) -> int:
-        return circles_room(self.max_disk) - sum(self._charged_bytes(db).values())
+        return circles_room(self.max_disk) - sum(self._bytes_beyond_personal_quota(db).values())

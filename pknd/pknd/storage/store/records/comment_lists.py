@@ -21,16 +21,18 @@ from pknd.storage.store.records.lookup import (
 )
 from pknd.storage.store.records.version_list import VersionIds
 
-_VISIBLE_COMMENTS = (
+_IS_VISIBLE_COMMENT_SQL = (
     "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"  # noqa: S608
     f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {NO_HIDDEN_LEAD}"
 )
-_FROM_REPLIES = "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
+_FROM_SHOWN_COMMENTS_SQL = (
+    "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
+)
 
 
 def marked_replies(db: sqlite3.Connection, item: Cid, comment: Cid) -> list[Record]:
     """List the replies to a comment that have a `mark`, such as "resolved" or "reopened"."""
-    query = f"SELECT {COLUMNS} {_FROM_REPLIES} AND subject = :id AND mark NOT NULL"
+    query = f"SELECT {COLUMNS} {_FROM_SHOWN_COMMENTS_SQL} AND subject = :id AND mark NOT NULL"
     return [stored_from_row(row).record for row in db.execute(query, {"item": item, "id": comment})]
 
 
@@ -96,9 +98,9 @@ class CommentList:
         """Count the comments that are listed before `comment`."""
         is_newer = "(time, id) > (:time, :id)"
         query = f"SELECT {BY_KNOWN} FROM record WHERE rowid = ?"  # noqa: S608
-        [is_known] = self._db.execute(query, (comment.rowid,)).fetchone()
-        comes_before = f"{BY_KNOWN} {'AND' if is_known else 'OR'} {is_newer}"
-        return self._count(comes_before, time=comment.record.time, id=comment.record.id)
+        [is_by_known_person] = self._db.execute(query, (comment.rowid,)).fetchone()
+        sorts_earlier_sql = f"{BY_KNOWN} {'AND' if is_by_known_person else 'OR'} {is_newer}"
+        return self._count(sorts_earlier_sql, time=comment.record.time, id=comment.record.id)
 
     def find_by_id(self, cid: Cid) -> list[StoredRecord]:
         """Find the current wording of a comment by the id of any of its versions."""
@@ -128,7 +130,7 @@ class CommentList:
         """
         version_ids = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
         has_marked_reply = (
-            f"EXISTS (SELECT 1 {_FROM_REPLIES} AND subject IN ({version_ids}) AND "
+            f"EXISTS (SELECT 1 {_FROM_SHOWN_COMMENTS_SQL} AND subject IN ({version_ids}) AND "
             f"{BY_KNOWN} AND mark = '{{}}')"
         )
         resolved = has_marked_reply.format("resolved")
@@ -139,12 +141,12 @@ class CommentList:
 
     def _count(self, condition: str, **values: object) -> int:
         query = (
-            f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_VISIBLE_COMMENTS} "  # noqa: S608
+            f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_IS_VISIBLE_COMMENT_SQL} "  # noqa: S608
             f"AND ({condition})"
         )
         return int(self._db.execute(query, self._parameters | values).fetchone()[0])
 
     def _select(self, index: str | None, condition: str, **values: object) -> Iterator[StoredRecord]:
         index_clause = "NOT INDEXED" if index is None else f"INDEXED BY {index}"
-        query = f"SELECT {COLUMNS} FROM record {index_clause} WHERE {_VISIBLE_COMMENTS} AND {condition}"  # noqa: S608
+        query = f"SELECT {COLUMNS} FROM record {index_clause} WHERE {_IS_VISIBLE_COMMENT_SQL} AND {condition}"  # noqa: S608
         return map(stored_from_row, self._db.execute(query, self._parameters | values).fetchall())

@@ -26,7 +26,7 @@ from pknd.storage.store.records.remarks import IS_REMARK
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER, COPY_NAME, DELETED_ANSWER
 
-_BY_SOLVER = (
+_BY_ACCEPTED_ANSWERER_SQL = (
     "author IN (SELECT answer.author FROM record AS mark CROSS JOIN named_id ON named_id.record = mark.rowid"  # noqa: S608
     " CROSS JOIN record AS answer ON answer.id = named"
     f" WHERE mark.item = ?1 AND mark.author = ?2 AND mark.mark = '{SOLVED}')"
@@ -34,7 +34,7 @@ _BY_SOLVER = (
 """SQL condition for comments by a person whose answer the asker has marked as the solution."""
 _SELECT_COMMENTS = (
     f"SELECT block, received FROM record WHERE item = ?1 AND kind = 'comment' AND {IS_REMARK} AND understood"  # noqa: S608
-    f" AND (audience NOT NULL OR author = ?2 OR {BY_KNOWN} OR {BY_COLLEAGUE} OR {_BY_SOLVER})"
+    f" AND (audience NOT NULL OR author = ?2 OR {BY_KNOWN} OR {BY_COLLEAGUE} OR {_BY_ACCEPTED_ANSWERER_SQL})"
 )
 """SQL that selects the comments that can matter to the conversation on a question.
 
@@ -48,18 +48,18 @@ def read_side(db: sqlite3.Connection, item: Cid, extra_comments: Iterable[Record
     Strangers' public comments are left out, except those in `extra_comments`.
     """
     state = state_of(db, item)
-    current = current_version(db, item)
+    current_item_version = current_version(db, item)
     rows = [
-        (decode_stored(block), received)
-        for block, received in db.execute(_SELECT_COMMENTS, (item, state.owner))
+        (decode_stored(block), received_at)
+        for block, received_at in db.execute(_SELECT_COMMENTS, (item, state.owner))
     ]
     comments = {record.id: record for record in (*extra_comments, *(record for record, _ in rows))}
     return Side(
         item,
-        current.record if current else None,
+        current_item_version.record if current_item_version else None,
         state.owner,
         tuple(comments.values()),
-        {record.id: received for record, received in rows},
+        {record.id: received_at for record, received_at in rows},
         frozenset(dropped_versions(db, item)),
         has_ended=has_ended(db, item),
         is_trashed=state.is_trashed,

@@ -22,7 +22,7 @@ from pkn_protocol.records.referrals import status_of
 from pknd.storage.store.records.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
 
-_MAX_PACKED_BYTES = 1024 * 1024
+_MAX_PAYLOAD_IN_PACK_BYTES = 1024 * 1024
 """Largest payload that travels inside a mailbox's pack (a file with a batch of records).
 
 A larger payload is stored separately, so the receipt for a pack does not cover that payload.
@@ -30,11 +30,11 @@ A larger payload is stored separately, so the receipt for a pack does not cover 
 PUBLIC_AUDIENCE = "public"
 DELETION_KINDS = ("retraction", "drop")
 """The only public records that wait for a receipt."""
-_HEADLESS_KINDS = ("comment", *DELETION_KINDS, "departure")
+_NON_VERSION_RECORD_KINDS = ("comment", *DELETION_KINDS, "departure")
 """The tracked kinds of records that are no versions of an item, and so are never marked as `head`."""
-_IS_CURRENT = f"(record.head OR record.kind IN {_HEADLESS_KINDS})"
+_IS_CURRENT = f"(record.head OR record.kind IN {_NON_VERSION_RECORD_KINDS})"
 _UNDELIVERED = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
-_BY_SEALED_ID = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = ? AND wire)"
+_MATCHES_SEALED_ID_SQL = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = ? AND wire)"
 
 
 class DeliveryStage(IntEnum):
@@ -82,7 +82,8 @@ def track_new_records(db: sqlite3.Connection, records: Iterable[tuple[int, Recor
         [
             (row, record.by, DEVICE.key, OWNER.key, record.author)
             for row, record in records
-            if record.audience not in (None, "private") and (record.is_item or record.kind in _HEADLESS_KINDS)
+            if record.audience not in (None, "private")
+            and (record.is_item or record.kind in _NON_VERSION_RECORD_KINDS)
             if not is_recognised_part(record) and status_of(record) is None
         ],
     )
@@ -104,7 +105,7 @@ def track_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> N
 
 def record_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
     """Record that another person has these records with their contents. Also stop tracking old versions."""
-    db.executemany(f"DELETE FROM undelivered WHERE {_BY_SEALED_ID}", [(cid,) for cid in sealed_ids])  # noqa: S608
+    db.executemany(f"DELETE FROM undelivered WHERE {_MATCHES_SEALED_ID_SQL}", [(cid,) for cid in sealed_ids])  # noqa: S608
     db.execute(
         f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_UNDELIVERED} WHERE NOT {_IS_CURRENT})"  # noqa: S608
     )
@@ -116,12 +117,16 @@ def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -
     A large file stays undelivered until a member's `copies` record says that the member stores the file.
     """
     large_file_query = (
-        f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_BY_SEALED_ID}"  # noqa: S608
+        f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_MATCHES_SEALED_ID_SQL}"  # noqa: S608
     )
     large_file_query += " AND kind = 'file' AND size > ?"
     record_receipts(
         db,
-        [cid for cid in sealed_ids if not db.execute(large_file_query, (cid, _MAX_PACKED_BYTES)).fetchone()],
+        [
+            cid
+            for cid in sealed_ids
+            if not db.execute(large_file_query, (cid, _MAX_PAYLOAD_IN_PACK_BYTES)).fetchone()
+        ],
     )
 
 
@@ -158,7 +163,7 @@ def _change_stage(
     new_stage: DeliveryStage,
 ) -> None:
     db.executemany(
-        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND {_BY_SEALED_ID}",  # noqa: S608
+        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND {_MATCHES_SEALED_ID_SQL}",  # noqa: S608
         [(new_stage, *old_range, cid) for cid in sealed_ids],
     )
 
@@ -189,7 +194,7 @@ def pending_audiences(db: sqlite3.Connection) -> list[str]:
 
 
 def count_undelivered(db: sqlite3.Connection) -> list[UndeliveredCounts]:
-    is_text = f"kind NOT IN {('file', *_HEADLESS_KINDS)}"
+    is_text = f"kind NOT IN {('file', *_NON_VERSION_RECORD_KINDS)}"
     is_blank = (
         f"EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND {IS_BLANK_FRONT})"  # noqa: S608
     )

@@ -53,19 +53,19 @@ def apply_departure(
     from before that role.
     """
     _clear_departure(db, circle, person)
-    since = 0 if complete else listed_from(parts)
-    db.execute("INSERT INTO former_member VALUES (?, ?, ?, ?)", (person, circle, digest, since))
+    listed_from_time = 0 if complete else listed_from(parts)
+    db.execute("INSERT INTO former_member VALUES (?, ?, ?, ?)", (person, circle, digest, listed_from_time))
     set_reader_epochs(db, circle, person, earlier_epochs)
     db.executemany(
         "INSERT OR IGNORE INTO listed_record VALUES (?, ?, ?)",
         [(person, cid, circle) for part in parts for cid in part.ids],
     )
-    _release_withheld(db, person)
-    if since is None and earlier_epochs is None:
+    _release_withheld_records(db, person)
+    if listed_from_time is None and earlier_epochs is None:
         return False
     # Until the departure is complete, a reader's earlier deletions stay done.
     withheld = withhold_unlisted(
-        db, circle, person, spared_epochs=(earlier_epochs or ()) if since is None else ()
+        db, circle, person, spared_epochs=(earlier_epochs or ()) if listed_from_time is None else ()
     )
     has_removed_device = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
     return has_removed_device is not None or any(stored.record.kind in DELETING_KINDS for stored in withheld)
@@ -89,14 +89,14 @@ def withhold_unlisted(
         stored for stored in unlisted if stored.scope not in spared_epochs and is_withheld(db, stored.record)
     ]
     for stored in withheld:
-        _withhold(db, stored)
+        _withhold_record(db, stored)
     return withheld
 
 
 def reinstate_writer(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
     """Record that a former member or reader is a writer again, and release their withheld records."""
     _clear_departure(db, circle, person)
-    _release_withheld(db, person)
+    _release_withheld_records(db, person)
 
 
 def apply_admin(
@@ -144,13 +144,13 @@ def _clear_departure(db: sqlite3.Connection, circle: str, person: AuthorId) -> N
     db.execute("DELETE FROM listed_record WHERE author = ? AND circle = ?", (person, circle))
 
 
-def _release_withheld(db: sqlite3.Connection, person: AuthorId) -> None:
+def _release_withheld_records(db: sqlite3.Connection, person: AuthorId) -> None:
     for stored in withheld_records(db, person):
         if not is_withheld(db, stored.record):
             apply_withheld(db, stored)
 
 
-def _withhold(db: sqlite3.Connection, stored: StoredRecord) -> None:
+def _withhold_record(db: sqlite3.Connection, stored: StoredRecord) -> None:
     record = stored.record
     db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (stored.rowid,))
     db.execute("DELETE FROM news WHERE record = ?", (stored.rowid,))

@@ -72,7 +72,7 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     ]
     if parsed.ended and has_admin_right(db, drop):
         targets = list(
-            {stored.rowid: stored for stored in (*targets, *_records_deleted_by_end(db, drop))}.values()
+            {stored.rowid: stored for stored in (*targets, *_records_deleted_with_item(db, drop))}.values()
         )
     deleted_versions = {stored.record.id: stored for stored in targets if stored.record.is_item}
     rows = [stored.rowid for stored in targets]
@@ -88,9 +88,9 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
         db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
     if is_own:
         rows += [
-            hidden.rowid
+            hidden_record.rowid
             for cid in {*drop.replaces, *deleted_versions}
-            for hidden in hidden_records(db, item, cid)
+            for hidden_record in hidden_records(db, item, cid)
         ]
         remember_erased_records(db, drop, rows)
     if parsed.about is not None:
@@ -146,7 +146,7 @@ def find_forbidding_drop(db: sqlite3.Connection, record: Record) -> Cid | None:
         drops = [
             candidate
             for (block,) in rows.fetchall()
-            if _deletes_part(candidate := decode_stored(block), record)
+            if _drop_deletes_recognised_part(candidate := decode_stored(block), record)
         ]
     for drop in drops:
         if record.item is None and read_drop(drop).claimed_owner == record.author:
@@ -164,7 +164,7 @@ def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
     return is_version_or_remark and record.audience == drop.audience and has_admin_right(db, drop)
 
 
-def _deletes_part(drop: Record, part: Record) -> bool:
+def _drop_deletes_recognised_part(drop: Record, part: Record) -> bool:
     """Tell whether a drop that deletes a version also deletes `part`.
 
     `part` is a piece of the text that OCR or transcription found in that version. In a circle, any writer's
@@ -184,7 +184,11 @@ def _collect_orphaned_parts(
     `dropped_part`, unless the drop erases the whole item.
     """
     absent = tuple(cid for cid in drop.replaces if cid in deleted_versions or get_record(db, cid) is None)
-    parts = {row: part for row, part in parts_about(db, drop.item_id, absent) if _deletes_part(drop, part)}
+    parts = {
+        row: part
+        for row, part in parts_about(db, drop.item_id, absent)
+        if _drop_deletes_recognised_part(drop, part)
+    }
     # Nothing is left of an ended item in any release that knows of its end.
     own_parts = (
         [] if read_drop(drop).ended else [part for part in parts.values() if part.author == OWNER.get(db)]
@@ -196,7 +200,7 @@ def _collect_orphaned_parts(
     return list(parts)
 
 
-def _records_deleted_by_end(db: sqlite3.Connection, drop: Record) -> list[StoredRecord]:
+def _records_deleted_with_item(db: sqlite3.Connection, drop: Record) -> list[StoredRecord]:
     query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND +audience = ? AND +kind <> ?"  # noqa: S608
     records = map(stored_from_row, db.execute(query, (drop.item_id, drop.audience, DROP)))
     return [stored for stored in records if is_deleted_by_end(stored.record)]

@@ -34,7 +34,7 @@ A retraction names the original comments that must not be copied again.
 """
 STATUS_MARK = "!status"
 """The value of the column `mark` for a progress report by a person who forwards a question."""
-_RECORD_ID = re.compile(r"bafyrei[a-z2-7]{52}")
+_RECORD_ID_PATTERN = re.compile(r"bafyrei[a-z2-7]{52}")
 
 
 class RecordFields(NamedTuple):
@@ -112,11 +112,11 @@ def fields_of(record: Record) -> RecordFields:
 
 def index_named_ids(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
     """Index the ids that each (row, record) refers to; see `NAMED_IDS`."""
-    if rows := [(row, named) for row, record in records for named in _named_ids(record)]:
+    if rows := [(row, named) for row, record in records for named in _list_referenced_ids(record)]:
         insert_rows(db, "INSERT INTO named_id (record, named)", 2, rows, suffix="ON CONFLICT DO NOTHING")
 
 
-def _named_ids(record: Record) -> Iterable[bytes]:
+def _list_referenced_ids(record: Record) -> Iterable[bytes]:
     if isinstance(record.body, Item):
         return record.body.writers
     if record.kind == copies.KIND:
@@ -132,6 +132,6 @@ def _named_ids(record: Record) -> Iterable[bytes]:
 
 
 def _linked_ids(text: str) -> Iterator[Cid]:
-    for encoded_id in _RECORD_ID.findall(text):
+    for encoded_id in _RECORD_ID_PATTERN.findall(text):
         with suppress(BadId):
             yield parse_cid(encoded_id)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-_SLUG = re.compile(r"[^\W_]+(?:[-_ ][^\W_]+)*")
-_SEPARATOR = re.compile(r"(?<!\d)(?<!\b\w)-|(?<=\ba)-|(?<=\d)-(?!\d)|_| ")
+_SLUG_PATTERN = re.compile(r"[^\W_]+(?:[-_ ][^\W_]+)*")
+_WORD_SEPARATOR_PATTERN = re.compile(r"(?<!\d)(?<!\b\w)-|(?<=\ba)-|(?<=\d)-(?!\d)|_| ")
 """Word separators in a name. A hyphen is kept in a date, and after one letter as in "e-mail"."""
 _ABBREVIATIONS = re.compile(
     r"(adr|api|faq|kpi|nda|okr|pdf|rfc|sdk|sla|sop)s?"
@@ -17,9 +17,9 @@ _LEADING_ABBREVIATIONS = ("it", "us")
 
 def readable_name(name: str) -> str:
     """Turn a lower-case slug into words. A name with capitals, dots or other signs is returned unchanged."""
-    if not (name.islower() and _SLUG.fullmatch(name)):
+    if not (name.islower() and _SLUG_PATTERN.fullmatch(name)):
         return name
-    first, *others = map(_capitalise_abbreviation, _SEPARATOR.split(name))
+    first, *others = map(_capitalise_abbreviation, _WORD_SEPARATOR_PATTERN.split(name))
     return " ".join(
         (first.upper() if first in _LEADING_ABBREVIATIONS else first[:1].title() + first[1:], *others)
     )

@@ -15,7 +15,7 @@ from pknd.storage.store.records.removal import remove_records
 
 TOMBSTONE_BYTES = 100
 """Size of a retraction's tombstone row."""
-_MAX_KEPT_DEVICES = 32
+_MAX_KEPT_DEVICE_REMOVALS = 32
 """Limit on the devices of one person whose removal records are kept.
 
 The limit is twice the number of devices that a person can have at a time.
@@ -126,7 +126,7 @@ def _device_removal_rows(db: sqlite3.Connection, author: AuthorId) -> set[int]:
         f"SELECT known.row, said.record, min(length(block)) FROM ({_SELECT_DEVICES}) AS known"  # noqa: S608
         " JOIN device_retraction AS said ON said.author = ?1 AND said.device = known.device"
         " JOIN record ON record.rowid = said.record GROUP BY known.row",
-        (author, _MAX_KEPT_DEVICES),
+        (author, _MAX_KEPT_DEVICE_REMOVALS),
     )
     return {row for device, removal, _ in rows for row in (device, removal)}
 

@@ -74,7 +74,7 @@ def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None
                 must_be_listed = is_deletion or not _is_sealed_under(db, record, sealed_in, earlier_epochs)
             else:
                 must_be_listed = is_deletion or (listed_from is not None and record.time >= listed_from)
-            if must_be_listed and not _is_listed(db, record, circle, sealed_in):
+            if must_be_listed and not _is_listed_in_departure(db, record, circle, sealed_in):
                 return True
         elif is_deletion and _is_in_circle(db, record.item, circle):
             return True
@@ -136,7 +136,9 @@ def _is_sealed_under(db: sqlite3.Connection, record: Record, sealed_in: Record |
     return any(tags[offset : offset + TAG_BYTES] in scopes for offset in range(0, len(tags), TAG_BYTES))
 
 
-def _is_listed(db: sqlite3.Connection, record: Record, circle: str, sealed_in: Record | None) -> bool:
+def _is_listed_in_departure(
+    db: sqlite3.Connection, record: Record, circle: str, sealed_in: Record | None
+) -> bool:
     row = db.execute(
         "SELECT 1 FROM listed_record WHERE author = ? AND circle = ? AND id IN (SELECT ? UNION ALL"
         " SELECT id FROM record WHERE inner = (SELECT rowid FROM record WHERE id = ?))",

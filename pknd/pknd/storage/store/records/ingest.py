@@ -64,7 +64,7 @@ from pknd.storage.store.records.versions import (
 from pknd.storage.store.records.void_records import apply_device_retraction
 from pknd.storage.store.sources.web_pages import on_page_part_stored
 
-_SET_INNER = "UPDATE record SET inner = ? WHERE rowid = ?"
+_LINK_INNER_RECORD_SQL = "UPDATE record SET inner = ? WHERE rowid = ?"
 
 
 def ingest(
@@ -97,9 +97,9 @@ def ingest_without_refresh(
     if not record.understood:
         # An unknown critical field may restrict opening it.
         inner = None
-    existing = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
-    if existing is not None:
-        rowid, inner_rowid, scope = existing
+    existing_row = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
+    if existing_row is not None:
+        rowid, inner_rowid, scope = existing_row
         is_newly_opened = inner is not None and inner_rowid is None
         if not is_newly_opened:
             return IngestOutcome(IngestStatus.KNOWN, inner_rowid or rowid)
@@ -112,19 +112,19 @@ def ingest_without_refresh(
 
     refusal = refusal_of(record, inner, now, RefusalCache(db)) or refusal_if_retracted(db, record, inner)
     if refusal is not None:
-        if existing is not None and refusal.status is IngestStatus.RETRACTED:
+        if existing_row is not None and refusal.status is IngestStatus.RETRACTED:
             # The newly opened record was retracted, so delete it as other peers have.
             remove_records(db, [rowid])
             schedule_erasure(db)
         return refusal
 
-    if existing is None:
+    if existing_row is None:
         outer = _insert(db, record, scope_of(record), now, text, wire=True)
     else:
         outer = NewRow(rowid, record, scope, now)
     if inner is None:
         return _apply_effects(db, outer, near)
-    return _store_inner(db, inner, outer, near, text)
+    return _store_inner_record(db, inner, outer, near, text)
 
 
 def apply_withheld(db: sqlite3.Connection, stored: StoredRecord) -> None:
@@ -143,12 +143,12 @@ def store_waiting_remarks(
     db: sqlite3.Connection, item: Cid, *, now: int, near: Collection[AuthorId] = ()
 ) -> None:
     """Store the relayed remarks that arrived before their item was stored or readable."""
-    waiting = db.execute(
+    waiting_relay_rows = db.execute(
         "SELECT rowid, scope, block FROM record WHERE item = ? AND kind = ? AND inner IS NULL AND understood",
         (item, RELAYED),
     ).fetchall()
-    for rowid, scope, block in waiting:
-        _store_relayed(db, NewRow(rowid, decode_stored(block), scope, now), near)
+    for rowid, scope, block in waiting_relay_rows:
+        _store_relayed_remark(db, NewRow(rowid, decode_stored(block), scope, now), near)
 
 
 def scope_of(record: Record) -> bytes:
@@ -156,7 +156,7 @@ def scope_of(record: Record) -> bytes:
     return record.body.tag if isinstance(record.body, Sealed | Grant) else PUBLIC_SCOPE
 
 
-def _store_inner(
+def _store_inner_record(
     db: sqlite3.Connection,
     inner: Record,
     outer: NewRow,
@@ -164,12 +164,12 @@ def _store_inner(
     text: Sketch | None = None,
 ) -> IngestOutcome:
     """Store the record that another record contains in a row of its own, and apply its effects."""
-    existing = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
-    if existing is not None:
-        db.execute(_SET_INNER, (existing[0], outer.rowid))
-        return IngestOutcome(IngestStatus.ADDED, existing[0])
+    existing_row = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
+    if existing_row is not None:
+        db.execute(_LINK_INNER_RECORD_SQL, (existing_row[0], outer.rowid))
+        return IngestOutcome(IngestStatus.ADDED, existing_row[0])
     row = _insert(db, inner, outer.scope, outer.received, text, wire=False)
-    db.execute(_SET_INNER, (row.rowid, outer.rowid))
+    db.execute(_LINK_INNER_RECORD_SQL, (row.rowid, outer.rowid))
     return _apply_effects(db, row, near)
 
 
@@ -216,7 +216,7 @@ def _apply_effects(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorI
     elif record.kind == HIDDEN:
         on_page_part_stored(db, record)
     elif record.kind == RELAYED:
-        _store_relayed(db, row, near)
+        _store_relayed_remark(db, row, near)
     elif record.kind in ABOUT_KINDS:
         add_remark(db, row.rowid, record)
         if isinstance(body, Comment | Rating | Share) and not is_recognised_part(record):
@@ -235,16 +235,16 @@ def _add_device(db: sqlite3.Connection, record: Record, body: Device) -> None:
     )
 
 
-def _store_relayed(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> None:
+def _store_relayed_remark(db: sqlite3.Connection, row: NewRow, near: Collection[AuthorId]) -> None:
     """Store a relayed remark, if the item's owner relayed it."""
     record = row.record
     if owner_of(db, record.item_id) != record.author:
         return
-    relayed = open_relay_cached(record.block)
-    if relayed is None or is_void(db, relayed.remark):
+    opened_relay = open_relay_cached(record.block)
+    if opened_relay is None or is_void(db, opened_relay.remark):
         return
-    if refusal_if_retracted(db, relayed.remark) is None:
-        _store_inner(db, relayed.remark, row, near)
+    if refusal_if_retracted(db, opened_relay.remark) is None:
+        _store_inner_record(db, opened_relay.remark, row, near)
 
 
 __all__ = ["IngestOutcome", "IngestStatus", "apply_withheld", "ingest", "scope_of", "store_waiting_remarks"]

@@ -79,8 +79,8 @@ def insert_records(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:
     insert_rows(db, _INSERT_RECORD, _RECORD_COLUMN_COUNT, values)
 
     index_named_ids(db, [(row.rowid, row.record) for row in rows if row.inner is None])
-    replaced = [(old, row.rowid) for row in rows for old in row.record.replaces]
-    insert_rows(db, "INSERT OR IGNORE INTO replaced (old, record)", 2, replaced)
+    replacement_rows = [(replaced_id, row.rowid) for row in rows for replaced_id in row.record.replaces]
+    insert_rows(db, "INSERT OR IGNORE INTO replaced (old, record)", 2, replacement_rows)
     for key, records in records_by_period.items():
         ids = [record.id for record in records]
         size = sum(len(record.block) for record in records)
@@ -96,7 +96,7 @@ def index_versions(db: sqlite3.Connection, rows: Sequence[NewRow], near: Collect
     index_names(db, items)
     _add_payloads(db, rows, items)
     _add_new_items(db, [row for row in rows if row.head])
-    _advance_items(db, rows, near)
+    _apply_versions_to_items(db, rows, near)
     index_audience_changes(db, items)
     tags = [(tag.casefold(), rowid) for rowid, item in items for tag in item.tags]
     insert_rows(db, "INSERT INTO tag (tag, record)", 2, tags, suffix="ON CONFLICT DO NOTHING")
@@ -149,7 +149,9 @@ def _add_new_items(db: sqlite3.Connection, heads: Sequence[NewRow]) -> None:
     add_documents(db, documents)
 
 
-def _advance_items(db: sqlite3.Connection, rows: Sequence[NewRow], near: Collection[AuthorId]) -> None:
+def _apply_versions_to_items(
+    db: sqlite3.Connection, rows: Sequence[NewRow], near: Collection[AuthorId]
+) -> None:
     for row in rows:
         if not row.complete:
             adopt_feed_entry(db, row.record)

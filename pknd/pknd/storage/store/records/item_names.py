@@ -38,12 +38,12 @@ MAX_NAMESAKES = 2000
 
 There can be many, since each folder may have its own README.
 """
-_IN_TRASH = (
+_IS_IN_TRASH_SQL = (
     "EXISTS (SELECT 1 FROM item_state AS own WHERE own.record = record.rowid AND own.trashed NOT NULL"  # noqa: S608
     f" AND iif(own.circle IS NULL, own.owner = {OWNER_SQL}, own.circle IN"
     f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL})))"
 )
-_FULL_PATH = (
+_ITEM_FULL_PATH_SQL = (
     "coalesce(iif(state NOT NULL AND filed, folder_key(item_state.folder), item_name.folder), '')"
     " || item_name.name"
 )
@@ -87,7 +87,7 @@ def folder_key(path: str | None) -> str:
 
 def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[StoredRecord]:
     """List known people's items with this current title. Exact matches of letter case are preferred."""
-    condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
+    condition = _IS_IN_TRASH_SQL if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name = ? AND {condition}"  # noqa: S608
         " ORDER BY time, id LIMIT ?",
@@ -98,13 +98,13 @@ def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = Fals
         for stored in map(stored_from_row, rows)
         if isinstance(stored.record.body, Item)
     ]
-    composed = normalize("NFC", title)
+    normalised_title = normalize("NFC", title)
     matches = [
-        stored for stored, stored_title in candidates if normalize("NFC", stored_title) == composed
+        stored for stored, stored_title in candidates if normalize("NFC", stored_title) == normalised_title
     ] or [
         stored
         for stored, stored_title in candidates
-        if normalize("NFC", stored_title).casefold() == composed.casefold()
+        if normalize("NFC", stored_title).casefold() == normalised_title.casefold()
     ]
     return list({stored.record.item_id: stored for stored in matches}.values())
 
@@ -114,7 +114,7 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
 
     Only the items that `items_with_title` can find are searched.
     """
-    condition = _IN_TRASH if trashed else f"{VISIBLE} AND {BY_KNOWN}"
+    condition = _IS_IN_TRASH_SQL if trashed else f"{VISIBLE} AND {BY_KNOWN}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "  # noqa: S608
         f"AND {condition}"
@@ -125,8 +125,8 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
     titles = [
         record.body.title for record in records if isinstance(record.body, Item) and not is_enclosure(record)
     ]
-    matching = [title for title in titles if title.casefold().startswith(prefix.casefold())]
-    return list(dict.fromkeys(matching))[:limit]
+    matching_titles = [title for title in titles if title.casefold().startswith(prefix.casefold())]
+    return list(dict.fromkeys(matching_titles))[:limit]
 
 
 def search_item_names(db: sqlite3.Connection, typed: str, audience: str, *, limit: int) -> list[StoredRecord]:
@@ -141,7 +141,7 @@ def search_item_names(db: sqlite3.Connection, typed: str, audience: str, *, limi
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT record FROM item_name"  # noqa: S608
         " LEFT JOIN item_state USING (record) WHERE typeof(item_name.name) = 'text'"
-        + "".join(f" AND instr({_FULL_PATH}, ?{number})" for number in range(4, len(words) + 4))
+        + "".join(f" AND instr({_ITEM_FULL_PATH_SQL}, ?{number})" for number in range(4, len(words) + 4))
         + f") AND {VISIBLE} AND {NO_FEED_ENTRY}"  # noqa: S608
         " AND (audience IS ?1 OR NOT instr(?1, '/') OR NOT instr(coalesce(audience, ''), '/'))"
         f" ORDER BY {BY_KNOWN} DESC, kind = 'file', (SELECT max((name = ?2) + (instr(name, ?2) = 1)"

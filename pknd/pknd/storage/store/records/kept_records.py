@@ -41,7 +41,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import refresh_stale_items
 from pknd.storage.store.settings import OWNER
 
-_TEXT_KIND_LIST = f"{ITEM_KIND_LIST}, 'comment', 'share'"
+_TEXT_RECORD_KINDS_SQL = f"{ITEM_KIND_LIST}, 'comment', 'share'"
 """SQL for the kinds of records in which a person writes words."""
 
 
@@ -67,12 +67,12 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
     item = retraction.item_id
     if me != retraction.author and not is_by_owner:
         return
-    own_records = _read_records(db, item, _TEXT_KIND_LIST, me)
+    own_records = _read_records(db, item, _TEXT_RECORD_KINDS_SQL, me)
     if me == retraction.author:
-        unseen = unseen_versions(
+        unseen_version_ids = unseen_versions(
             retraction, [stored.record for stored in own_records if stored.record.is_item]
         )
-        lost = [stored for stored in own_records if stored.record.id in unseen]
+        lost = [stored for stored in own_records if stored.record.id in unseen_version_ids]
     else:
         lost = [
             stored
@@ -135,15 +135,15 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
         return
     me = OWNER.get(db)
     own_records = [
-        *_read_records(db, drop.item_id, _TEXT_KIND_LIST, me),
+        *_read_records(db, drop.item_id, _TEXT_RECORD_KINDS_SQL, me),
         *_cowritten_versions(db, drop.item_id, me),
     ]
     # An ending also deletes what its author wrote on another machine, and has never seen.
-    is_ending = read_drop(drop).ended is not None
+    drop_ends_item = read_drop(drop).ended is not None
     lost = [
         stored
         for stored in own_records
-        if stored.rowid in rows and (drop.author != me or (is_ending and stored.record.by != drop.by))
+        if stored.rowid in rows and (drop.author != me or (drop_ends_item and stored.record.by != drop.by))
     ]
     loses_base = any(
         stored.record.is_item
@@ -168,9 +168,9 @@ def _save_copies(
     item = cause.item_id
     me = OWNER.get(db)
     refresh_stale_items(db)
-    readable = state_of(db, item).readable_versions
-    deleted = {stored.rowid for stored in lost}
-    copied = {cid for (cid,) in db.execute("SELECT id FROM kept_record WHERE item = ?", (item,))}
+    readable_version_ids = state_of(db, item).readable_versions
+    deleted_rowids = {stored.rowid for stored in lost}
+    already_saved_ids = {cid for (cid,) in db.execute("SELECT id FROM kept_record WHERE item = ?", (item,))}
     versions_and_drops = _read_records(db, item, f"{ITEM_KIND_LIST}, '{DROP}'") if with_versions else []
     for stored in (*lost, *_read_records(db, item, f"'{HIDDEN}'", me), *versions_and_drops):
         record = stored.record
@@ -183,13 +183,13 @@ def _save_copies(
                 record.id,
                 item,
                 record.block,
-                cause.id if stored.rowid in deleted else None,
-                record.id in readable if record.is_item else stored.shown,
+                cause.id if stored.rowid in deleted_rowids else None,
+                record.id in readable_version_ids if record.is_item else stored.shown,
                 stored.rowid,
             ),
         )
         is_needed = record.is_item and (
-            stored.rowid in deleted or (record.id not in copied and mergeable_type(record))
+            stored.rowid in deleted_rowids or (record.id not in already_saved_ids and mergeable_type(record))
         )
         if is_needed and is_complete(db, stored.rowid):
             db.execute(
@@ -248,11 +248,11 @@ def saved_records(db: sqlite3.Connection, item: Cid) -> list[SavedRecord]:
         SavedRecord(
             decode_stored(block),
             cause,
-            bool(current),
+            bool(is_current),
             bool(has_content),
-            numbers and tuple(json.loads(numbers)),
+            line_numbers_json and tuple(json.loads(line_numbers_json)),
         )
-        for block, cause, current, has_content, numbers in rows
+        for block, cause, is_current, has_content, line_numbers_json in rows
     ]
     return sorted(copies, key=lambda saved: (saved.record.time, saved.record.id))
 
@@ -279,7 +279,7 @@ def erase_saved_records(
     """
     db.executemany(
         "INSERT OR REPLACE INTO borrowed_lines SELECT rowid, ? FROM record WHERE id = ?",
-        [(json.dumps(numbers), version) for version, numbers in borrowed_lines.items()],
+        [(json.dumps(line_numbers), version) for version, line_numbers in borrowed_lines.items()],
     )
     blocks = db.execute(
         "DELETE FROM kept_block WHERE version IN (SELECT id FROM kept_record WHERE item = ?) RETURNING cid",

@@ -11,7 +11,7 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from
 from pknd.storage.store.settings import OWNER
 
 IS_LATE = "record.rowid IN (SELECT record FROM late_version)"
-_LATE_RECORDS = "late_version CROSS JOIN record ON record.rowid = late_version.record"
+_LATE_VERSION_RECORDS_SQL = "late_version CROSS JOIN record ON record.rowid = late_version.record"
 
 
 def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None:
@@ -35,7 +35,7 @@ def late_versions(db: sqlite3.Connection, *, undrafted: bool = False) -> list[St
 
     With `undrafted`, leave out the versions that `mark_drafted` has marked.
     """
-    query = f"SELECT {COLUMNS} FROM {_LATE_RECORDS} WHERE NOT (drafted AND ?)"  # noqa: S608
+    query = f"SELECT {COLUMNS} FROM {_LATE_VERSION_RECORDS_SQL} WHERE NOT (drafted AND ?)"  # noqa: S608
     return [stored_from_row(row) for row in db.execute(query, (undrafted,))]
 
 

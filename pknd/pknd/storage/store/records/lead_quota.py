@@ -39,16 +39,16 @@ class LeadQuota:
         if sum(size for author, size in totals if author in self.leads) <= self.room:
             return False
         sizes = self._bytes_by_lead(db)
-        cuts = lead_size_limits(self.lists, sizes, self.room)
-        left_out = set()
-        for author, allowed_bytes in cuts.items():
+        size_limits_by_lead = lead_size_limits(self.lists, sizes, self.room)
+        left_out_leads = set()
+        for author, allowed_bytes in size_limits_by_lead.items():
             standing_bytes = sizes[author] - quota_usage_of(db, author).bytes
             if standing_bytes > allowed_bytes:
-                left_out.add(author)
+                left_out_leads.add(author)
             else:
                 trim_to_quota(db, author, Quota(allowed_bytes - standing_bytes))
-        self.record_cuts(db, cuts, left_out)
-        return bool(left_out)
+        self.record_cuts(db, size_limits_by_lead, left_out_leads)
+        return bool(left_out_leads)
 
     def record_cuts(
         self, db: sqlite3.Connection, authors: Collection[AuthorId], left_out: Collection[AuthorId] = ()
@@ -59,8 +59,8 @@ class LeadQuota:
         """
         if authors:
             sizes = self._bytes_by_lead(db)
-            spare = self.room - sum(size for author, size in sizes.items() if author not in left_out)
-            rows = [(author, spare, author in left_out) for author in authors]
+            spare_bytes = self.room - sum(size for author, size in sizes.items() if author not in left_out)
+            rows = [(author, spare_bytes, author in left_out) for author in authors]
             db.executemany("REPLACE INTO lead_cut (author, spare, is_left_out) VALUES (?, ?, ?)", rows)
 
     def liftable_authors(self, db: sqlite3.Connection) -> list[AuthorId]:

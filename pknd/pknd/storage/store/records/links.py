@@ -80,28 +80,28 @@ def resolve_targets(db: sqlite3.Connection, record: Record, targets: Iterable[by
     ranges = {
         target: short_id_range(ShortId(target)) for target in targets if target not in (NOWHERE, ITSELF)
     }
-    resolved: dict[bytes, Cid] = {}
+    ids_by_target: dict[bytes, Cid] = {}
     for cid in record.body.links if isinstance(record.body, Item) else ():
         if (id_range := ranges.get(short_id(cid))) and id_range[0] <= cid <= id_range[1]:
-            resolved.setdefault(short_id(cid), cid)
+            ids_by_target.setdefault(short_id(cid), cid)
     first_versions = select_from_values(
         db,
         "SELECT item FROM found CROSS JOIN record ON id BETWEEN column1 AND column2"
         " WHERE +id = +item AND +shown",
-        [id_range for target, id_range in ranges.items() if target not in resolved],
+        [id_range for target, id_range in ranges.items() if target not in ids_by_target],
     )
     for (item,) in first_versions:
-        resolved.setdefault(short_id(item), item)
-    current_ids = current_item_ids(db, resolved.values())
-    fallbacks = {
+        ids_by_target.setdefault(short_id(item), item)
+    current_ids = current_item_ids(db, ids_by_target.values())
+    fallback_ids_by_target = {
         target: item
-        for target in ranges.keys() - resolved.keys()
+        for target in ranges.keys() - ids_by_target.keys()
         if (item := _resolve_fallback(db, record, target))
     }
     return (
         {ITSELF: record.item_id}
-        | {target: current_ids[item] for target, item in resolved.items()}
-        | fallbacks
+        | {target: current_ids[item] for target, item in ids_by_target.items()}
+        | fallback_ids_by_target
     )
 
 

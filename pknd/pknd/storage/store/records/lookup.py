@@ -17,7 +17,7 @@ from pknd.storage.store.records.links import LINKS_TO_ITEM
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.settings import OWNER_SQL
 
-MAX_PER_SHORT_ID = 4
+MAX_RECORDS_PER_SHORT_ID = 4
 """Limit on the records returned for one short id of an author. Collisions only happen on purpose."""
 CLOCK_CORRECTION_MS = REFUSED_AHEAD_MS // 2
 """How much earlier a record's copy must be dated to count as the correction of a wrong clock.
@@ -37,14 +37,16 @@ expire.
 """
 OWN_DATE = "coalesce(record.dated, record.time)"
 """SQL for the date that a record states for its item, or else the record's time."""
-_ITEM_DAY = f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
+_ITEM_CALENDAR_DAY_SQL = (
+    f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
+)
 """SQL for the calendar day of `OWN_DATE`, in local time.
 
 A date without a time is stored as midnight in UTC, and counts as the same day in every time zone.
 """
 NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
 """SQL condition that excludes the current versions of pictures and files attached to a note."""
-_IS_CURRENT = (
+_IS_SHOWN_HEAD_VERSION_SQL = (
     "record.head AND record.shown"
     " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
@@ -83,43 +85,45 @@ RECORD_COPY = (
 )
 """SQL for the row of table `supplied` that describes the cached copy to which a record belongs."""
 _SELECT_COPY = f"SELECT 1 FROM {RECORD_COPY}"  # noqa: S608
-_NO_PASS_THROUGH_COPY = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
+_NOT_CACHED_ONLY_TO_PASS_ON = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
 """SQL condition that excludes the cached copies that are stored only to pass on to other people.
 
 These are the copies that the user has not opened and that no known person has shared.
 """
-_IS_IN_TRANSIT = (
+_IS_ENCLOSURE_IN_TRANSIT_SQL = (
     f"note.is_enclosure AND (note.author = {OWNER_SQL} OR NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
     " WHERE answer.brings = note.item AND +answer.author = note.author))"
 )
-_NOT_IN_TRANSIT = (
+_NOT_ENCLOSURE_IN_TRANSIT_SQL = (
     "(record.audience IS NULL OR record.audience NOT GLOB 'did:*' OR instr(record.audience, '/')"  # noqa: S608
     " OR NOT EXISTS (SELECT 1 FROM record AS note WHERE note.rowid IN (SELECT record.rowid UNION ALL"
     " SELECT link.record FROM link WHERE target = record.item AND record.kind = 'file')"
-    f" AND {_IS_IN_TRANSIT}))"
+    f" AND {_IS_ENCLOSURE_IN_TRANSIT_SQL}))"
 )
 """SQL condition that excludes the notes attached to comments, unless meant for the user to read.
 
 It excludes the notes that the user sent, the notes that the user only forwards, and invitations. The pictures
 of such notes are excluded too.
 """
-_OPENED_ITEMS = "SELECT item FROM supplied WHERE opened"
+_SELECT_OPENED_ITEMS_SQL = "SELECT item FROM supplied WHERE opened"
 # This uses its own table alias, since the news queries rename `record` in all of these clauses.
-_BY_KNOWN_SHARER = BY_KNOWN.replace("record.", "sharing.")
-_SHARED_ITEMS = f"SELECT item FROM record AS sharing WHERE kind = 'share' AND shown AND {_BY_KNOWN_SHARER}"  # noqa: S608
-OPENED_OR_SHARED = f"{_OPENED_ITEMS} UNION {_SHARED_ITEMS}"
+_SHARER_IS_KNOWN_SQL = BY_KNOWN.replace("record.", "sharing.")
+_SELECT_SHARED_ITEMS_SQL = (
+    f"SELECT item FROM record AS sharing WHERE kind = 'share' AND shown AND {_SHARER_IS_KNOWN_SQL}"  # noqa: S608
+)
+OPENED_OR_SHARED = f"{_SELECT_OPENED_ITEMS_SQL} UNION {_SELECT_SHARED_ITEMS_SQL}"
 NO_HIDDEN_LEAD = (
     "(+record.author NOT IN lead OR record.audience NOT NULL"
-    f" OR (+record.item IN ({_OPENED_ITEMS}) AND EXISTS ({_SELECT_COPY}))"
-    f" OR +record.item IN ({_SHARED_ITEMS}))"
+    f" OR (+record.item IN ({_SELECT_OPENED_ITEMS_SQL}) AND EXISTS ({_SELECT_COPY}))"
+    f" OR +record.item IN ({_SELECT_SHARED_ITEMS_SQL}))"
 )
 """SQL condition that excludes the public records of leads (second-degree contacts).
 
 The records of an item are not excluded if the user has opened the item, or a known person has shared it.
 """
-VISIBLE = f"{_IS_CURRENT} AND {NO_HIDDEN_LEAD}"
+VISIBLE = f"{_IS_SHOWN_HEAD_VERSION_SQL} AND {NO_HIDDEN_LEAD}"
 """SQL for visible records. `filter_clauses` adds the time limits."""
-_NO_DUPLICATE = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
+_NOT_DUPLICATE_FEED_ENTRY_SQL = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
 """SQL that excludes the expiring feed entries that table `feed_twin` lists as duplicates."""
 _MAY_BE_FUTURE_DATED = (
     f"record.id <> record.item OR record.time <= record.received + {MAX_AHEAD_MS}"  # noqa: S608
@@ -225,7 +229,7 @@ def resolve_short_ids(
         by_short_id[short_id(cid)].append(
             (cid, None if block is None else WireRecord(block, audience, scope))
         )
-    return [match for matches in by_short_id.values() for match in matches[:MAX_PER_SHORT_ID]]
+    return [match for matches in by_short_id.values() for match in matches[:MAX_RECORDS_PER_SHORT_ID]]
 
 
 def get_wire_record(db: sqlite3.Connection, cid: Cid) -> WireRecord | None:
@@ -336,13 +340,13 @@ class ItemFilter:
 def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
     """Return the SQL condition for the current versions that pass a filter, and its parameters."""
     clauses = [
-        _IS_CURRENT if item_filter.leads else VISIBLE,
+        _IS_SHOWN_HEAD_VERSION_SQL if item_filter.leads else VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
         f"(record.time <= ? OR {_MAY_BE_FUTURE_DATED})",
-        f"(+record.author IN lead OR {_NO_PASS_THROUGH_COPY})"
+        f"(+record.author IN lead OR {_NOT_CACHED_ONLY_TO_PASS_ON})"
         if item_filter.leads
-        else _NO_PASS_THROUGH_COPY,
-        _NO_DUPLICATE,
+        else _NOT_CACHED_ONLY_TO_PASS_ON,
+        _NOT_DUPLICATE_FEED_ENTRY_SQL,
     ]
     values: list[object] = [item_filter.now, item_filter.now + MAX_AHEAD_MS]
     if item_filter.author is not None:
@@ -368,7 +372,7 @@ def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
         values.append(item_filter.since)
     for operator, date_bound in ((">=", item_filter.dated_from), ("<=", item_filter.dated_until)):
         if date_bound is not None:
-            clauses.append(f"substr({_ITEM_DAY}, 1, {len(date_bound)}) {operator} ?")
+            clauses.append(f"substr({_ITEM_CALENDAR_DAY_SQL}, 1, {len(date_bound)}) {operator} ?")
             values.append(date_bound)
     if item_filter.audience == "public":
         clauses.append("record.scope = x''")
@@ -397,15 +401,15 @@ def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
     if not item_filter.attachments:
         clauses.append(NO_ATTACHMENT)
     if not item_filter.in_transit:
-        clauses.append(_NOT_IN_TRANSIT)
+        clauses.append(_NOT_ENCLOSURE_IN_TRANSIT_SQL)
     if not item_filter.private:
         clauses.append("record.audience IS NOT 'private'")
     if not item_filter.feeds:
         clauses.append(NO_FEED_ENTRY)
     for tag in item_filter.tags:
         # Tags nest by "/", and a tag includes its descendants.
-        folded = tag.casefold()
-        tag_values = [folded, folded + "/", folded + "0"]
+        casefolded_tag = tag.casefold()
+        tag_values = [casefolded_tag, casefolded_tag + "/", casefolded_tag + "0"]
         tag_matches = "(tag.tag = ? OR (tag.tag >= ? AND tag.tag < ?))"
         clause = f"EXISTS (SELECT 1 FROM tag WHERE tag.record = record.rowid AND {tag_matches})"  # noqa: S608
         if item_filter.only_author_tags:
@@ -429,18 +433,18 @@ def list_items(
     Items dated more than a day ahead come last. They can only have been stored while this machine's clock was
     wrong.
     """
-    (clause, values), latest = filter_clauses(item_filter), item_filter.now + REFUSED_AHEAD_MS
+    (clause, values), latest_allowed_time = filter_clauses(item_filter), item_filter.now + REFUSED_AHEAD_MS
 
     def read(time_clause: str, count: int, cursor: tuple[int, int] | None) -> list[StoredRecord]:
         cursor_clause = "" if cursor is None else " AND (record.time, record.rowid) < (?, ?)"
         rows = db.execute(
             f"SELECT {COLUMNS} FROM record WHERE {clause} AND {time_clause}{cursor_clause}"  # noqa: S608
             " ORDER BY record.time DESC, record.rowid DESC LIMIT ?",
-            (*values, latest, *(cursor or ()), count),
+            (*values, latest_allowed_time, *(cursor or ()), count),
         )
         return [stored_from_row(row) for row in rows]
 
-    if before is not None and before[0] > latest:
+    if before is not None and before[0] > latest_allowed_time:
         return read("record.time > ?", limit, before)
     items = read("+record.time <= ?", limit, before)
     return items + read("record.time > ?", limit - len(items), None)
@@ -467,16 +471,16 @@ def earlier_notices(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
 
     Those earlier items still have the old versions and comments.
     """
-    notices = (redirect_notice_of(db, old) for old in earlier_items(db, item))
+    notices = (redirect_notice_of(db, earlier_item) for earlier_item in earlier_items(db, item))
     return [stored for notice in notices if notice and (stored := get_record(db, notice.id))]
 
 
 def backlinks(db: sqlite3.Connection, item: Cid, *, limit: int) -> list[StoredRecord]:
     """List the visible items that link to an item, known authors first so that spam cannot hide them."""
-    linking = _linking_records(db, item, limit)
+    linking_records = _linking_records(db, item, limit)
     for old in earlier_items(db, item):
-        linking += _linking_records(db, old, limit) + _linking_records(db, short_id(old), limit)
-    return list({stored.rowid: stored for stored in linking}.values())[:limit]
+        linking_records += _linking_records(db, old, limit) + _linking_records(db, short_id(old), limit)
+    return list({stored.rowid: stored for stored in linking_records}.values())[:limit]
 
 
 def _linking_records(db: sqlite3.Connection, item: bytes, limit: int) -> list[StoredRecord]:
@@ -553,20 +557,20 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
     Tags that only strangers use come last.
     """
     condition = "" if author is None else " AND record.author = :author"
-    shown = (
-        f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NO_PASS_THROUGH_COPY}"
-        f" AND {_NO_DUPLICATE}{condition}"
+    is_shown_sql = (
+        f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NOT_CACHED_ONLY_TO_PASS_ON}"
+        f" AND {_NOT_DUPLICATE_FEED_ENTRY_SQL}{condition}"
     )
     return [
         (tag, count)
         for tag, count in db.execute(
             "SELECT tag, count(*) AS n FROM ("  # noqa: S608
             f"SELECT tag.tag, {BY_KNOWN} AS known FROM tag JOIN record ON record.rowid = tag.record"
-            f" WHERE {shown}"
+            f" WHERE {is_shown_sql}"
             f" UNION ALL SELECT tag, 1 FROM (SELECT DISTINCT tag.tag, said.item FROM {_TAGGINGS}) AS other"
-            f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {shown})"
+            f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {is_shown_sql})"
             " AND NOT EXISTS (SELECT 1 FROM record JOIN tag ON tag.record = record.rowid"
-            f" WHERE record.item = other.item AND {shown} AND tag.tag = other.tag)"
+            f" WHERE record.item = other.item AND {is_shown_sql} AND tag.tag = other.tag)"
             ") GROUP BY tag ORDER BY max(known) DESC, n DESC, tag LIMIT :limit",
             {"author": author, "limit": limit},
         )

@@ -44,9 +44,9 @@ IS_BLANK_FRONT = (
 Users do not see it as a page.
 """
 _MAX_SORT_KEY_CHARS = 48
-_NUMBER = re.compile(r"[0-9]+")
-_IGNORED_IN_SORTING = re.compile("[\x00-\x1f\u0300-\u036f]")
-_INSERT = (
+_DIGITS_PATTERN = re.compile(r"[0-9]+")
+_SORT_IGNORED_CHARS_PATTERN = re.compile("[\x00-\x1f\u0300-\u036f]")
+_INSERT_ITEM_STATE_SQL = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
     " picture, attached, trashed, ended, batch, batch_record, state)"
 )
@@ -113,8 +113,10 @@ def path_of_folder_key(key: str) -> str:
 
 def name_sort_key(name: str) -> str:
     """Make a key that sorts names without regard to case and accents, and 2 before 10."""
-    plain = _IGNORED_IN_SORTING.sub("", unicodedata.normalize("NFKD", name[:_MAX_SORT_KEY_CHARS])).casefold()
-    return _NUMBER.sub(lambda number: number[0].zfill(6), plain)
+    plain = _SORT_IGNORED_CHARS_PATTERN.sub(
+        "", unicodedata.normalize("NFKD", name[:_MAX_SORT_KEY_CHARS])
+    ).casefold()
+    return _DIGITS_PATTERN.sub(lambda number: number[0].zfill(6), plain)
 
 
 def position_of(rank: str | None, name: str) -> str:
@@ -127,13 +129,13 @@ def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Ite
     rows = [
         (
             *_state_columns(rowid, initial_state(record, with_names=False), item),
-            *_batch_columns(_IMPORT_ACTION, rowid, record),
+            *_bulk_action_columns(_IMPORT_ACTION, rowid, record),
             None,
         )
         for rowid, record, item in items
     ]
-    insert_rows(db, _INSERT, _COLUMN_COUNT, rows)
-    _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_to_check(record, item)])
+    insert_rows(db, _INSERT_ITEM_STATE_SQL, _COLUMN_COUNT, rows)
+    _attach_pictures(db, [cid for _, record, item in items for cid in _candidate_picture_ids(record, item)])
 
 
 def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
@@ -144,17 +146,17 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | Non
     db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
     if lead is not None:
         item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
-        batch = _last_batch(db, state, lead)
+        batch = _find_last_bulk_action(db, state, lead)
         insert_rows(
             db,
-            _INSERT,
+            _INSERT_ITEM_STATE_SQL,
             _COLUMN_COUNT,
             [(*_state_columns(lead.rowid, state, item), *batch, encode_state(state))],
         )
-        _attach_pictures(db, _pictures_to_check(lead.record, item))
+        _attach_pictures(db, _candidate_picture_ids(lead.record, item))
 
 
-def _last_batch(
+def _find_last_bulk_action(
     db: sqlite3.Connection, state: ItemState, lead: StoredRecord
 ) -> tuple[bytes | None, int | None]:
     """Return the columns `batch` and `batch_record` for the bulk action that last changed an item.
@@ -170,20 +172,22 @@ def _last_batch(
         trash_record = get_record(db, Cid(trash.id))
         action = _TRASH_ACTION if state.is_trashed else _RESTORE_ACTION
         return (
-            _batch_columns(action, trash_record.rowid, trash_record.record) if trash_record else (None, None)
+            _bulk_action_columns(action, trash_record.rowid, trash_record.record)
+            if trash_record
+            else (None, None)
         )
     if state.heads != (state.item,):
         return None, None
-    batch, rowid = _batch_columns(_IMPORT_ACTION, lead.rowid, version)
+    batch, rowid = _bulk_action_columns(_IMPORT_ACTION, lead.rowid, version)
     if batch and isinstance(version.body, Item) and (version.body.path or TOP) != (state.path or TOP):
         # The import itself may have moved it, as a site's menu says.
         move = get_record(db, Cid(state.position.id))
-        if move is None or _batch_columns(_IMPORT_ACTION, move.rowid, move.record)[0] != batch:
+        if move is None or _bulk_action_columns(_IMPORT_ACTION, move.rowid, move.record)[0] != batch:
             return None, None
     return batch, rowid
 
 
-def _batch_columns(action: bytes, rowid: int, record: Record) -> tuple[bytes | None, int | None]:
+def _bulk_action_columns(action: bytes, rowid: int, record: Record) -> tuple[bytes | None, int | None]:
     """Return the columns `batch` and `batch_record` for a record, or two Nones if it is in no batch."""
     # The key includes action and author, so no change can hide in a colleague's batch or in one of another
     # kind.
@@ -252,12 +256,12 @@ def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ..
     base_name = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
     is_front_page = base_name in FRONT_PAGE_NAMES and state.kind in ("note", "page")
     # A person's own front page comes before that of a circle, and an older one before its copy.
-    front_prefix = (
+    front_page_sort_prefix = (
         f"{FRONT_PAGE_PREFIX}{bool(state.circle):d}{FRONT_PAGE_NAMES.index(base_name)}{state.created_at:015}"
         if is_front_page
         else ""
     )
-    is_outside_tree = state.kind in ("bookmark", "question") or _is_episode_file(state, item)
+    is_outside_tree = state.kind in ("bookmark", "question") or _is_feed_entry_download(state, item)
     has_folder = bool(state.heads) and (path is not None or not is_outside_tree)
     return (
         rowid,
@@ -266,7 +270,7 @@ def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ..
         state.circle,
         bool(state.heads) and not state.is_trashed,
         folder_key(path or TOP) if has_folder else None,
-        front_prefix + position_of(state.position.rank, title),
+        front_page_sort_prefix + position_of(state.position.rank, title),
         title,
         item.name,
         path is not None,
@@ -278,7 +282,7 @@ def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ..
     )
 
 
-def _is_episode_file(state: ItemState, item: Item) -> bool:
+def _is_feed_entry_download(state: ItemState, item: Item) -> bool:
     """Tell whether a file is a recording or transcript that was downloaded for a feed entry.
 
     Such a file links to its entry. Other recordings link to nothing.
@@ -293,7 +297,7 @@ def _has_media_type(item: Item, prefix: str) -> bool:
     return item.payload is not None and item.payload.type.startswith(prefix)
 
 
-def _pictures_to_check(record: Record, item: Item) -> Sequence[Cid]:
+def _candidate_picture_ids(record: Record, item: Item) -> Sequence[Cid]:
     """Return the item itself if it is a picture, and otherwise the items that it links to."""
     return (record.item_id,) if _has_media_type(item, "image/") else item.links
 

@@ -66,13 +66,13 @@ def stored_words(db: sqlite3.Connection, version: Record) -> RecognisedText:
         " ORDER BY time DESC, id DESC LIMIT ?",
         (version.item_id, version.audience, state.circle is not None, owner, _MAX_PARTS),
     ).fetchall()
-    with_same_content = {
+    ids_with_same_content = {
         subject_id for subject_id in {row[0] for row in rows} if has_same_content(db, subject_id, version)
     }
     return resolve_parts(
         (time, part)
         for subject_id, time, block in rows
-        if subject_id in with_same_content and (part := _decode_part(block))
+        if subject_id in ids_with_same_content and (part := _decode_part(block))
     )
 
 

@@ -69,13 +69,13 @@ class Recomputation(NamedTuple):
 
 def recompute(db: sqlite3.Connection, report: Callable[[str], None] = lambda _: None) -> None:
     """Run the requested recomputations in the order of `RECOMPUTATIONS`, and `report` the progress."""
-    requested = dict(db.execute("SELECT name, done FROM recomputation"))
-    for step, name in enumerate(sorted(requested, key=list(RECOMPUTATIONS).index), 1):
+    progress_by_name = dict(db.execute("SELECT name, done FROM recomputation"))
+    for step, name in enumerate(sorted(progress_by_name, key=list(RECOMPUTATIONS).index), 1):
         query, apply = RECOMPUTATIONS[name]
-        rowids = sorted(rowid for (rowid,) in db.execute(query) if rowid > requested[name])
-        for done in range(0, len(rowids), _BATCH_RECORDS):
-            report(f"step {step} of {len(requested)}, {done:,} of {len(rowids):,} records")
-            batch = rowids[done : done + _BATCH_RECORDS]
+        rowids = sorted(rowid for (rowid,) in db.execute(query) if rowid > progress_by_name[name])
+        for done_count in range(0, len(rowids), _BATCH_RECORDS):
+            report(f"step {step} of {len(progress_by_name)}, {done_count:,} of {len(rowids):,} records")
+            batch = rowids[done_count : done_count + _BATCH_RECORDS]
             with db:
                 db.execute("BEGIN IMMEDIATE")
                 apply(db, [stored for rowid in batch if (stored := _read_record(db, rowid))])
@@ -110,7 +110,7 @@ def _for_each_record(apply: Callable[[sqlite3.Connection, StoredRecord], object]
     return apply_to_all
 
 
-def _copy_fields(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
+def _refill_field_columns(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     db.executemany(
         f"UPDATE record SET ({FIELD_COLUMNS}) = ({FIELD_PLACEHOLDERS}) WHERE rowid = ?",
         [(*fields_of(stored.record), stored.rowid) for stored in batch],
@@ -118,7 +118,7 @@ def _copy_fields(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     index_named_ids(db, [(stored.rowid, stored.record) for stored in batch])
 
 
-def _mark_unread(db: sqlite3.Connection, version: StoredRecord, *, outdated: bool = False) -> None:
+def _queue_for_indexing(db: sqlite3.Connection, version: StoredRecord, *, outdated: bool = False) -> None:
     """Queue a version for the background indexer."""
     insert_verb = "REPLACE INTO" if outdated else "INSERT OR IGNORE INTO"
     db.execute(f"{insert_verb} unread_document (doc, outdated) VALUES (?, ?)", (version.rowid, outdated))
@@ -126,12 +126,12 @@ def _mark_unread(db: sqlite3.Connection, version: StoredRecord, *, outdated: boo
 
 def _reread_document(db: sqlite3.Connection, version: StoredRecord) -> None:
     if document_of(version.record) is not None:
-        _mark_unread(db, version)
+        _queue_for_indexing(db, version)
 
 
 def _reread_pdf(db: sqlite3.Connection, version: StoredRecord) -> None:
     if (kind := document_of(version.record)) and kind.media_type == PDF:
-        _mark_unread(db, version)
+        _queue_for_indexing(db, version)
 
 
 def _reread_office_file(db: sqlite3.Connection, version: StoredRecord) -> None:
@@ -140,20 +140,20 @@ def _reread_office_file(db: sqlite3.Connection, version: StoredRecord) -> None:
     # A mail may have such a file attached.
     if kind and kind.suffixes[0] in (*STRUCTURED_SUFFIXES, ".eml"):
         db.execute("DELETE FROM document_text WHERE doc = ?", (version.rowid,))
-        _mark_unread(db, version)
+        _queue_for_indexing(db, version)
     elif isinstance(body, Item) and body.payload and body.payload.type == "text/html":
-        _mark_unread(db, version, outdated=True)
+        _queue_for_indexing(db, version, outdated=True)
 
 
 def _reread_transcript(db: sqlite3.Connection, version: StoredRecord) -> None:
     body = version.record.body
     if isinstance(body, Item) and ("->" in body.excerpt or "WEBVTT" in body.excerpt):
-        _mark_unread(db, version, outdated=True)
+        _queue_for_indexing(db, version, outdated=True)
 
 
-def _stem_again(db: sqlite3.Connection, version: StoredRecord) -> None:
+def _queue_for_restemming(db: sqlite3.Connection, version: StoredRecord) -> None:
     if isinstance(body := version.record.body, Item) and primary(body.lang or "") in LOCAL_STEMMERS:
-        _mark_unread(db, version, outdated=True)
+        _queue_for_indexing(db, version, outdated=True)
         comments = db.execute(
             "INSERT OR IGNORE INTO unread_comment (record) SELECT rowid FROM record"
             " WHERE kind = 'comment' AND shown AND item = ? RETURNING record",
@@ -194,7 +194,7 @@ def _index_remark(db: sqlite3.Connection, remark: StoredRecord) -> None:
         add_remark(db, remark.rowid, remark.record)
 
 
-def _hide_marked_comment(db: sqlite3.Connection, comment: StoredRecord) -> None:
+def _hide_if_never_shown(db: sqlite3.Connection, comment: StoredRecord) -> None:
     if is_never_shown(comment.record):
         db.execute("UPDATE record SET shown = 0 WHERE rowid = ?", (comment.rowid,))
         db.execute("DELETE FROM news WHERE record = ?", (comment.rowid,))
@@ -202,7 +202,7 @@ def _hide_marked_comment(db: sqlite3.Connection, comment: StoredRecord) -> None:
 
 def _convert_recognised_part(db: sqlite3.Connection, part: StoredRecord) -> None:
     """Convert a piece of OCR or transcript text that an earlier release stored as an ordinary comment."""
-    _hide_marked_comment(db, part)
+    _hide_if_never_shown(db, part)
     reindex_words(db, part.record)
     if find_forbidding_drop(db, part.record) is not None:
         remove_records(db, [part.rowid])
@@ -216,7 +216,7 @@ def _index_conversations(db: sqlite3.Connection, batch: Sequence[StoredRecord]) 
 
     Also give effect to the forwarders' status reports, which earlier releases stored without effect.
     """
-    _copy_fields(db, batch)
+    _refill_field_columns(db, batch)
     for stored in batch:
         record = stored.record
         remember_copy_or_enclosure(db, record)
@@ -239,20 +239,23 @@ def _convert_read_marks(db: sqlite3.Connection, _: Sequence[StoredRecord]) -> No
 
 
 _ROWIDS_WHERE = "SELECT rowid FROM record WHERE"
-_RUN_ONCE = "SELECT 1 << 62"
+_SINGLE_EMPTY_BATCH_SQL = "SELECT 1 << 62"
 """SQL that yields one empty batch, for work that needs no records."""
 _FROM_ITEMS_WITH_HISTORY = (
     f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
 )
 RECOMPUTATIONS = {
-    "fields": Recomputation("SELECT rowid FROM record", _copy_fields),
-    "comment_links": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment'", _copy_fields),
+    "fields": Recomputation("SELECT rowid FROM record", _refill_field_columns),
+    "comment_links": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment'", _refill_field_columns),
     # These six mark texts for the background reader.
     "web_pages": Recomputation(
-        _RUN_ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
+        _SINGLE_EMPTY_BATCH_SQL,
+        lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")]),
     ),
     "document_texts": Recomputation("SELECT doc FROM document", _for_each_record(_reread_document)),
-    "local_stems": Recomputation("SELECT doc FROM document WHERE lang <> ''", _for_each_record(_stem_again)),
+    "local_stems": Recomputation(
+        "SELECT doc FROM document WHERE lang <> ''", _for_each_record(_queue_for_restemming)
+    ),
     "office_texts": Recomputation(
         "SELECT doc FROM document_text UNION SELECT doc FROM whole_document",
         _for_each_record(_reread_office_file),
@@ -282,7 +285,7 @@ RECOMPUTATIONS = {
         f"{_ROWIDS_WHERE} {IS_REMARK} AND understood OR kind = 'relayed'", _for_each_record(_index_remark)
     ),
     "sign_offs": Recomputation(
-        f"{_ROWIDS_WHERE} mark NOT NULL AND shown", _for_each_record(_hide_marked_comment)
+        f"{_ROWIDS_WHERE} mark NOT NULL AND shown", _for_each_record(_hide_if_never_shown)
     ),
     "recognised_words": Recomputation(
         f"{_ROWIDS_WHERE} mark = '{RECOGNISED_MARK}'", _for_each_record(_convert_recognised_part)
@@ -316,6 +319,6 @@ RECOMPUTATIONS = {
         f" {_ROWIDS_WHERE} kind = 'note' AND audience GLOB 'did:*' AND NOT instr(audience, '/')",
         _index_conversations,
     ),
-    "read_marks": Recomputation(_RUN_ONCE, _convert_read_marks),
+    "read_marks": Recomputation(_SINGLE_EMPTY_BATCH_SQL, _convert_read_marks),
 }
 """All recomputations, in the order in which they run. Each may rely on the rows of earlier ones."""

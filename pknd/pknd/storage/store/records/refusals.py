@@ -59,14 +59,14 @@ class RefusalCache:
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
-        self._floors: dict[AuthorId, Floor | None] = {}
+        self._floors_by_author: dict[AuthorId, Floor | None] = {}
         self._authors: dict[bytes, bytes | None] = {}
-        self._is_removed: dict[tuple[bytes, bytes], bool] = {}
+        self._is_removed_by_signer: dict[tuple[bytes, bytes], bool] = {}
 
     def floor_of(self, author: AuthorId) -> Floor | None:
-        if author not in self._floors:
-            self._floors[author] = floor_of(self._db, author)
-        return self._floors[author]
+        if author not in self._floors_by_author:
+            self._floors_by_author[author] = floor_of(self._db, author)
+        return self._floors_by_author[author]
 
     def author_of(self, device: bytes) -> bytes | None:
         if device not in self._authors:
@@ -81,9 +81,9 @@ class RefusalCache:
         still valid.
         """
         signer = (record.author, record.by)
-        if signer not in self._is_removed:
-            self._is_removed[signer] = removed_at(self._db, *signer) is not None
-        if not self._is_removed[signer] or is_listed_as_valid(self._db, record, sealed_in):
+        if signer not in self._is_removed_by_signer:
+            self._is_removed_by_signer[signer] = removed_at(self._db, *signer) is not None
+        if not self._is_removed_by_signer[signer] or is_listed_as_valid(self._db, record, sealed_in):
             return None
         if is_removal_complete(self._db, *signer):
             return IngestOutcome(IngestStatus.REFUSED, reason=DEVICE_REMOVED)

@@ -30,9 +30,9 @@ MAX_RELAYED_REMARKS = 100
 On every reader's machine, each remark may use 16 KB of the quota of the item's author. That makes 1.6 MB in
 all.
 """
-_ENVELOPE_BYTES = 512
+_MAX_RELAY_OVERHEAD_BYTES = 512
 """Upper bound of a `relayed` record's overhead."""
-_MAX_REMARK_BYTES = INNER_BYTES - _ENVELOPE_BYTES - 1024
+_MAX_REMARK_BYTES = INNER_BYTES - _MAX_RELAY_OVERHEAD_BYTES - 1024
 """Size of the largest remark to relay. The limit leaves room for one `device` record in the wrapper.
 
 The longest comment has some 10,000 bytes.
@@ -133,25 +133,25 @@ def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> list
         "  OR remark.author IN (SELECT author FROM person WHERE trust = 'blocked'))",
         (KIND, me),
     )
-    outdated: list[OutdatedRelay] = []
+    found_relays: list[OutdatedRelay] = []
     for block, is_remark_stored in rows:
         record = decode_stored(block)
         if record.audience is None or record.item is None:
             continue
         retraction = None if is_remark_stored else _retraction_of_remark(db, record)
-        if is_remark_stored or retraction is not None or _carries_void_remark(db, record):
+        if is_remark_stored or retraction is not None or _is_remark_by_removed_device(db, record):
             retraction_to_relay = (
                 retraction if retraction is not None and _is_addressed_to(retraction, me) else None
             )
-            pending = (
+            pending_retraction_relay = (
                 None
                 if retraction_to_relay is None
                 else PendingRelay(retraction_to_relay, record.item, record.audience)
             )
-            outdated.append(OutdatedRelay(record.id, record.audience, pending))
-            if len(outdated) == limit:
+            found_relays.append(OutdatedRelay(record.id, record.audience, pending_retraction_relay))
+            if len(found_relays) == limit:
                 break
-    return outdated
+    return found_relays
 
 
 def is_relayed_by_user(db: sqlite3.Connection, me: AuthorId, cid: Cid) -> bool:
@@ -194,7 +194,7 @@ def supporting_records(db: sqlite3.Connection, remark: Record) -> Sequence[Recor
     if profile is not None:
         records = _with_device_records(db, remark, profile.record)
         size = sum(len(record.block) for record in (remark, *records))
-        if size + _ENVELOPE_BYTES <= INNER_BYTES:
+        if size + _MAX_RELAY_OVERHEAD_BYTES <= INNER_BYTES:
             return records
     return _with_device_records(db, remark)
 
@@ -207,22 +207,22 @@ def _with_device_records(db: sqlite3.Connection, remark: Record, *others: Record
 
 def _retraction_of_remark(db: sqlite3.Connection, record: Record) -> Record | None:
     """Find the retraction of a relayed remark."""
-    relayed = open_relayed(record, is_verified=True)
-    if relayed is None or isinstance(relayed.remark.body, Retraction):
+    opened_relay = open_relayed(record, is_verified=True)
+    if opened_relay is None or isinstance(opened_relay.remark.body, Retraction):
         return None
-    remark = relayed.remark
+    remark = opened_relay.remark
     retraction_id = remark_retraction(db, remark) or retraction_against(db, remark.item_id, remark.author)
     retraction = None if retraction_id is None else get_record(db, retraction_id)
     return None if retraction is None else retraction.record
 
 
-def _carries_void_remark(db: sqlite3.Connection, record: Record) -> bool:
+def _is_remark_by_removed_device(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether the remark in a `relayed` record is invalid because its signing device was removed.
 
     The remark's readers may never learn of the removal.
     """
-    relayed = open_relayed(record, is_verified=True)
-    return relayed is not None and is_void(db, relayed.remark)
+    opened_relay = open_relayed(record, is_verified=True)
+    return opened_relay is not None and is_void(db, opened_relay.remark)
 
 
 def _is_addressed_to(retraction: Record, me: AuthorId) -> bool:

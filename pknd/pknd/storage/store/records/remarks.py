@@ -109,11 +109,11 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
             f" FROM record WHERE id IN ({','.join('?' * len(ids))}) AND author = ? AND kind = 'comment'",
             (*ids, remark.author),
         ).fetchall()
-        changed = [
-            (rowid, is_effective)
-            for rowid, shown, is_effective, block in rows
-            if bool(shown) != bool(is_effective)
-            and not (is_effective and block and is_never_shown(decode_stored(block)))
+        visibility_changes = [
+            (rowid, should_be_shown)
+            for rowid, was_shown, should_be_shown, block in rows
+            if bool(was_shown) != bool(should_be_shown)
+            and not (should_be_shown and block and is_never_shown(decode_stored(block)))
         ]
     else:
         group = (remark.item, remark.kind, remark.author)
@@ -122,12 +122,12 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
         shown_now = db.execute(
             f"{group_query} AND understood AND NOT {_IS_REPLACED} ORDER BY time DESC, id DESC LIMIT 1", group
         ).fetchall()
-        changed = [(rowid, False) for (rowid,) in shown_before if (rowid,) not in shown_now]
-        changed += [(rowid, True) for (rowid,) in shown_now if (rowid,) not in shown_before]
-    for rowid, is_effective in changed:
-        db.execute("UPDATE record SET shown = ? WHERE rowid = ?", (bool(is_effective), rowid))
+        visibility_changes = [(rowid, False) for (rowid,) in shown_before if (rowid,) not in shown_now]
+        visibility_changes += [(rowid, True) for (rowid,) in shown_now if (rowid,) not in shown_before]
+    for rowid, should_be_shown in visibility_changes:
+        db.execute("UPDATE record SET shown = ? WHERE rowid = ?", (bool(should_be_shown), rowid))
         if remark.kind == "rating":
-            _update_rating_table(db, rowid, is_effective=bool(is_effective))
+            _update_rating_table(db, rowid, is_effective=bool(should_be_shown))
 
 
 def _update_rating_table(db: sqlite3.Connection, rowid: int, *, is_effective: bool) -> None:
@@ -227,15 +227,15 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bo
         )
         return tuple(map(stored_from_row, rows))
 
-    from_known_ratings = (
+    known_people_ratings_sql = (
         f"FROM rating WHERE item = :item AND {IS_RATING_CURRENT} AND ({BY_NEAR.replace('record.', 'rating.')}"  # noqa: S608
         f" OR (SELECT {IN_CIRCLE} FROM record WHERE record.rowid = rating.record))"
     )
     count, total = db.execute(
-        f"SELECT count(*), coalesce(sum(value), 0) {from_known_ratings}", values
+        f"SELECT count(*), coalesce(sum(value), 0) {known_people_ratings_sql}", values
     ).fetchone()
     ratings = db.execute(
-        f"SELECT author, value {from_known_ratings} ORDER BY time DESC, author LIMIT :most",
+        f"SELECT author, value {known_people_ratings_sql} ORDER BY time DESC, author LIMIT :most",
         {**values, "most": MAX_RATINGS_BY},
     ).fetchall()
     return Remarks(

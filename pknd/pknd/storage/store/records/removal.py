@@ -37,13 +37,13 @@ def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
 
     Deleting a wrapper also deletes the record inside, unless another wrapper holds the same record.
     """
-    removed = 0
+    removed_count = 0
     blocks: set[bytes] = set()
     items: set[bytes] = set()
     remarks: list[Record] = []
     for rowid in rowids:
         related_rowids = _rows_to_remove(db, rowid)
-        removed += bool(related_rowids)
+        removed_count += bool(related_rowids)
         for related_rowid in related_rowids:
             _remove_row(db, related_rowid, blocks, items, remarks)
     drop_unused_blocks(db, blocks)
@@ -51,7 +51,7 @@ def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
         refresh_item(db, Cid(item))
     for remark in remarks:
         refresh_remarks(db, remark)
-    return Removal(removed)
+    return Removal(removed_count)
 
 
 def remove_expired(db: sqlite3.Connection, *, now: int, limit: int) -> Removal:
@@ -82,16 +82,16 @@ def _rows_to_remove(db: sqlite3.Connection, rowid: int) -> list[int]:
     row = db.execute("SELECT inner FROM record WHERE rowid = ?", (rowid,)).fetchone()
     if row is None:
         return []
-    sealed = db.execute("SELECT rowid FROM record WHERE inner = ? AND kind = 'sealed'", (rowid,))
-    rowids = [*(outer for (outer,) in sealed), rowid]
-    while (inner := row[0]) is not None:
+    wrapper_rows = db.execute("SELECT rowid FROM record WHERE inner = ? AND kind = 'sealed'", (rowid,))
+    rowids = [*(wrapper_rowid for (wrapper_rowid,) in wrapper_rows), rowid]
+    while (inner_rowid := row[0]) is not None:
         other_wrappers = db.execute(
-            "SELECT 1 FROM record WHERE inner = ? AND rowid <> ? LIMIT 1", (inner, rowids[-1])
+            "SELECT 1 FROM record WHERE inner = ? AND rowid <> ? LIMIT 1", (inner_rowid, rowids[-1])
         )
         if other_wrappers.fetchone() is not None:
             break
-        rowids.append(inner)
-        row = db.execute("SELECT inner FROM record WHERE rowid = ?", (inner,)).fetchone()
+        rowids.append(inner_rowid)
+        row = db.execute("SELECT inner FROM record WHERE rowid = ?", (inner_rowid,)).fetchone()
     return rowids
 
 
@@ -127,14 +127,14 @@ def drop_unused_blocks(db: sqlite3.Connection, blocks: set[bytes]) -> int:
 
     A trigger spares the blocks of texts that were saved for the user before an erasure.
     """
-    freed = 0
+    freed_bytes = 0
     for cid in blocks:
         if db.execute("SELECT 1 FROM block_use WHERE cid = ?", (cid,)).fetchone() is not None:
             continue
         row = db.execute("SELECT place, own_file, size FROM block WHERE cid = ?", (cid,)).fetchone()
         if row is None:
             continue
-        freed += 0 if row[1] is not None else row[2]
+        freed_bytes += 0 if row[1] is not None else row[2]
         db.execute("DELETE FROM block WHERE cid = ?", (cid,))
         if row[0] == IN_FILE:
             schedule_file_deletion(db, cid)
@@ -144,4 +144,4 @@ def drop_unused_blocks(db: sqlite3.Connection, blocks: set[bytes]) -> int:
                 " AND NOT EXISTS (SELECT 1 FROM block WHERE own_file = ?1)",
                 (row[1],),
             )
-    return freed
+    return freed_bytes

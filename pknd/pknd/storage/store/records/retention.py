@@ -44,8 +44,8 @@ class Stranger:
 
 def disk_usage(db: sqlite3.Connection, me: AuthorId) -> DiskUsage:
     """Measure disk usage, excluding imported files that pkn reads where they lie instead of copying them."""
-    own = bytes_of_author(db, me)
-    return DiskUsage(own, max(0, _disk_bytes(db) - own))
+    own_bytes = bytes_of_author(db, me)
+    return DiskUsage(own_bytes, max(0, _disk_bytes(db) - own_bytes))
 
 
 def index_bytes(db: sqlite3.Connection) -> int:
@@ -61,10 +61,10 @@ def _disk_bytes(db: sqlite3.Connection) -> int:
 
 def database_bytes(db: sqlite3.Connection) -> int:
     """Count the bytes of the SQLite pages that are in use."""
-    pages, free, size = (
+    pages, free_pages, page_size = (
         db.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "freelist_count", "page_size")
     )
-    return int((pages - free) * size)
+    return int((pages - free_pages) * page_size)
 
 
 def bytes_of_author(db: sqlite3.Connection, author: AuthorId) -> int:
@@ -144,12 +144,12 @@ def drop_payloads(
         (me,),
     ).fetchall()
     rows.sort(key=lambda row: (-distances.get(AuthorId(row[1]), BEYOND_HORIZON), *row[2:], row[0]))
-    freed = 0
+    freed_bytes = 0
     for rowid, *_ in rows[:limit]:
-        if freed >= surplus:
+        if freed_bytes >= surplus:
             break
-        freed += drop_payload(db, rowid)
-    return freed
+        freed_bytes += drop_payload(db, rowid)
+    return freed_bytes
 
 
 def delete_older_half(db: sqlite3.Connection, author: AuthorId) -> int:
@@ -180,7 +180,7 @@ def lift_floors(
     A floor is the point below which an author's older records are not kept. An author's quota may have grown
     because the author has gained trust.
     """
-    lifted = []
+    authors_to_lift = []
     for (author,) in db.execute("SELECT author FROM floor").fetchall():
         if author in excluded:
             continue
@@ -191,6 +191,6 @@ def lift_floors(
             (author,),
         ).fetchone()
         if quota is None or (2 * size < quota.bytes and (quota.records is None or 2 * count < quota.records)):
-            lifted.append((author,))
-    db.executemany("DELETE FROM floor WHERE author = ?", lifted)
-    return bool(lifted)
+            authors_to_lift.append((author,))
+    db.executemany("DELETE FROM floor WHERE author = ?", authors_to_lift)
+    return bool(authors_to_lift)

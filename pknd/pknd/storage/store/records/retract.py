@@ -45,8 +45,8 @@ def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
 
     The retraction of an earlier version of the remark counts too.
     """
-    if record.kind == HIDDEN and (about := about_of(record)) is not None:
-        return retraction_of(db, about) or retraction_against(db, about, record.author)
+    if record.kind == HIDDEN and (subject_id := about_of(record)) is not None:
+        return retraction_of(db, subject_id) or retraction_against(db, subject_id, record.author)
     if record.kind not in ABOUT_OR_RELAYED_KINDS:
         return None
     ids = (record.id, *record.replaces)
@@ -140,10 +140,10 @@ def extend_to_all_versions(db: sqlite3.Connection, item: Cid, author: AuthorId) 
 
     Call this once `author` is known to own the item.
     """
-    changed = db.execute(
+    updated_row_count = db.execute(
         "UPDATE retracted SET owner = 1 WHERE item = ? AND author = ? AND NOT owner", (item, author)
     ).rowcount
-    if changed:
+    if updated_row_count:
         retraction_id = db.execute(
             "SELECT retraction FROM retracted WHERE item = ? AND author = ?", (item, author)
         ).fetchone()[0]
@@ -227,5 +227,5 @@ def _delete_retracted(
 
 def _relayed_author(db: sqlite3.Connection, relay: Cid) -> AuthorId | None:
     stored = get_record(db, relay)
-    relayed = open_relayed(stored.record, is_verified=True) if stored else None
-    return relayed.remark.author if relayed else None
+    opened_relay = open_relayed(stored.record, is_verified=True) if stored else None
+    return opened_relay.remark.author if opened_relay else None

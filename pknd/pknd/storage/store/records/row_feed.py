@@ -76,10 +76,10 @@ class RowFeed:
         for statement in _TRIGGER_STATEMENTS:
             connection.execute(statement)
         # The last started and finished commits. While they differ, a snapshot's version is uncertain.
-        self._started_version = 0
+        self._latest_started_version = 0
         self._committed_version = 0
         self._pending_changes: CommittedRowChanges | None = None
-        self._notify: Callable[[CommittedRowChanges], None] | None = None
+        self._notify_listener: Callable[[CommittedRowChanges], None] | None = None
         self._comparison_time: Callable[[], int] = lambda: 0
 
     def watch(
@@ -96,7 +96,7 @@ class RowFeed:
                 loop.call_soon_threadsafe(listener, changes)
 
         self._comparison_time = comparison_time
-        self._notify = notify
+        self._notify_listener = notify
 
     def before_commit(self) -> None:
         """Collect the changes within the transaction. Raises sqlite3.Error."""
@@ -109,24 +109,24 @@ class RowFeed:
         if not changed_rows:
             return
         db.execute("DELETE FROM temp.row_before")
-        self._started_version += 1
-        if self._notify is None:
+        self._latest_started_version += 1
+        if self._notify_listener is None:
             return
-        instant = self._comparison_time()
-        changes = tuple(_build_row_change(db, _ChangedRow(*row), instant) for row in changed_rows)
-        self._pending_changes = CommittedRowChanges(self._started_version, changes)
+        compared_at = self._comparison_time()
+        changes = tuple(_build_row_change(db, _ChangedRow(*row), compared_at) for row in changed_rows)
+        self._pending_changes = CommittedRowChanges(self._latest_started_version, changes)
 
     def after_commit(self) -> None:
         """Pass the changes that `before_commit` collected to the listener."""
-        self._committed_version = self._started_version
+        self._committed_version = self._latest_started_version
         changes = self._pending_changes
         self._pending_changes = None
-        if changes is not None and self._notify is not None:
-            self._notify(changes)
+        if changes is not None and self._notify_listener is not None:
+            self._notify_listener(changes)
 
     def after_rollback(self) -> None:
         """Discard the changes of a rolled-back transaction."""
-        self._started_version = self._committed_version
+        self._latest_started_version = self._committed_version
         self._pending_changes = None
 
     def version_of(self, db: sqlite3.Connection) -> int | None:
@@ -138,7 +138,7 @@ class RowFeed:
             version = self._committed_version
             # SQLite takes a transaction's snapshot at its first read.
             db.execute("SELECT 1 FROM period_sum LIMIT 1").fetchone()
-            if self._started_version == version:
+            if self._latest_started_version == version:
                 return version
             db.execute("ROLLBACK")
             time.sleep(_RETRY_DELAY_SECONDS)
@@ -150,8 +150,8 @@ def _build_row_change(db: sqlite3.Connection, row: _ChangedRow, instant: int) ->
     needs_correction = _has_future_or_expired_records(db, row, instant)
     return RowChange(
         RowName(row.scope, AuthorId(row.author), row.period),
-        _summarise(row.old_count, row.old_sum),
-        _summarise(row.new_count, row.new_sum),
+        _count_and_hash_sum(row.old_count, row.old_sum),
+        _count_and_hash_sum(row.new_count, row.new_sum),
         even=not needs_correction,
     )
 
@@ -167,7 +167,7 @@ def _has_future_or_expired_records(db: sqlite3.Connection, row: _ChangedRow, ins
     return bool(exists)
 
 
-def _summarise(count: int, row_sum: bytes | None) -> tuple[int, bytes] | None:
+def _count_and_hash_sum(count: int, row_sum: bytes | None) -> tuple[int, bytes] | None:
     """Return a row's count and the hash of its sum, or None if the row does not exist."""
     if row_sum is None:
         return None

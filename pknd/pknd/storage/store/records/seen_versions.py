@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 
-SEEN_FIELD = "seen"
+SEEN_VERSIONS_FIELD = "seen"
 
 
 def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Value]:
@@ -37,12 +37,12 @@ def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Va
     if ids and db.execute("SELECT count(*) FROM device WHERE author = ?", (me,)).fetchone()[0] > 1:
         # Another device may get the retraction before a drop of its newest version, or run on a backup.
         ids += [*_dropped_ids(db, item), *(version.id for version in reversed(own_versions))]
-    return {SEEN_FIELD: [CidLink(cid) for cid in list(dict.fromkeys(ids))[:REPLACES]]} if ids else {}
+    return {SEEN_VERSIONS_FIELD: [CidLink(cid) for cid in list(dict.fromkeys(ids))[:REPLACES]]} if ids else {}
 
 
 def read_seen(retraction: Record) -> tuple[Cid, ...] | None:
     """Read a retraction's field `seen`. Return None if it is absent or malformed."""
-    return Fields(dict(retraction.extra)).added(SEEN_FIELD, Fields.records, REPLACES) or None
+    return Fields(dict(retraction.extra)).added(SEEN_VERSIONS_FIELD, Fields.records, REPLACES) or None
 
 
 def unseen_versions(retraction: Record, own_versions: Sequence[Record]) -> set[Cid]:
@@ -52,11 +52,11 @@ def unseen_versions(retraction: Record, own_versions: Sequence[Record]) -> set[C
     """
     if (listed_ids := read_seen(retraction)) is None:
         return set()
-    seen = Ancestry({version.id: version.replaces for version in own_versions}).upto(listed_ids)
+    seen_version_ids = Ancestry({version.id: version.replaces for version in own_versions}).upto(listed_ids)
     last_seen_by_device = {
         version.by: version.time
         for version in sorted(own_versions, key=lambda version: version.time)
-        if version.id in seen
+        if version.id in seen_version_ids
     }
     return {
         version.id

@@ -93,10 +93,10 @@ def sums_at(
     # An author has written in few of a circle's epochs.
     scopes_query = "SELECT DISTINCT scope FROM found CROSS JOIN period_sum ON scope = column1 AND author = ?"
     for (scope,) in select_from_values(db, scopes_query, [(scope,) for scope in scopes], author):
-        for period, count, value in db.execute(
+        for period, count, encoded_sum in db.execute(
             "SELECT period, count, value FROM period_sum WHERE scope = ? AND author = ?", (scope, author)
         ):
-            sums[PeriodRow(scope, author, period)] = PeriodSum.from_bytes(count, value)
+            sums[PeriodRow(scope, author, period)] = PeriodSum.from_bytes(count, encoded_sum)
         # Each half of the UNION has an index. An OR would read all the author's records.
         for period, cid in db.execute(
             "SELECT period, id FROM record WHERE wire AND scope = ?1 AND author = ?2 AND time > ?3"
@@ -108,7 +108,7 @@ def sums_at(
             sums[row] = sums[row].without_id(cid)
         if floor is not None:
             _apply_floor(db, sums, scope, author, at, floor)
-    return {row: total for row, total in sums.items() if total.count}
+    return {row: period_sum for row, period_sum in sums.items() if period_sum.count}
 
 
 def _apply_floor(
@@ -153,15 +153,15 @@ def _update_sum(db: sqlite3.Connection, row: PeriodRow, count: int, value: int, 
     stored_row = db.execute(
         "SELECT count, value, bytes FROM period_sum WHERE scope = ? AND author = ? AND period = ?", key
     ).fetchone()
-    before, old_bytes = (
+    old_sum, old_bytes = (
         (PeriodSum(), 0) if stored_row is None else (PeriodSum.from_bytes(*stored_row[:2]), stored_row[2])
     )
-    if before.count + count == 0:
+    if old_sum.count + count == 0:
         db.execute("DELETE FROM period_sum WHERE scope = ? AND author = ? AND period = ?", key)
         return
-    after = before.changed_by(count, value)
+    new_sum = old_sum.changed_by(count, value)
     db.execute(
         "INSERT OR REPLACE INTO period_sum (scope, author, period, count, value, bytes)"
         " VALUES (?, ?, ?, ?, ?, ?)",
-        (*key, after.count, after.to_bytes(), old_bytes + size),
+        (*key, new_sum.count, new_sum.to_bytes(), old_bytes + size),
     )

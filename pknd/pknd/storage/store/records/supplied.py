@@ -59,17 +59,17 @@ class Copy(NamedTuple):
         return cid in self.records
 
 
-_SELECT = f"SELECT {', '.join(Copy._fields)} FROM {REMOTE_COPIES}"  # noqa: S608
+_SELECT_COPIES_SQL = f"SELECT {', '.join(Copy._fields)} FROM {REMOTE_COPIES}"  # noqa: S608
 
 
 def copy_of(db: sqlite3.Connection, item: Cid) -> Copy | None:
-    row = db.execute(f"{_SELECT} AND item = ?", (item,)).fetchone()
+    row = db.execute(f"{_SELECT_COPIES_SQL} AND item = ?", (item,)).fetchone()
     return None if row is None else Copy(*row)
 
 
 def all_copies(db: sqlite3.Connection) -> list[Copy]:
     """List all cached copies, starting with the copy that was confirmed longest ago."""
-    return [Copy(*row) for row in db.execute(f"{_SELECT} ORDER BY confirmed")]
+    return [Copy(*row) for row in db.execute(f"{_SELECT_COPIES_SQL} ORDER BY confirmed")]
 
 
 def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
@@ -154,22 +154,22 @@ def expire_copies(
     `max_bytes` in all.
     """
     copies = all_copies(db)
-    expired = [
+    expired_copies = [
         copy for copy in copies if copy.confirmed <= now - COPY_LIFETIME_MS and not is_shared(db, copy.item)
     ]
     items_to_keep = {
         copy.item
         for copy in copies
-        if expired
+        if expired_copies
         and (copy.author in known or _is_referenced_by_user(db, copy.item) or is_shared(db, copy.item))
     }
     items_to_keep |= {
-        linked
+        linked_id
         for item in items_to_keep
         for version in stored_versions(db, item)
-        for linked in linked_ids(db, version.record)
+        for linked_id in linked_ids(db, version.record)
     }
-    for copy in expired:
+    for copy in expired_copies:
         if copy.item in items_to_keep:
             put_copy(db, copy._replace(lapsed=True))
         else:

@@ -147,7 +147,8 @@ class TreeReader:
             [*self._read_folders(folder), *self.entries(folder, limit=-1 if end is None else end)]
         )
         return [
-            self._with_title(child) if isinstance(child, Folder) else child for child in children[skip:end]
+            self._with_front_page_title(child) if isinstance(child, Folder) else child
+            for child in children[skip:end]
         ]
 
     def entries(self, folder: str, *, limit: int = -1) -> list[FolderEntry]:
@@ -164,17 +165,21 @@ class TreeReader:
 
     def folders(self, folder: str) -> list[Folder]:
         """List a folder's own subfolders in their order."""
-        return sorted(map(self._with_title, self._read_folders(folder)), key=_sort_key)
+        return sorted(map(self._with_front_page_title, self._read_folders(folder)), key=_sort_key)
 
     def folder(self, path: str) -> Folder:
         setting = folder_setting_of(self._db, self.tree, path)
-        return Folder(TOP) if path == TOP else self._with_title(Folder(path, setting.title, setting.rank))
+        return (
+            Folder(TOP)
+            if path == TOP
+            else self._with_front_page_title(Folder(path, setting.title, setting.rank))
+        )
 
     def has_items_in(self, folder: str) -> bool:
         """Tell whether any item is in or below a folder."""
         key = folder_key(folder)
         query = f"SELECT 1 FROM {self._from_clause} AND folder >= ? AND folder < ? LIMIT 1"
-        return self._db.execute(query, (*self._parameters, key, _range_end(key))).fetchone() is not None
+        return self._db.execute(query, (*self._parameters, key, _key_range_end(key))).fetchone() is not None
 
     def items_below(self, folder: str) -> list[Cid]:
         """List the items in and below a folder, including the items in the trash."""
@@ -183,7 +188,7 @@ class TreeReader:
             f"SELECT record.item FROM {self._from_clause} AND folder >= ? AND folder < ? UNION ALL "
             "SELECT item"
             f" FROM item_state WHERE trashed IS NOT NULL{self._scope_clause} AND folder >= ? AND folder < ?",
-            (*self._parameters, key, _range_end(key), *self._scope_values, key, _range_end(key)),
+            (*self._parameters, key, _key_range_end(key), *self._scope_values, key, _key_range_end(key)),
         )
         return [item for (item,) in rows]
 
@@ -197,7 +202,7 @@ class TreeReader:
             "AND folder < ?"
             " ORDER BY folder LIMIT 1) FROM child WHERE called IS NOT NULL)"
             " SELECT called FROM child WHERE called <> ''",
-            (key, *self._parameters, _range_end(key)),
+            (key, *self._parameters, _key_range_end(key)),
         )
         return sorted((name for (name,) in rows), key=name_sort_key)
 
@@ -207,7 +212,7 @@ class TreeReader:
         rows = self._db.execute(
             f"SELECT folder, count(*) FROM {self._from_clause} AND folder >= ? AND folder < ? "
             "GROUP BY folder",
-            (*self._parameters, key, _range_end(key)),
+            (*self._parameters, key, _key_range_end(key)),
         )
         return {path_of_folder_key(subfolder_key): count for subfolder_key, count in rows}
 
@@ -238,7 +243,7 @@ class TreeReader:
             setting = settings.get(name)
             yield Folder(path) if setting is None else Folder(path, setting.title, setting.rank)
 
-    def _with_title(self, folder: Folder) -> Folder:
+    def _with_front_page_title(self, folder: Folder) -> Folder:
         """Give an untitled folder the title of its front page.
 
         A generic title such as "Home" or "README" is not used.
@@ -286,5 +291,5 @@ def _sort_key(child: Child) -> tuple[str, bytes]:
     return FRONT_PAGE_PREFIX if child.is_front else position_of(child.rank, child.title), child.item
 
 
-def _range_end(key: str) -> str:
+def _key_range_end(key: str) -> str:
     return key[:-1] + "0"  # "0" follows "/" in ASCII

@@ -41,7 +41,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import insert_rows
 
 _NUMBERED_VERSIONS = "version CROSS JOIN record ON record.rowid = version.record"
-_INSERT = "INSERT OR REPLACE INTO version (record, item, number, facts, is_distinct)"
+_INSERT_VERSION_SQL = "INSERT OR REPLACE INTO version (record, item, number, facts, is_distinct)"
 _FINGERPRINT_BYTES = 12
 _NO_LIMIT = 2**62
 
@@ -54,7 +54,7 @@ def count_versions(db: sqlite3.Connection, item: Cid) -> int:
 
 def version_number(db: sqlite3.Connection, version: Record) -> int:
     """Return a stored version's number. The item's first version has number 1, even if it is not stored."""
-    return _stored_number(db, version.item_id, version.id)
+    return _stored_version_number(db, version.item_id, version.id)
 
 
 def numbered_versions(
@@ -73,15 +73,15 @@ def numbered_versions(
         " ORDER BY number DESC LIMIT ?",
         (item, end_number, max_count),
     )
-    numbered = [(row[0], stored_from_row(row[1:])) for row in rows]
+    numbers_and_versions = [(row[0], stored_from_row(row[1:])) for row in rows]
     if (
         end_number > 1
-        and len(numbered) < max_count
-        and (first := get_record(db, item))
-        and first.record.item is None
+        and len(numbers_and_versions) < max_count
+        and (first_version := get_record(db, item))
+        and first_version.record.item is None
     ):
-        numbered += [(1, first)] if first.record.is_item else []
-    return numbered
+        numbers_and_versions += [(1, first_version)] if first_version.record.is_item else []
+    return numbers_and_versions
 
 
 def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[StoredRecord]:
@@ -131,7 +131,7 @@ def recent_history(db: sqlite3.Connection, item: Cid) -> RecentHistory:
             raise LookupError("a version has a number, but no record")
         return stored.record, stored.shown
 
-    return RecentHistory(lambda cid: _stored_number(db, item, cid), read)
+    return RecentHistory(lambda cid: _stored_version_number(db, item, cid), read)
 
 
 def latest_versions_by(
@@ -147,8 +147,8 @@ def latest_versions_by(
             (item, author, REPLACES),
         )
         if by_author := [stored_from_row(row).record for row in rows]:
-            replaced = {cid for version in by_author for cid in version.replaces}
-            bases = [version.id for version in by_author if version.id not in replaced]
+            replaced_ids = {cid for version in by_author for cid in version.replaces}
+            bases = [version.id for version in by_author if version.id not in replaced_ids]
     latest_ids = history.find_merge_bases(
         [bases], lambda cid: cid in history.versions and history.versions[cid].author == author
     )
@@ -169,7 +169,7 @@ def version_numbers(
     A version always gets a higher number than the versions that it replaces.
     """
     # Late versions come last, so that readers who do not see them find no gap.
-    ages = {
+    age_key_by_id = {
         version.record.id: (
             version.record.time + _NO_LIMIT * (version.record.id in late_ids),
             bytes(version.record.id),
@@ -177,10 +177,10 @@ def version_numbers(
         for version in versions
         if version.record.id != item
     }
-    ordered = Ancestry({version.record.id: version.record.replaces for version in versions}).in_order(
-        ages, ages.__getitem__
+    ordered_ids = Ancestry({version.record.id: version.record.replaces for version in versions}).in_order(
+        age_key_by_id, age_key_by_id.__getitem__
     )
-    return {item: 1, **{cid: number for number, cid in enumerate(ordered, 2)}}
+    return {item: 1, **{cid: number for number, cid in enumerate(ordered_ids, 2)}}
 
 
 def write_version_list(
@@ -202,8 +202,8 @@ def write_version_list(
     query = "SELECT record, item, number, facts, is_distinct FROM version WHERE item = ?"
     stored_rows = {row[0]: row for row in db.execute(query, (item,))}
     rows = []
-    to_unindex = []
-    to_index = []
+    rowids_to_unindex = []
+    versions_to_index = []
     for fingerprint, group in by_fingerprint.items():
         distinct_rowids = _pick_distinct_rowids(group, current_ids)
         for version in group:
@@ -216,39 +216,44 @@ def write_version_list(
             # A new version is in the indexes.
             was_distinct = old_row is None or old_row[-1]
             if was_distinct and not is_distinct:
-                to_unindex.append(version.rowid)
+                rowids_to_unindex.append(version.rowid)
             elif is_distinct and not was_distinct and isinstance(version.record.body, Item):
-                to_index.append((version.rowid, version.record.body))
-    insert_rows(db, _INSERT, 5, rows)
-    _unindex(db, to_unindex)
-    if to_index:
+                versions_to_index.append((version.rowid, version.record.body))
+    insert_rows(db, _INSERT_VERSION_SQL, 5, rows)
+    _unindex(db, rowids_to_unindex)
+    if versions_to_index:
         for index in (index_names, index_handles, index_audience_changes):
-            index(db, to_index)
+            index(db, versions_to_index)
 
 
 def append_version(db: sqlite3.Connection, version: StoredRecord) -> None:
     """Add a version to its item's list. The version must count, and no stored version may follow it."""
     record = version.record
     item = version.record.item_id
-    has_list = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
-    if not has_list and (first := get_record(db, item)) is not None:
-        insert_rows(db, _INSERT, 5, [(first.rowid, item, 1, _fingerprint(first.record, first.shown), True)])
+    has_version_list = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
+    if not has_version_list and (first := get_record(db, item)) is not None:
+        insert_rows(
+            db,
+            _INSERT_VERSION_SQL,
+            5,
+            [(first.rowid, item, 1, _fingerprint(first.record, first.shown), True)],
+        )
     [parent_number] = db.execute(
         "SELECT coalesce(max(number), 1) FROM record CROSS JOIN version ON version.record = record.rowid"  # noqa: S608
         f" WHERE id IN ({', '.join('?' * len(record.replaces))}) AND +version.item = ?",
         (*record.replaces, item),
     ).fetchone()
-    later = db.execute(
+    later_version_rows = db.execute(
         f"SELECT number, time, id FROM {_NUMBERED_VERSIONS} WHERE version.item = ? AND number > ? "  # noqa: S608
         "ORDER BY number",
         (item, parent_number),
     ).fetchall()
     number = next(
-        (later_number for later_number, time, cid in later if (time, cid) > _age_key(version)),
-        parent_number + len(later) + 1,
+        (later_number for later_number, time, cid in later_version_rows if (time, cid) > _age_key(version)),
+        parent_number + len(later_version_rows) + 1,
     )
     db.execute("UPDATE version SET number = number + 1 WHERE item = ? AND number >= ?", (item, number))
-    insert_rows(db, _INSERT, 5, [(version.rowid, item, number, _fingerprint(record, True), True)])
+    insert_rows(db, _INSERT_VERSION_SQL, 5, [(version.rowid, item, number, _fingerprint(record, True), True)])
 
 
 def retire_version(db: sqlite3.Connection, former_head: StoredRecord, current_ids: Collection[Cid]) -> None:
@@ -266,7 +271,7 @@ def retire_version(db: sqlite3.Connection, former_head: StoredRecord, current_id
         _unindex(db, to_unindex)
 
 
-def _stored_number(db: sqlite3.Connection, item: Cid, cid: Cid) -> int:
+def _stored_version_number(db: sqlite3.Connection, item: Cid, cid: Cid) -> int:
     row = db.execute(
         "SELECT iif(id = record.item, 1, number) FROM record"
         " LEFT JOIN version ON version.record = record.rowid WHERE id = ? AND +record.item = ?",

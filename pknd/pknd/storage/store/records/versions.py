@@ -57,7 +57,7 @@ from pknd.storage.store.sources.web_pages import reindex_web_pages
 PUBLIC_SCOPE = b""
 STATE_KINDS = f"{ITEM_KIND_LIST}, 'drop', 'place'"
 """SQL for the kinds of records that make an item's state."""
-_SUPPLIED_WRITER = (
+_IS_SUPPLIED_WRITER_SQL = (
     "SELECT 1 FROM supplied CROSS JOIN record USING (item) WHERE item = ? AND +record.author = ?"  # noqa: S608
     f" AND kind IN ({ITEM_KIND_LIST}) AND instr(records, id)"
 )
@@ -65,7 +65,7 @@ _SUPPLIED_WRITER = (
 
 Such a version counts here, because it counts for the peer who supplied the copy.
 """
-_VERSIONS_PER_STEP = 16
+_ADVANCE_COST_IN_VERSIONS = 16
 """Computing a state from this many versions costs as much as advancing it by one version."""
 _MIN_BATCH_VERSIONS = 4
 
@@ -122,7 +122,7 @@ def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> N
     Computing such an item's state once is cheaper than updating the state for each version.
     """
     for item, count in counts.items():
-        if count >= _MIN_BATCH_VERSIONS and count * _VERSIONS_PER_STEP >= count_versions(db, item):
+        if count >= _MIN_BATCH_VERSIONS and count * _ADVANCE_COST_IN_VERSIONS >= count_versions(db, item):
             mark_stale(db, item)
 
 
@@ -139,7 +139,7 @@ def add_version(
     # Otherwise each version that comes with its text would make the next one read the history.
     if db.execute("SELECT 1 FROM stale_item WHERE item = ? AND NOT by_records", (item,)).fetchone():
         db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
-        if not _advance_by_texts(db, item, near_authors):
+        if not _update_state_for_texts(db, item, near_authors):
             mark_stale(db, item)
     is_latest = db.execute(
         "SELECT (SELECT understood FROM record WHERE id = ?1)"
@@ -147,7 +147,7 @@ def add_version(
         " AND NOT EXISTS (SELECT 1 FROM stale_item WHERE item = ?2)",
         (version, item),
     ).fetchone()[0]
-    if is_latest and _advance_by_version(db, new_version, near_authors, text_stems):
+    if is_latest and _update_state_for_version(db, new_version, near_authors, text_stems):
         return
     if text_stems is not None:
         refresh_item(db, item, near_authors, {new_version.rowid: text_stems})
@@ -155,7 +155,7 @@ def add_version(
         mark_stale(db, item)
 
 
-def _advance_by_version(
+def _update_state_for_version(
     db: sqlite3.Connection,
     new_version: StoredRecord,
     near_authors: Collection[AuthorId],
@@ -222,12 +222,14 @@ def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
 
 def refresh_stale_items(db: sqlite3.Connection, near_authors: Collection[AuthorId] = ()) -> None:
     """Refresh each stale item once. A trigger marks the items whose texts were stored or deleted."""
-    for item, by_records in db.execute("DELETE FROM stale_item RETURNING item, by_records").fetchall():
-        if by_records or not _advance_by_texts(db, item, near_authors):
+    for item, have_records_changed in db.execute(
+        "DELETE FROM stale_item RETURNING item, by_records"
+    ).fetchall():
+        if have_records_changed or not _update_state_for_texts(db, item, near_authors):
             refresh_item(db, item, near_authors)
 
 
-def _advance_by_texts(db: sqlite3.Connection, item: Cid, near_authors: Collection[AuthorId]) -> bool:
+def _update_state_for_texts(db: sqlite3.Connection, item: Cid, near_authors: Collection[AuthorId]) -> bool:
     """Update an item's state incrementally after texts of its versions were stored or deleted.
 
     Return False if the state must be computed from the item's whole history instead.
@@ -288,7 +290,7 @@ def gather_knowledge(
         return (
             author in near_authors
             or db.execute("SELECT 1 FROM near WHERE author = ?", (author,)).fetchone() is not None
-            or db.execute(_SUPPLIED_WRITER, (item, author)).fetchone() is not None
+            or db.execute(_IS_SUPPLIED_WRITER_SQL, (item, author)).fetchone() is not None
         )
 
     user = None if me is None else AuthorId(me)

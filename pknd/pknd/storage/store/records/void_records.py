@@ -24,7 +24,7 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
     When the removal first becomes complete, delete the device's records that it does not list as valid.
     """
     part = removal_part(record)
-    was_complete = is_removal_complete(db, record.author, device)
+    was_removal_complete = is_removal_complete(db, record.author, device)
     db.execute(
         "INSERT INTO device_retraction (record, author, device, time, parts) VALUES (?, ?, ?, ?, ?)",
         (rowid, record.author, device, record.time, None if part is None else part.parts),
@@ -33,7 +33,7 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
         "INSERT OR IGNORE INTO remaining_record (id, retraction) VALUES (?, ?)",
         [(cid, rowid) for cid in (() if part is None else part.remaining)],
     )
-    if was_complete or not is_removal_complete(db, record.author, device):
+    if was_removal_complete or not is_removal_complete(db, record.author, device):
         return Removal()
     if OWN_KEY.of(device).exists(db):
         # This is the removed machine or its backup, which may have the only copies.

@@ -39,7 +39,7 @@ class _RosterSnapshot(NamedTuple):
     circles: Mapping[str, NamedCircle]
 
 
-_RECENT_SNAPSHOTS = deque[_RosterSnapshot](maxlen=8)
+_ROSTER_SNAPSHOT_CACHE = deque[_RosterSnapshot](maxlen=8)
 """Cache of the last few snapshots of the member lists.
 
 Several are kept, since a reading thread may see an older state of the database than the writer.
@@ -67,8 +67,8 @@ def epochs(db: sqlite3.Connection) -> list[Epoch]:
 def epochs_of(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
     """List a circle's epochs, newest first."""
     return [
-        Epoch(_cached_epoch_key(secret), author, circle, bool(current))
-        for secret, current in db.execute(
+        Epoch(_cached_epoch_key(secret), author, circle, bool(is_current))
+        for secret, is_current in db.execute(
             "SELECT secret, current FROM epoch WHERE author = ? AND circle = ?"
             " ORDER BY current DESC, made DESC",
             (author, circle),
@@ -115,7 +115,7 @@ def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
     Each roster is sealed inside a grant record. A grant is decrypted only if no recent snapshot has its
     roster.
     """
-    [stamp], recent = db.execute("SELECT stamp FROM roster_stamp").fetchone(), tuple(_RECENT_SNAPSHOTS)
+    [stamp], recent = db.execute("SELECT stamp FROM roster_stamp").fetchone(), tuple(_ROSTER_SNAPSHOT_CACHE)
     if result := next((snapshot for snapshot in recent if snapshot.stamp == stamp), None):
         return result
     rows = db.execute(
@@ -137,7 +137,7 @@ def _read_rosters(db: sqlite3.Connection) -> _RosterSnapshot:
         cid: cached[cid] if cid in cached else _open_grant_roster(db, cid, secret) for cid, secret in rows
     }
     sorted_rosters = sorted(filter(None, opened.values()), key=lambda roster: roster.order)
-    _RECENT_SNAPSHOTS.appendleft(
+    _ROSTER_SNAPSHOT_CACHE.appendleft(
         result := _RosterSnapshot(stamp, opened, tuple(sorted_rosters), named_circles(sorted_rosters))
     )
     return result

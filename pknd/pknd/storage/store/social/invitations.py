@@ -12,7 +12,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.settings import ACCEPTED_OFFER, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 
-_MAX_LISTED_JOINS = 10
+_MAX_LISTED_USED_INVITATIONS = 10
 
 
 @value_class
@@ -91,7 +91,7 @@ def invitations_used_after(db: sqlite3.Connection, after: int) -> list[SavedInvi
     """List the invitations by which a person joined after a time (ms), the latest first."""
     condition = "joined > ? AND NOT (own AND circle NOT NULL)"  # a team's roster tells of its guests
     query = f"SELECT {_COLUMNS} FROM invitation WHERE {condition} ORDER BY joined DESC LIMIT ?"  # noqa: S608
-    return [_invitation_from_row(row) for row in db.execute(query, (after, _MAX_LISTED_JOINS))]
+    return [_invitation_from_row(row) for row in db.execute(query, (after, _MAX_LISTED_USED_INVITATIONS))]
 
 
 def set_invitation_circle(
@@ -138,9 +138,9 @@ def remove_invitation(db: sqlite3.Connection, number: int) -> None:
 
 def forget_old_invitations(db: sqlite3.Connection, *, own: bool, before: int) -> None:
     """Forget the invitations that expired before a time (ms)."""
-    for saved in saved_invitations(db, own=own):
-        if saved.content.expires < before:
-            remove_invitation(db, saved.number)
+    for saved_invitation in saved_invitations(db, own=own):
+        if saved_invitation.content.expires < before:
+            remove_invitation(db, saved_invitation.number)
 
 
 def _invitation_from_row(row: tuple[Any, ...]) -> SavedInvitation:

@@ -15,12 +15,12 @@ from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.leads import LeadList
 
-_MAX_DEVICES = 16
+_MAX_LEAD_LISTS_PER_PERSON = 16
 """Limit on the lists of leads that are kept for one friend or colleague.
 
 Each device sends one list, and a person can have this many devices at a time.
 """
-_HAS_PUBLIC_ITEM = (
+_HAS_PUBLIC_ITEM_SQL = (
     "SELECT 1 FROM record INDEXED BY record_period"
     " WHERE wire AND scope = x'' AND author = ? AND period > 0 AND head AND shown LIMIT 1"
 )
@@ -28,7 +28,9 @@ _HAS_PUBLIC_ITEM = (
 
 def people_with_public_items(db: sqlite3.Connection, people: Iterable[AuthorId]) -> tuple[AuthorId, ...]:
     """Pick the people who have a current public item, in ascending order."""
-    return tuple(person for person in sorted(people) if db.execute(_HAS_PUBLIC_ITEM, (person,)).fetchone())
+    return tuple(
+        person for person in sorted(people) if db.execute(_HAS_PUBLIC_ITEM_SQL, (person,)).fetchone()
+    )
 
 
 def lead_lists(db: sqlite3.Connection) -> list[LeadList]:
@@ -53,7 +55,7 @@ def put_lead_list(db: sqlite3.Connection, lead_list: LeadList) -> None:
     db.execute(
         "DELETE FROM lead_list WHERE device IN"
         " (SELECT device FROM lead_list WHERE partner = ? ORDER BY heard DESC LIMIT -1 OFFSET ?)",
-        (lead_list.partner, _MAX_DEVICES),
+        (lead_list.partner, _MAX_LEAD_LISTS_PER_PERSON),
     )
 
 
@@ -95,9 +97,9 @@ def update_hidden_leads(
 
     Stop hiding the leads who are now in `known`, or have been in direct contact with this machine.
     """
-    to_hide, to_show = plan_lead_hiding(db, leads, known)
-    db.executemany("INSERT INTO lead (author) VALUES (?)", [(author,) for author in to_hide])
-    unhide_leads(db, to_show)
+    leads_to_hide, leads_to_show = plan_lead_hiding(db, leads, known)
+    db.executemany("INSERT INTO lead (author) VALUES (?)", [(author,) for author in leads_to_hide])
+    unhide_leads(db, leads_to_show)
 
 
 def unhide_leads(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> None:

@@ -19,15 +19,15 @@ def adopt_opinion(db: sqlite3.Connection, me: AuthorId, person: AuthorId, trust:
         return
     if trust == BLOCKED:
         remember_acquaintances(db, acquaintances(db, me))
-    changed = db.execute(
+    changed_row_count = db.execute(
         "INSERT INTO person (author, trust, since) VALUES (?1, ?2, ?3)"
         " ON CONFLICT (author) DO UPDATE SET trust = ?2, since = ?3 WHERE (trust, since) <> (?2, ?3)",
         (person, trust, since),
     ).rowcount
-    if changed and trust != TRUSTED:
+    if changed_row_count and trust != TRUSTED:
         # Also if they were never trusted here: the other device may have given them this device's key.
         end_epoch(db, me, TRUSTED)
-    if changed and trust == BLOCKED:
+    if changed_row_count and trust == BLOCKED:
         forget_blocked(db, person)
 
 
@@ -56,7 +56,7 @@ def adopt_state(db: sqlite3.Connection, me: AuthorId, state: SelfState, *, is_ow
     device's state may have been written by a thief, and trust that the thief granted would persist.
     """
     local_opinions = {author: rest for author, *rest in db.execute("SELECT author, trust, since FROM person")}
-    changed = False
+    has_opinion_changed = False
     for person in state.people:
         trust, since = local_opinions.get(person.author, (None, -1))
         reduces_trust = person.trust == BLOCKED or (person.trust == NEITHER and trust != BLOCKED)
@@ -67,5 +67,5 @@ def adopt_state(db: sqlite3.Connection, me: AuthorId, state: SelfState, *, is_ow
                     "UPDATE OR IGNORE person SET petname = ? WHERE author = ?",
                     (person.petname, person.author),
                 )
-            changed = True
-    return sum(adopt_epoch(db, me, epoch) for epoch in state.epochs) > 0 or changed
+            has_opinion_changed = True
+    return sum(adopt_epoch(db, me, epoch) for epoch in state.epochs) > 0 or has_opinion_changed

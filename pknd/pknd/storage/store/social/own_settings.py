@@ -28,10 +28,10 @@ def has_met_other_device(db: sqlite3.Connection) -> bool:
 
 def stored_settings(db: sqlite3.Connection) -> dict[str, StoredSetting]:
     settings = {}
-    for block, seen, received in db.execute("SELECT block, seen, received FROM own_setting"):
+    for block, last_local_value, received in db.execute("SELECT block, seen, received FROM own_setting"):
         record = decode_record(block)
         if (setting := own_setting(record, record.author)) is not None:
-            settings[setting.key] = StoredSetting(setting, seen, received)
+            settings[setting.key] = StoredSetting(setting, last_local_value, received)
     return settings
 
 
@@ -54,12 +54,12 @@ def undo_void_settings(db: sqlite3.Connection, me: AuthorId, *, now: int) -> lis
 
     Return all the settings that the removal of their device has made invalid.
     """
-    removed = {device for author, device in removed_devices(db) if author == me}
-    settings = stored_settings(db).values() if removed else ()
+    removed_own_devices = {device for author, device in removed_devices(db) if author == me}
+    settings = stored_settings(db).values() if removed_own_devices else ()
     void_settings = [
         stored
         for stored in settings
-        if stored.setting.record.by in removed and is_void(db, stored.setting.record)
+        if stored.setting.record.by in removed_own_devices and is_void(db, stored.setting.record)
     ]
     for setting in (stored.setting for stored in void_settings if stored.received is not None):
         if setting.topic == TRUST:

@@ -152,13 +152,13 @@ def record_violation(
     """
     peer = get_peer(db, device)
     has_recent_ban = peer is not None and now - peer.refused_until < forgiven_after_ms
-    faults = 1 + (peer.violations if peer is not None and has_recent_ban else 0)
-    ban_end = now + ban_duration_ms(faults)
+    violation_count = 1 + (peer.violations if peer is not None and has_recent_ban else 0)
+    ban_end = now + ban_duration_ms(violation_count)
     db.execute(
         "INSERT INTO peer (device, author, found, last_seen, violations, refused_until)"
         " VALUES (?1, ?2, 'inbound', ?3, ?4, ?5)"
         " ON CONFLICT (device) DO UPDATE SET violations = ?4, refused_until = ?5",
-        (device, author, now, faults, ban_end),
+        (device, author, now, violation_count, ban_end),
     )
     if peer is None:
         _forget_strangers(db)
@@ -173,13 +173,13 @@ def refused_devices(db: sqlite3.Connection, *, now: int) -> dict[DeviceId, int]:
 
 def _forget_strangers(db: sqlite3.Connection) -> None:
     # Keys are free to make, so evict the least recently seen strangers.
-    surplus = db.execute("SELECT count(*) FROM peer").fetchone()[0] - MAX_PEERS
-    if surplus > 0:
+    surplus_peer_count = db.execute("SELECT count(*) FROM peer").fetchone()[0] - MAX_PEERS
+    if surplus_peer_count > 0:
         db.execute(
             "DELETE FROM peer WHERE device IN (SELECT device FROM peer"
             " WHERE author IS NULL OR author NOT IN (SELECT author FROM person)"
             " ORDER BY last_seen LIMIT ?)",
-            (surplus,),
+            (surplus_peer_count,),
         )
 
 

@@ -198,9 +198,9 @@ def device_record_id(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
 
 def listed_authors(db: sqlite3.Connection) -> set[AuthorId]:
     """Return the `known_authors`, except second-degree contacts (leads) who appear only in search results."""
-    hidden = db.execute(
+    hidden_lead_rows = db.execute(
         "SELECT author FROM lead EXCEPT SELECT author FROM person"
         " EXCEPT SELECT author FROM supplied WHERE opened EXCEPT SELECT author FROM record"
         " WHERE head AND item IN (SELECT item FROM record WHERE kind = 'share' AND shown AND author IN near)"
     )
-    return known_authors(db).difference(author for (author,) in hidden)
+    return known_authors(db).difference(author for (author,) in hidden_lead_rows)

@@ -44,7 +44,7 @@ _MAX_SERIES_RECORDS = 32
 The wait between records grows. Together with this limit, that slows an endless loop of trust changes to one
 an hour.
 """
-_SERIES_KEPT = 2
+_KEPT_SERIES_COUNT = 2
 """Number of series of recovery records that are not retracted: the current one and the previous one.
 
 The previous series is needed, since the current series' first record may not have reached friends yet.
@@ -84,7 +84,7 @@ def mark_state_restored(db: sqlite3.Connection, *, now: int, by_words: bool) -> 
     the author's secret key has yet to be deleted from the disk.
     """
     if by_words:
-        _mark_applied(db, now)
+        _mark_recovery_applied(db, now)
     else:
         db.execute("DELETE FROM recovery")
 
@@ -118,7 +118,7 @@ def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
         if circle.owner == me and circle.members
     ]
     return SelfState(
-        tuple(KnownPerson(AuthorId(author), *rest) for author, *rest in people),
+        tuple(KnownPerson(AuthorId(author), *other_columns) for author, *other_columns in people),
         tuple(KnownEpoch(*row) for row in (*epochs, *named_circle_epochs)),
     )
 
@@ -131,8 +131,8 @@ def own_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Record]:
 def current_recovery_records(db: sqlite3.Connection, me: AuthorId) -> list[Cid]:
     """List the ids of the user's recovery records that no other replaces, newest first."""
     records = own_recovery_records(db, me)
-    replaced = _replaced_ids(records)
-    return [record.id for record in records if record.id not in replaced]
+    replaced_ids = _replaced_ids(records)
+    return [record.id for record in records if record.id not in replaced_ids]
 
 
 def plan_recovery_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | None, list[Cid]]:
@@ -150,8 +150,8 @@ def plan_recovery_series(db: sqlite3.Connection, me: AuthorId) -> tuple[Cid | No
         " HAVING min(time) > ? ORDER BY max(time) DESC, item",
         (KIND, me, 0 if progress is None else progress.began),
     ).fetchall()
-    current = Cid(series[0][0]) if series and series[0][1] < _MAX_SERIES_RECORDS else None
-    return current, [Cid(item) for item, _ in series[_SERIES_KEPT:]]
+    current_series_id = Cid(series[0][0]) if series and series[0][1] < _MAX_SERIES_RECORDS else None
+    return current_series_id, [Cid(item) for item, _ in series[_KEPT_SERIES_COUNT:]]
 
 
 def restore_state(
@@ -185,7 +185,7 @@ def restore_state(
     decrypted = [(record, state) for record in records if (state := _decrypt_state(record, keys)) is not None]
     if not decrypted:
         return False
-    changed = sum(
+    change_count = sum(
         add_epoch(db, EpochKey(epoch.secret), me, epoch.circle, now=epoch.made, current=False)
         for _, state in decrypted
         for epoch in state.epochs
@@ -201,12 +201,12 @@ def restore_state(
     ):
         # The current key may be known to a person who lost the user's trust meanwhile.
         end_epoch(db, me, _TRUSTED_CIRCLE)
-        changed += 1
-    newest = max(states, key=lambda state: state.time)
+        change_count += 1
+    newest_state = max(states, key=lambda state: state.time)
     # No state is written until this one is complete, since it would lack people.
-    db.execute("UPDATE recovery SET applied = ?", (newest.time if newest.whole else 0,))
+    db.execute("UPDATE recovery SET applied = ?", (newest_state.time if newest_state.whole else 0,))
     OWN_STATE_RESTORED_AT.put(db, now)
-    return changed > 0
+    return change_count > 0
 
 
 def forget_void_states(
@@ -219,16 +219,16 @@ def forget_void_states(
     records = own_recovery_records(db, me)
     if recovery_progress(db) is None or not any(record.id in void_ids for record in records):
         return
-    opinions_by_void: dict[bool, set[tuple[AuthorId, str, int]]] = {True: set(), False: set()}
+    opinions_by_is_void: dict[bool, set[tuple[AuthorId, str, int]]] = {True: set(), False: set()}
     for record in records:
         # This device's states repeat the restored opinions.
         if record.by != keys[0].public and (state := _decrypt_state(record, keys)) is not None:
-            opinions_by_void[record.id in void_ids] |= {
+            opinions_by_is_void[record.id in void_ids] |= {
                 (person.author, person.trust, person.since) for person in state.people
             }
     db.executemany(
         "DELETE FROM person WHERE author = ? AND trust = ? AND since = ?",
-        opinions_by_void[True] - opinions_by_void[False],
+        opinions_by_is_void[True] - opinions_by_is_void[False],
     )
     RECOVERY_RECORDS_READ.remove(db)
 
@@ -241,12 +241,12 @@ def _adopt_device_states(
     If this device has lost its own state, adopt that state too.
     """
     progress = recovery_progress(db)
-    changed = False
-    lost_until = -1 if progress is None else progress.began
+    has_state_changed = False
+    recovery_began_at = -1 if progress is None else progress.began
     records = [
         record
         for record in own_recovery_records(db, me)
-        if record.by != keys[0].public or record.time <= lost_until
+        if record.by != keys[0].public or record.time <= recovery_began_at
     ]
     devices_read: set[bytes] = set()
     # After a recovery by words there is no better source of trust than the lost devices.
@@ -262,13 +262,15 @@ def _adopt_device_states(
         if parts and len({part.part for part in parts}) == parts[0].parts:
             devices_read.add(device)
             for part in parts:
-                changed |= adopt_state(db, me, part, is_own=trusts_lost_devices or device == keys[0].public)
+                has_state_changed |= adopt_state(
+                    db, me, part, is_own=trusts_lost_devices or device == keys[0].public
+                )
     if keys[0].public in devices_read or (devices_read and trusts_lost_devices):
-        _mark_applied(db, now)
-    return changed
+        _mark_recovery_applied(db, now)
+    return has_state_changed
 
 
-def _mark_applied(db: sqlite3.Connection, now: int) -> None:
+def _mark_recovery_applied(db: sqlite3.Connection, now: int) -> None:
     if db.execute("UPDATE recovery SET applied = ? WHERE NOT applied", (now,)).rowcount:
         OWN_STATE_RESTORED_AT.put(db, now)
 
@@ -278,17 +280,17 @@ def _decrypt_state(record: Record, keys: Sequence[Ed25519Key]) -> SelfState | No
 
 
 def _replaced_ids(records: Sequence[Record]) -> set[Cid]:
-    return {old for record in records for old in record.replaces}
+    return {replaced_id for record in records for replaced_id in record.replaces}
 
 
 def _current_states(decrypted: Sequence[tuple[Record, SelfState]]) -> list[DatedState]:
     """Return the unreplaced states, with their parts joined."""
-    replaced = _replaced_ids([record for record, _ in decrypted])
+    replaced_ids = _replaced_ids([record for record, _ in decrypted])
     states: list[DatedState] = []
     for (time, _), group in groupby(
         decrypted, key=lambda record_and_state: (record_and_state[0].time, record_and_state[0].by)
     ):
-        parts = [state for record, state in group if record.id not in replaced]
+        parts = [state for record, state in group if record.id not in replaced_ids]
         if parts:
             people = tuple(person for state in parts for person in state.people)
             states.append(DatedState(time, people, len({part.part for part in parts}) == parts[0].parts))
@@ -305,7 +307,7 @@ def _restore_opinions(
     `is_copy` means that this device's key signed the newest state, perhaps in a copy of the data folder.
     """
     query = "SELECT author, trust, petname FROM person ORDER BY author"
-    before = db.execute(query).fetchall()
+    rows_before_restore = db.execute(query).fetchall()
     older_opinions = db.execute(
         "SELECT author, trust, petname, since FROM person WHERE since <= ?",
         (min(began, max(state.time for state in states)),),
@@ -325,4 +327,4 @@ def _restore_opinions(
         set_opinion(
             db, person.author, person.trust, None if is_petname_taken else person.petname, person.since
         )
-    return bool(db.execute(query).fetchall() != before)
+    return bool(db.execute(query).fetchall() != rows_before_restore)

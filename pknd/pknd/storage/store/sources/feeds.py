@@ -49,7 +49,7 @@ _ITEMS_TO_KEEP = (
 These are the items that the user has remarked on, and the feed entries whose downloaded file the user has
 remarked on or edited.
 """
-_IS_BACK_CATALOGUE = (
+_IS_BACK_CATALOGUE_SQL = (
     "SELECT 1 FROM feed_entry AS own CROSS JOIN feed ON number = own.feed"  # noqa: S608
     " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added AND"
     " (SELECT 1 FROM feed_entry AS other LEFT JOIN record AS new ON new.id = other.record"
@@ -61,8 +61,8 @@ _IS_BACK_CATALOGUE = (
 Such an episode is older than the user's subscription, and is not among the feed's newest episodes. When the
 newer episodes are counted, a deleted episode counts as newer, since it has lost its date.
 """
-_IS_ITEM_MISSING = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
-_IS_UNREAD = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
+_IS_ITEM_MISSING_SQL = "NOT EXISTS (SELECT 1 FROM record WHERE item = own.item)"
+_IS_ENTRY_UNREAD_SQL = "EXISTS (SELECT 1 FROM news WHERE about = record.item AND reason = 'feed')"
 
 
 @value_class
@@ -289,7 +289,7 @@ def update_listed_entries(db: sqlite3.Connection, feed: int, guids: Collection[b
 def entry_counts(db: sqlite3.Connection) -> dict[int, tuple[int, int]]:
     """Map each feed to the number of its stored entries and the number of unread ones."""
     rows = db.execute(
-        f"SELECT feed, count(*), sum({_IS_UNREAD}) FROM feed_entry AS record"  # noqa: S608
+        f"SELECT feed, count(*), sum({_IS_ENTRY_UNREAD_SQL}) FROM feed_entry AS record"  # noqa: S608
         " WHERE EXISTS (SELECT 1 FROM item_state WHERE item = record.item AND live) GROUP BY feed"
     )
     return {feed: (total, unread) for feed, total, unread in rows}
@@ -299,7 +299,7 @@ def entry_rows(db: sqlite3.Connection, feed: int | None, *, now: int) -> list[tu
     """List feed entries as (rowid, item, is unread), newest first. If `feed` is None, list all feeds."""
     clause, values = filter_clauses(ItemFilter(now=now, one_per_item=True))
     return db.execute(
-        f"SELECT record.rowid, record.item, {_IS_UNREAD} FROM"  # noqa: S608
+        f"SELECT record.rowid, record.item, {_IS_ENTRY_UNREAD_SQL} FROM"  # noqa: S608
         " (SELECT DISTINCT item FROM feed_entry WHERE coalesce(feed = ?, 1)) AS entry"
         f" CROSS JOIN record ON record.item = entry.item WHERE {clause}"
         f" ORDER BY min({OWN_DATE}, record.time) DESC, record.rowid DESC",
@@ -334,7 +334,7 @@ def is_feed_news(db: sqlite3.Connection, item: Cid, *, is_later_version: bool) -
     """
     if db.execute("SELECT 1 FROM feed_entry WHERE item = ? LIMIT 1", (item,)).fetchone() is None:
         return False
-    if db.execute(_IS_BACK_CATALOGUE, (item,)).fetchone():
+    if db.execute(_IS_BACK_CATALOGUE_SQL, (item,)).fetchone():
         return False
     unseen_query = (
         "SELECT 1 FROM news JOIN record ON record.rowid = news.record WHERE record.item = ? LIMIT 1"
@@ -377,7 +377,7 @@ def forget_orphaned_entry_data(db: sqlite3.Connection) -> None:
     """Forget the enclosures, transcript URLs and duplicate marks of items that are no longer stored."""
     db.execute("DELETE FROM feed_twin WHERE NOT EXISTS (SELECT 1 FROM record WHERE item = twin)")
     for table in ("enclosure", "feed_transcript"):
-        db.execute(f"DELETE FROM {table} AS own WHERE {_IS_ITEM_MISSING}")  # noqa: S608
+        db.execute(f"DELETE FROM {table} AS own WHERE {_IS_ITEM_MISSING_SQL}")  # noqa: S608
 
 
 def _feed_from_row(row: Any) -> StoredFeed:

@@ -62,8 +62,8 @@ def add_imported_items(db: sqlite3.Connection, number: int, items: Sequence[Cid]
 
 def were_imported_together(db: sqlite3.Connection, first: Cid, second: Cid) -> bool:
     """Tell whether one of the last imports brought in both items."""
-    has_item = "EXISTS (SELECT 1 FROM import_item WHERE run = number AND item = ?)"
-    query = f"SELECT 1 FROM import_run WHERE {has_item} AND {has_item}"  # noqa: S608
+    has_item_clause = "EXISTS (SELECT 1 FROM import_item WHERE run = number AND item = ?)"
+    query = f"SELECT 1 FROM import_run WHERE {has_item_clause} AND {has_item_clause}"  # noqa: S608
     return db.execute(query, (first, second)).fetchone() is not None
 
 
@@ -75,12 +75,12 @@ def forget_imported(db: sqlite3.Connection, item: Cid, files: Collection[Path]) 
     The item's id stays in its import. Without the id, retracting the last import a second time would retract
     the import before.
     """
-    runs = db.execute(
+    import_run_rows = db.execute(
         "SELECT number, paths, EXISTS (SELECT 1 FROM import_item WHERE run = number AND item <> ?"
         " AND EXISTS (SELECT 1 FROM record WHERE record.item = import_item.item AND head)) FROM import_run",
         (item,),
     ).fetchall()
-    for number, encoded_paths, has_items in runs:
+    for number, encoded_paths, has_items in import_run_rows:
         remaining_paths = [path for path in _decode_paths(encoded_paths) if has_items and path not in files]
         if _encode_paths(remaining_paths) != encoded_paths:
             # The row stays, since the import may be in progress.

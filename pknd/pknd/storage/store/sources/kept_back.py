@@ -127,12 +127,12 @@ def remember_kept_back(db: sqlite3.Connection, rows: Collection[KeptBackFile], n
         " (SELECT content FROM kept_back WHERE place = ?1 ORDER BY seen DESC, written DESC LIMIT ?2)",
         paths_to_trim,
     )
-    if (surplus := db.execute("SELECT count(*) FROM kept_back").fetchone()[0] - MAX_ROWS) > 0:
+    if (surplus_row_count := db.execute("SELECT count(*) FROM kept_back").fetchone()[0] - MAX_ROWS) > 0:
         # Files that were never read are the least likely to be somebody's notes.
         db.execute(
             "DELETE FROM kept_back WHERE (place, content) IN (SELECT place, content FROM kept_back"
             " ORDER BY extent <> 'file' OR content <> x'', seen LIMIT ?)",
-            (surplus,),
+            (surplus_row_count,),
         )
 
 

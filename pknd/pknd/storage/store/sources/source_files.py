@@ -21,7 +21,7 @@ from pknd.storage.store.sources.imports import forget_imported
 from pknd.storage.store.sources.standalone import forget_standalone
 
 # Size of the hashes that mark retracted files. Only hashes are stored, since path and text must be erased.
-_MARK_BYTES = 16
+_MARK_HASH_BYTES = 16
 _COLUMNS = "path, digest, item, record, content, names"
 
 
@@ -106,13 +106,13 @@ def path_of(db: sqlite3.Connection, item: Cid) -> Path | None:
 
 def source_paths_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
     """Return the encoded paths of the sources below a folder."""
-    rows = db.execute("SELECT path FROM source WHERE path >= ? AND path < ?", _range_below(folder))
+    rows = db.execute("SELECT path FROM source WHERE path >= ? AND path < ?", _path_range_below(folder))
     return {path for (path,) in rows}
 
 
 def sources_below(db: sqlite3.Connection, folder: Path) -> list[Source]:
     """List the sources below a folder, including deleted files."""
-    return _select_sources(db, "path >= ? AND path < ?", *_range_below(folder))
+    return _select_sources(db, "path >= ? AND path < ?", *_path_range_below(folder))
 
 
 def all_sources(db: sqlite3.Connection) -> list[Source]:
@@ -120,7 +120,7 @@ def all_sources(db: sqlite3.Connection) -> list[Source]:
     return _select_sources(db, "1 ORDER BY path DESC")
 
 
-def _range_below(folder: Path) -> tuple[bytes, bytes]:
+def _path_range_below(folder: Path) -> tuple[bytes, bytes]:
     begin = os.path.join(os.fsencode(folder), b"")  # noqa: PTH118 - bytes, and / is as it is
     return begin, begin[:-1] + bytes([begin[-1] + 1])
 
@@ -140,7 +140,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     """Store source files. If a file was marked as retracted, clear that mark."""
     if was_any_retracted(db):
         for source in sources:
-            for mark in _mark_settings(source.file):
+            for mark in _file_marker_settings(source.file):
                 mark.remove(db)
     remember_former_items(db, [(source.path, source.item) for source in sources])
     insert_rows(
@@ -186,7 +186,7 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
     """
     sources = _select_sources(db, "item = ?", item)
     for source in sources:
-        marks = _mark_settings(source.file)
+        marks = _file_marker_settings(source.file)
         for mark in (*marks, marks[0].of(item)):
             mark.put(db, b"")
     db.execute("DELETE FROM source WHERE item = ?", (item,))
@@ -197,7 +197,7 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether a retracted item had this path or content."""
-    return any(mark.exists(db) for mark in _mark_settings(file))
+    return any(mark.exists(db) for mark in _file_marker_settings(file))
 
 
 def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
@@ -206,13 +206,13 @@ def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) ->
     Both path and content are marked, so a file is still recognised after an edit or a renaming.
     """
     for file in files:
-        for mark in _mark_settings(file, DOUBTED_SOURCE):
+        for mark in _file_marker_settings(file, DOUBTED_SOURCE):
             mark.put(db, b"")
 
 
 def is_maybe_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether a file's path or content is marked as possibly retracted."""
-    return any(mark.exists(db) for mark in _mark_settings(file, DOUBTED_SOURCE))
+    return any(mark.exists(db) for mark in _file_marker_settings(file, DOUBTED_SOURCE))
 
 
 def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
@@ -221,7 +221,7 @@ def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
     The results have the file's digests only if the file is unchanged since the retraction. If it has changed,
     their digests are empty.
     """
-    path_mark, digest_mark = _mark_settings(file)[:2]
+    path_mark, digest_mark = _file_marker_settings(file)[:2]
     if path_mark.get(db) is None:
         return []
     former_file = SourceFile(file.path, b"", b"") if digest_mark.get(db) is None else file
@@ -231,7 +231,7 @@ def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
 
 def save_retracted_fingerprint(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
     """Keep the fingerprint of a retracted file's text, until that file is published again."""
-    _mark_settings(file)[0].put(db, fingerprint)
+    _file_marker_settings(file)[0].put(db, fingerprint)
 
 
 def retracted_fingerprints(db: sqlite3.Connection) -> list[bytes]:
@@ -241,9 +241,9 @@ def retracted_fingerprints(db: sqlite3.Connection) -> list[bytes]:
 
 def copy_retraction_marks(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
     """Copy the marks of retracted and possibly retracted files to another database."""
-    for family in (RETRACTED_SOURCE, DOUBTED_SOURCE):
-        for hex_key, value in family.members(source).items():
-            family.of(hex_key).put(target, value)
+    for setting_family in (RETRACTED_SOURCE, DOUBTED_SOURCE):
+        for hex_key, value in setting_family.members(source).items():
+            setting_family.of(hex_key).put(target, value)
 
 
 def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
@@ -277,17 +277,19 @@ def _encode_names(names: Sequence[str]) -> str | None:
     return json.dumps(names, ensure_ascii=False) if names else None
 
 
-def _mark_settings(file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE) -> list[Setting[bytes]]:
+def _file_marker_settings(
+    file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE
+) -> list[Setting[bytes]]:
     """Return the settings that mark a file as retracted, or as whatever `family` stands for.
 
     Their keys are hashes of the file's path, of its digest and of its content, in this order.
     """
 
     def mark(kind: bytes, data: bytes) -> Setting[bytes]:
-        return family.of(blake2b(data, digest_size=_MARK_BYTES, person=kind).digest())
+        return family.of(blake2b(data, digest_size=_MARK_HASH_BYTES, person=kind).digest())
 
     marks = [mark(b"path", os.fsencode(file.path)), mark(b"digest", file.digest)]
     # A shorter digest marks content that two files may share by chance.
-    if file.content is not None and len(file.content) >= _MARK_BYTES:
+    if file.content is not None and len(file.content) >= _MARK_HASH_BYTES:
         marks.append(mark(b"content", file.content))
     return marks

@@ -28,21 +28,21 @@ class SlugAllocator:
     """Allocator of unique, readable names for URLs."""
 
     def __init__(self) -> None:
-        self._used = {"index"}
-        self._counters: dict[str, count[int]] = {}
+        self._used_slugs = {"index"}
+        self._counter_by_base_slug: dict[str, count[int]] = {}
 
     def allocate(self, title: str) -> str:
         folded = unicodedata.normalize("NFKC", title.casefold()).lower()
         letters = "".join(char if unicodedata.category(char)[0] in "LMN" else " " for char in folded)
         base_slug = slug = "-".join(letters.split())[:_MAX_SLUG_CHARS].rstrip("-") or "item"
         while not self.try_reserve(slug):
-            slug = f"{base_slug}-{next(self._counters.setdefault(base_slug, count(2)))}"
+            slug = f"{base_slug}-{next(self._counter_by_base_slug.setdefault(base_slug, count(2)))}"
         return slug
 
     def try_reserve(self, slug: str) -> bool:
         """Reserve exactly this slug, and tell whether it was free."""
-        is_free = slug not in self._used
-        self._used.add(slug)
+        is_free = slug not in self._used_slugs
+        self._used_slugs.add(slug)
         return is_free
 
 

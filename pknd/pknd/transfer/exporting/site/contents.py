@@ -29,10 +29,10 @@ def build_table_of_contents(
 
     Return [] if no page is in a folder with a title, and the pages have not been put into an order.
     """
-    is_arranged = False
+    has_titles_or_ordering = False
 
     def chapters_below(tree: TreeReader, folder: str) -> Iterator[Chapter]:
-        nonlocal is_arranged
+        nonlocal has_titles_or_ordering
         for child in tree.children(folder):
             if isinstance(child, Folder):
                 # The title of a front page that is not in the site must not get there.
@@ -41,11 +41,11 @@ def build_table_of_contents(
                 ]
                 title = "" if front_pages and front_pages[0].item not in pages else child.title
                 parts = list(chapters_below(tree, child.path))
-                is_arranged = is_arranged or bool(parts and (title or child.rank))
+                has_titles_or_ordering = has_titles_or_ordering or bool(parts and (title or child.rank))
                 # The name of an untitled folder comes from the user's disk, and was not written for visitors.
                 yield from [Chapter(title, parts=parts)] if title and parts else parts
             elif child.item in pages:
-                is_arranged = is_arranged or child.rank is not None
+                has_titles_or_ordering = has_titles_or_ordering or child.rank is not None
                 yield pages[child.item]
 
     trees = [
@@ -54,7 +54,7 @@ def build_table_of_contents(
         )
         for owner, name in owners.items()
     ]
-    if not is_arranged:
+    if not has_titles_or_ordering:
         return []
     return list(trees[0].parts) if len(trees) == 1 else trees
 

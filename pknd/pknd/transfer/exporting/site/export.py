@@ -58,7 +58,7 @@ from pknd.transfer.exporting.site.web_pages import Attachment, SiteEntry, SiteRe
 
 FEED_FILE = "feed.xml"
 MAX_FEED_ENTRIES = 50
-_SVG = "image/svg+xml"
+_SVG_MEDIA_TYPE = "image/svg+xml"
 _MAX_INLINE_SVG_BYTES = 8 * 1024 * 1024
 """The limit for all SVG drawings that are inlined in one web page."""
 _RENDER_TIMEOUT_S = 30.0
@@ -111,16 +111,16 @@ class SiteExport:
         async for progress in self._fetcher.fetch([exported for exported, _ in self._items.values()]):
             yield progress
         renderer = Renderer(seconds=_RENDER_TIMEOUT_S)
-        load = partial(self._render_item, folder, renderer)
+        render_item = partial(self._render_item, folder, renderer)
         async with finish_or_abort(folder):
             if not folder.has_generated_file(SEARCH_INDEX_FILE):
                 # It marks the folder as a site, also after an interruption.
                 await asyncio.to_thread(folder.write, SEARCH_INDEX_FILE, None, b"", time=self._env.now())
             try:
-                for done, (cid, entry) in enumerate(self._entries.items(), 1):
-                    text = await EmbedLoader(load).load_embeds(await load(cid_text(cid)))
+                for done_count, (cid, entry) in enumerate(self._entries.items(), 1):
+                    text = await EmbedLoader(render_item).load_embeds(await render_item(cid_text(cid)))
                     await asyncio.to_thread(self._write_web_page, cid, text, folder, web_pages)
-                    yield Progress(done, len(self._entries), entry.title)
+                    yield Progress(done_count, len(self._entries), entry.title)
             finally:
                 await renderer.close()
             await asyncio.to_thread(self._write_feed_and_lists, folder, web_pages)
@@ -155,13 +155,13 @@ class SiteExport:
         for cid in sorted(dates, key=lambda cid: (dates[cid], cid), reverse=True):
             exported, item = self._items[cid]
             self._entries[cid] = entry = self._build_entry(exported, item, dates[cid])
-            for linked in links[cid]:
-                self._backlinks.setdefault(linked, []).append(entry)
+            for linked_id in links[cid]:
+                self._backlinks.setdefault(linked_id, []).append(entry)
         for cid in self._entries:
             for stored in backlinks_by_name(db, cid, limit=len(self._entries)):
                 if (source := stored.record.item_id) in links and cid not in links[source]:
                     self._backlinks.setdefault(cid, []).append(self._entries[source])
-        listed = {cid: entry for cid, entry in self._entries.items() if self._is_listed(cid)}
+        listed = {cid: entry for cid, entry in self._entries.items() if self._appears_in_site_lists(cid)}
         for cid, entry in listed.items():
             warnings = _find_warnings(db, cid, sources.get(cid), is_future_dated=entry.date > now)
             self._notes += [FileNote(entry.title, warning) for warning in warnings]
@@ -185,7 +185,7 @@ class SiteExport:
             exported.path, exported.title, author, date, item.excerpt, exported.tags, item.lang, url, file
         )
 
-    def _is_listed(self, cid: Cid) -> bool:
+    def _appears_in_site_lists(self, cid: Cid) -> bool:
         """Tell whether an item appears in the site's lists. Pictures that a text embeds are not listed."""
         return not (cid in self._backlinks and self._items[cid][0].media_type.startswith("image/"))
 
@@ -255,7 +255,7 @@ class SiteExport:
         # A web page without its text must not replace one that has it.
         if not (exported.row in self._fetcher.missing and folder.keep_previous(entry.path)):
             folder.write(entry.path, cid, web_page, time=self._env.now())
-        if self._is_listed(cid) and len(self._feed_entries) < MAX_FEED_ENTRIES:
+        if self._appears_in_site_lists(cid) and len(self._feed_entries) < MAX_FEED_ENTRIES:
             file = entry.file
             self._feed_entries.append(
                 AtomEntry(
@@ -279,8 +279,8 @@ class SiteExport:
     def _read_links(self, db: sqlite3.Connection, exported: ExportedItem, text: str) -> Links:
         version = get_by_rowid(db, exported.row)
         linked, targets = ((), {}) if version is None else links_in(db, version.record, text)
-        if merged := self._fetcher.merged_texts.get(exported.row):
-            linked, targets = merged_text_links(db, merged)
+        if merged_item_text := self._fetcher.merged_texts.get(exported.row):
+            linked, targets = merged_text_links(db, merged_item_text)
         # The title of an item that is not in the site must not become the words of a link.
         return Links([other for other in linked if parse_cid(other.id) in self._entries], targets)
 
@@ -310,7 +310,11 @@ class SiteExport:
             nonlocal inline_budget
             if (cid := resolve_item(href)) is None or (file := self._entries[cid].file) is None:
                 return None
-            if file.media_type == _SVG and not file.path.endswith(".svg") and file.size <= inline_budget:
+            if (
+                file.media_type == _SVG_MEDIA_TYPE
+                and not file.path.endswith(".svg")
+                and file.size <= inline_budget
+            ):
                 inline_budget -= file.size
                 return self._inline_svg(self._items[cid][1])
             return site_root + quote(file.path)
@@ -327,7 +331,7 @@ class SiteExport:
         except (LookupError, BadManifest, BadChunk, OriginalChanged):
             # The summary names it when its own web page is written.
             return None
-        return f"data:{_SVG};base64,{b64encode(data).decode()}"
+        return f"data:{_SVG_MEDIA_TYPE};base64,{b64encode(data).decode()}"
 
     def _write_feed_and_lists(self, folder: ExportFolder, web_pages: SiteRenderer) -> None:
         view = self._view

@@ -95,9 +95,9 @@ class SiteRenderer:
             for entry in self._entries
         ]
         yield SEARCH_INDEX_FILE, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
-        static = files(__package__) / "static"
-        yield "search.js", (static / "search.js").read_bytes()
-        yield "style.css", (static / "style.css").read_bytes() + read_text_style_sheet()
+        static_folder = files(__package__) / "static"
+        yield "search.js", (static_folder / "search.js").read_bytes()
+        yield "style.css", (static_folder / "style.css").read_bytes() + read_text_style_sheet()
 
     def _render_lists(
         self, stem: str, title: str, entries: Sequence[SiteEntry]

@@ -40,67 +40,72 @@ from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.html_markdown import Element
 
-_SHARE_ADVICE = "you can share each by itself"
-_RESTRICTED_PAGES = OmissionKind(
-    "restricted page", "restricted pages", "kept private, with all that is attached or below", _SHARE_ADVICE
+_SHARE_SINGLY_ADVICE = "you can share each by itself"
+_RESTRICTED_PAGE_OMISSION = OmissionKind(
+    "restricted page",
+    "restricted pages",
+    "kept private, with all that is attached or below",
+    _SHARE_SINGLY_ADVICE,
 )
-_RESTRICTED_ATTACHMENTS_AND_COMMENTS = OmissionKind(
+_RESTRICTED_CONTENT_OMISSION = OmissionKind(
     "restricted attachment or comment", "restricted attachments and comments", "left out"
 )
-_CLOSED_SPACE_PAGES = OmissionKind(
+_CLOSED_SPACE_PAGE_OMISSION = OmissionKind(
     "page of a personal or closed space",
     "pages of personal or closed spaces",
     "kept private",
     "export such a space by itself",
 )
-_POSSIBLY_RESTRICTED = OmissionKind(
+_MAYBE_RESTRICTED_PAGE_OMISSION = OmissionKind(
     "page that may be restricted",
     "pages that may be restricted",
     "kept private, because the export's table of restrictions is missing or not understood",
     "export the space again, or share each page by itself",
 )
-_PAGES_WITHOUT_TEXT = OmissionKind(
+_TEXTLESS_PAGE_OMISSION = OmissionKind(
     "page without a text in the export", "pages without a text in the export", "imported empty"
 )
-_UNSUPPORTED_CONTENT = OmissionKind(
+_UNSUPPORTED_CONTENT_OMISSION = OmissionKind(
     "whiteboard, database or embed", "whiteboards, databases and embeds", "left out", "export each by itself"
 )
-_DRAFTS = OmissionKind("draft", "drafts", "kept private", _SHARE_ADVICE)
-_UNPUBLISHED_CHANGES = OmissionKind(
+_DRAFT_OMISSION = OmissionKind("draft", "drafts", "kept private", _SHARE_SINGLY_ADVICE)
+_UNPUBLISHED_CHANGE_OMISSION = OmissionKind(
     "unpublished change", "unpublished changes", "left out", "publish and export again"
 )
-_TRASH = OmissionKind(
+_TRASHED_CONTENT_OMISSION = OmissionKind(
     "page or file in the trash",
     "pages and files in the trash",
     "left out",
     "delete any that an earlier import brought",
 )
-_TEMPLATES = OmissionKind("template", "templates", "left out")
-_MISSING_FILES = OmissionKind(
+_TEMPLATE_OMISSION = OmissionKind("template", "templates", "left out")
+_MISSING_FILE_OMISSION = OmissionKind(
     "attachment",
     "attachments",
     "listed, but not in the export",
     "export the space again with its attachments",
 )
-_OLD_MARKUP = OmissionKind("page of Confluence 3", "pages of Confluence 3", "shown as wiki markup")
+_OLD_WIKI_MARKUP_OMISSION = OmissionKind(
+    "page of Confluence 3", "pages of Confluence 3", "shown as wiki markup"
+)
 _PRIVACY_REASONS = {
-    _RESTRICTED_PAGES: "it was restricted in Confluence",
-    _CLOSED_SPACE_PAGES: "its space in Confluence was not open to all",
-    _POSSIBLY_RESTRICTED: "it may have been restricted in Confluence",
-    _DRAFTS: "it was a draft in Confluence",
+    _RESTRICTED_PAGE_OMISSION: "it was restricted in Confluence",
+    _CLOSED_SPACE_PAGE_OMISSION: "its space in Confluence was not open to all",
+    _MAYBE_RESTRICTED_PAGE_OMISSION: "it may have been restricted in Confluence",
+    _DRAFT_OMISSION: "it was a draft in Confluence",
 }
-_INTERNAL_FILES = re.compile(
+_INTERNAL_FILE_PATTERN = re.compile(
     r"(?:exportDescriptor\.properties|AO_\w+\.csv)(?:\.gz)?|(?:plugin-data|config|attachments|whiteboards)/.*"
 )
 """Regex for Confluence's internal files, which are skipped silently.
 
 Any other file that belongs to no page is reported to the user.
 """
-_TABLE_FILE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
-_TAG = re.compile(r"</?\w[^<>]*>")
-_LINK_TARGET = re.compile(r'(?:href|ri:filename)="([^"]*)"')
+_TABLE_FILE_PATTERN = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
+_MARKUP_TAG_PATTERN = re.compile(r"</?\w[^<>]*>")
+_LINK_TARGET_PATTERN = re.compile(r'(?:href|ri:filename)="([^"]*)"')
 _DUMP_SUFFIXES = (".xml", ".csv", ".csv.gz")
-_ATTACHMENT_FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
+_ATTACHMENT_PATH_PATTERN = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 
 def convert_confluence_xml(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
@@ -130,9 +135,11 @@ def convert_confluence_csv(path: Path, out: ConversionOutput) -> Generator[int, 
         for page_id, page in entities.by_class["Page"].items():
             # A CSV file that is truncated between two rows looks complete.
             if _status(page) == "current" and page_id not in entities.by_class["BodyContent"]:
-                out.omissions.add(_PAGES_WITHOUT_TEXT, page.get("title", ""))
+                out.omissions.add(_TEXTLESS_PAGE_OMISSION, page.get("title", ""))
         files = [
-            entry for entry in files if not _TABLE_FILE.fullmatch(entry.filename.removeprefix(tables.folder))
+            entry
+            for entry in files
+            if not _TABLE_FILE_PATTERN.fullmatch(entry.filename.removeprefix(tables.folder))
         ]
         yield from _write_wiki(archive, files, tables.folder, entities, out)
 
@@ -152,7 +159,7 @@ def _write_wiki(
 
 
 def _find_xml_dump(archive: ZipFile, name: str) -> ZipInfo:
-    files = [entry for entry in visible_files(archive) if not _ATTACHMENT_FILE.search(entry.filename)]
+    files = [entry for entry in visible_files(archive) if not _ATTACHMENT_PATH_PATTERN.search(entry.filename)]
     for entry in sorted(
         files, key=lambda entry: (not entry.filename.endswith("entities.xml"), -entry.file_size)
     ):
@@ -212,7 +219,7 @@ class _WikiPages:
             owner = fields.get("containerContent") or fields.get("owner") or fields.get("page", "")
             if object_id in self._restricted_ids:
                 out.omissions.add(
-                    _RESTRICTED_ATTACHMENTS_AND_COMMENTS, self._page_fields.get(owner, {}).get("title", "")
+                    _RESTRICTED_CONTENT_OMISSION, self._page_fields.get(owner, {}).get("title", "")
                 )
             elif _status(fields) == "current":
                 self._comments[owner].append((object_id, fields))
@@ -224,9 +231,9 @@ class _WikiPages:
                 if self._has_draft_changes(object_id, draft)
             ),
         ):
-            out.omissions.add(_UNPUBLISHED_CHANGES, fields.get("title", ""))
+            out.omissions.add(_UNPUBLISHED_CHANGE_OMISSION, fields.get("title", ""))
         for fields in by_class["PageTemplate"].values():
-            out.omissions.add(_TEMPLATES, fields.get("name", ""))
+            out.omissions.add(_TEMPLATE_OMISSION, fields.get("name", ""))
 
     def _has_draft_changes(self, draft_id: str, draft: Fields) -> bool:
         """Tell whether a draft's title, text or links differ from those of its page.
@@ -238,8 +245,8 @@ class _WikiPages:
             text = self._entities.read_body(page_id, fields)[0]
             return (
                 fields.get("title"),
-                "".join(unescape(_TAG.sub("", text)).split()),
-                _LINK_TARGET.findall(text),
+                "".join(unescape(_MARKUP_TAG_PATTERN.sub("", text)).split()),
+                _LINK_TARGET_PATTERN.findall(text),
             )
 
         return comparable_content(draft_id, draft) != comparable_content(
@@ -258,10 +265,10 @@ class _WikiPages:
             title = fields.get("title", "")
             status = _status(fields)
             if status in ("deleted", "trashed"):
-                omissions.add(_TRASH, title)
+                omissions.add(_TRASHED_CONTENT_OMISSION, title)
                 continue
             if page_id in self._entities.by_class[OTHER_CLASS]:
-                omissions.add(_UNSUPPORTED_CONTENT, title)
+                omissions.add(_UNSUPPORTED_CONTENT_OMISSION, title)
                 if page_id not in parents:
                     continue
             if status == "draft" and not title and not self._entities.read_body(page_id, fields)[0]:
@@ -277,7 +284,7 @@ class _WikiPages:
                 filter(None, ((space.get("name") or page.space) * has_several_spaces, section))
             )
             is_closed = has_several_spaces and fields.get("space") in self._closed_space_ids
-            if kind := _CLOSED_SPACE_PAGES if is_closed else self._why_hidden(page_id):
+            if kind := _CLOSED_SPACE_PAGE_OMISSION if is_closed else self._why_hidden(page_id):
                 page.private_reason = _PRIVACY_REASONS[kind]
                 omissions.add(kind, page.title)
             yield page
@@ -314,8 +321,8 @@ class _WikiPages:
         open_by_space = defaultdict[str | None, bool](bool)
         for permission in self._entities.by_class["SpacePermission"].values():
             if permission.get("type") == "VIEWSPACE":
-                is_for_all = permission.keys().isdisjoint(("group", "userSubject", "userName"))
-                open_by_space[permission.get("space")] |= is_for_all or bool(
+                is_for_all_users = permission.keys().isdisjoint(("group", "userSubject", "userName"))
+                open_by_space[permission.get("space")] |= is_for_all_users or bool(
                     re.match("(confluence-)?users", permission.get("group", ""))
                 )
         return {space_id for space_id, is_open in open_by_space.items() if not is_open} | {
@@ -330,13 +337,13 @@ class _WikiPages:
         A page below a hidden page is hidden too.
         """
         if not self._entities.knows_restrictions:
-            return _POSSIBLY_RESTRICTED
+            return _MAYBE_RESTRICTED_PAGE_OMISSION
         ancestors: dict[str, None] = {}
         while page_id and page_id not in self._hiding_reasons and page_id not in ancestors:
             ancestors[page_id] = None
             page_id = self._parents.get(page_id, "")
         is_restricted_cycle = page_id in ancestors and not self._restricted_ids.isdisjoint(ancestors)
-        kind = _RESTRICTED_PAGES if is_restricted_cycle else self._hiding_reasons.get(page_id)
+        kind = _RESTRICTED_PAGE_OMISSION if is_restricted_cycle else self._hiding_reasons.get(page_id)
         for ancestor_id in reversed(ancestors):
             if _status(self._page_fields.get(ancestor_id, {})) not in (
                 "current",
@@ -344,9 +351,9 @@ class _WikiPages:
                 "deleted",
                 "trashed",
             ):
-                kind = _DRAFTS
+                kind = _DRAFT_OMISSION
             elif ancestor_id in self._restricted_ids:
-                kind = _RESTRICTED_PAGES
+                kind = _RESTRICTED_PAGE_OMISSION
             self._hiding_reasons[ancestor_id] = kind
         return kind
 
@@ -371,9 +378,9 @@ class _WikiPages:
         """
         files = defaultdict[str, dict[int, ZipInfo]](dict)
         for entry in entries:
-            if entry.filename.startswith(top) and (match := _ATTACHMENT_FILE.search(entry.filename)):
+            if entry.filename.startswith(top) and (match := _ATTACHMENT_PATH_PATTERN.search(entry.filename)):
                 files[match[2]][int((match[3] or "0")[:9])] = entry
-            elif not _INTERNAL_FILES.fullmatch(entry.filename.removeprefix(top)):
+            elif not _INTERNAL_FILE_PATTERN.fullmatch(entry.filename.removeprefix(top)):
                 self._out.omissions.add(ORPHAN_FILES, entry.filename)
         owners = {
             file: page_id
@@ -388,13 +395,16 @@ class _WikiPages:
             if page is None:
                 continue
             if attachment_id in self._restricted_ids and not page.private_reason:
-                self._out.omissions.add(_RESTRICTED_ATTACHMENTS_AND_COMMENTS, name)
+                self._out.omissions.add(_RESTRICTED_CONTENT_OMISSION, name)
             elif _status(fields) not in ("current", "archived") and not (
                 page.private_reason and _status(fields) == "draft"
             ):
-                self._out.omissions.add(_UNPUBLISHED_CHANGES if _status(fields) == "draft" else _TRASH, name)
+                self._out.omissions.add(
+                    _UNPUBLISHED_CHANGE_OMISSION if _status(fields) == "draft" else _TRASHED_CONTENT_OMISSION,
+                    name,
+                )
             elif name.startswith("~") and name.endswith(".tmp"):  # The autosave of draw.io.
-                self._out.omissions.add(_UNPUBLISHED_CHANGES, name)
+                self._out.omissions.add(_UNPUBLISHED_CHANGE_OMISSION, name)
             elif versions := files.get(attachment_id):
                 current_version = _parse_number(fields.get("version") or fields.get("attachmentVersion"))
                 page.attachments.append(
@@ -403,7 +413,7 @@ class _WikiPages:
                     )
                 )
             else:
-                self._out.omissions.add(_MISSING_FILES, name)
+                self._out.omissions.add(_MISSING_FILE_OMISSION, name)
 
     def convert_body(self, page: ConfluencePage, targets: LinkTargets, omissions: Omissions) -> Element:
         """Convert the text and the comments of a Confluence page to plain HTML.
@@ -444,7 +454,7 @@ class _WikiPages:
     ) -> Element:
         text, is_markup = self._entities.read_body(object_id, fields)
         if is_markup and text:
-            omissions.add(_OLD_MARKUP, page.title)
+            omissions.add(_OLD_WIKI_MARKUP_OMISSION, page.title)
         return parse_storage_format(f"<pre>{html.escape(text)}</pre>" if is_markup else text)
 
 

@@ -80,7 +80,7 @@ class EntityIndex:
         self.by_class = defaultdict[str, dict[str, Fields]](dict)
         self.knows_restrictions = True
         """False if the dump does not tell which pages are restricted."""
-        self._spool = spool
+        self._body_spool_file = spool
         self._out = out
         self._body_spans: dict[str, tuple[int, int]] = {}
         self._body_ids: dict[str, str] = {}
@@ -109,8 +109,10 @@ class EntityIndex:
         if (body := next(body_ids, self._body_ids.get(object_id))) is None:
             return "", False
         begin, size = self._body_spans[body]
-        self._spool.seek(begin)
-        return self._spool.read(size).decode(), self.by_class["BodyContent"][body].get("bodyType") == "0"
+        self._body_spool_file.seek(begin)
+        return self._body_spool_file.read(size).decode(), self.by_class["BodyContent"][body].get(
+            "bodyType"
+        ) == "0"
 
     def add(self, kind: str, object_id: str, properties: Fields) -> None:
         """Add an object of the Confluence class `kind` to the index, with only the needed properties."""
@@ -138,9 +140,9 @@ class EntityIndex:
         if kind == "BodyContent":
             data = properties.get("body", "").encode()
             self._out.count_bytes(len(data))
-            self._body_spans[object_id] = self._spool.tell(), len(data)
+            self._body_spans[object_id] = self._body_spool_file.tell(), len(data)
             self._body_ids[fields.get("content", "")] = object_id
-            self._spool.write(data)
+            self._body_spool_file.write(data)
 
 
 def _read_properties(element: Element) -> Iterator[tuple[str, str]]:

@@ -38,11 +38,15 @@ from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element, parsed_html
 
-_PAGE_FILE = re.compile(r"(?:.*_)?(\d+)\.html?")
-_ATTACHMENT_FILE = re.compile(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
-_INTERNAL_FILES = re.compile(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
-_MISSING_PAGES = OmissionKind("page", "pages", "listed, but not in the export", "export the space again")
-_DATE = re.compile(r"\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?), (\d{4})")
+_PAGE_FILE_PATTERN = re.compile(r"(?:.*_)?(\d+)\.html?")
+_ATTACHMENT_PATH_PATTERN = re.compile(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
+_INTERNAL_FILE_PATTERN = re.compile(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
+_MISSING_PAGE_OMISSION = OmissionKind(
+    "page", "pages", "listed, but not in the export", "export the space again"
+)
+_BYLINE_DATE_PATTERN = re.compile(
+    r"\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?), (\d{4})"
+)
 _MACRO_CONTROL_CLASSES = frozenset(
     {
         *("aui-icon", "icon", "hidden", "userLogoLink", "expand-control", "plugin_attachments_container"),
@@ -110,14 +114,14 @@ class _HtmlExportReader:
                 self._read_page(name, root)
             yield 0
         for name in (name for name in self._pages_in_index_file if name not in self._pages):
-            self._out.omissions.add(_MISSING_PAGES, name)
+            self._out.omissions.add(_MISSING_PAGE_OMISSION, name)
         by_id = {(posixpath.dirname(name), page.id): page for name, page in self._pages.items()}
         for name, entry in self._entries.items():
-            match = _ATTACHMENT_FILE.search(name)
+            match = _ATTACHMENT_PATH_PATTERN.search(name)
             if match and (page := by_id.get((name[: match.start()].rstrip("/"), match[1]))):
                 display_name = self._attachment_names.get(match[2]) or posixpath.basename(name)
                 page.attachments.append(Attachment(match[2], display_name, entry, page))
-            elif name not in self._pages and not _INTERNAL_FILES.search(name):
+            elif name not in self._pages and not _INTERNAL_FILE_PATTERN.search(name):
                 self._out.omissions.add(ORPHAN_FILES, name)
 
     def build_page_tree(self) -> list[ConfluencePage]:
@@ -160,7 +164,9 @@ class _HtmlExportReader:
         folder = posixpath.dirname(name)
         self._space_keys[folder] = element_text(root.find(".//*[@id='main-content']//td")) or folder
         for list_item in root.iterfind(".//*[@id='content']//li"):
-            if (page_name := _link_path(list_item.find("a"), folder)) and _PAGE_FILE.fullmatch(page_name):
+            if (page_name := _link_path(list_item.find("a"), folder)) and _PAGE_FILE_PATTERN.fullmatch(
+                page_name
+            ):
                 self._pages_in_index_file[page_name] = (
                     "home" if list_item.xpath("img[contains(@src, 'home_page')]") else ""
                 )
@@ -177,7 +183,7 @@ class _HtmlExportReader:
             element_text(root.find(".//*[@id='title-text']")) or element_text(root.find(".//title")) or file
         )
         title = title.removeprefix(f"{space} : ") if space else title.partition(" : ")[2] or title
-        id_match = _PAGE_FILE.fullmatch(file)
+        id_match = _PAGE_FILE_PATTERN.fullmatch(file)
         page = ConfluencePage(
             id_match[1] if id_match else file, self._space_keys.get(folder) or space, title[:MAX_TITLE_CHARS]
         )
@@ -188,7 +194,7 @@ class _HtmlExportReader:
             self._parents.setdefault(name, _link_path(breadcrumbs[-1], folder))
         self._base_url_counts.update(map(str, root.xpath("//@data-base-url")))
         for element in root.iter("a", "img"):
-            if match := _ATTACHMENT_FILE.match(element.get("href") or element.get("src") or ""):
+            if match := _ATTACHMENT_PATH_PATTERN.match(element.get("href") or element.get("src") or ""):
                 alias = element.get("data-linked-resource-default-alias")
                 is_listed = element.getparent().get("class") == "greybox"
                 if display_name := element_text(element) if is_listed else alias:
@@ -205,7 +211,7 @@ def _link_path(link: Element | None, folder: str) -> str:
 
 
 def _parse_byline_date(byline: str) -> int | None:
-    if (match := _DATE.search(byline)) is None:
+    if (match := _BYLINE_DATE_PATTERN.search(byline)) is None:
         return None
     try:
         month = "JanFebMarAprMayJunJulAugSepOctNovDec".index(match[1]) // 3 + 1

@@ -20,7 +20,7 @@ _ATTACHMENT_FILE = re.compile(r"attachments/(?:thumbnails/)?\d+/(\d+)(?:\.[^/]*)
 _PAGE_ID_URL = re.compile(r"/spaces/[^/]+/(?:pages|blog)/(?:edit(?:-v2)?/|\d{4}/\d\d/\d\d/)?(\d+)(?:/|$)")
 _PAGE_TITLE_URL = re.compile(r"/display/([^/]+)/(?:\d{4}/\d\d/\d\d/)?([^/]+)/?$")
 _SPACE_HOME_URL = re.compile(r"/(?:display|spaces)/([^/]+)(?:/overview)?/?$")
-_SHORT_URL = re.compile(r"/x/([\w-]{1,11})/?$")
+_SHORT_URL_PATTERN = re.compile(r"/x/([\w-]{1,11})/?$")
 _DOWNLOAD_URL = re.compile(r"/download/(?:attachments|thumbnails)/(\d+)/([^/]+)$")
 
 
@@ -73,11 +73,11 @@ class LinkTargets:
 
     def __init__(self, pages: Sequence[ConfluencePage], addresses: Iterable[str]) -> None:
         self._hosts = {_host(address if "//" in address else f"//{address}") for address in addresses}
-        self._by_id = {page.id: page for page in pages}
+        self._pages_by_id = {page.id: page for page in pages}
         # A draft may have the title of a page.
         ranked = sorted(pages, key=lambda page: not page.private_reason)
-        self._by_title = {(page.space.casefold(), page.title.casefold()): page for page in ranked}
-        self._homes = {page.space.casefold(): page for page in pages if page.is_home}
+        self._pages_by_title = {(page.space.casefold(), page.title.casefold()): page for page in ranked}
+        self._home_page_by_space = {page.space.casefold(): page for page in pages if page.is_home}
         self._attachments_by_id = {
             attachment.id: attachment for page in pages for attachment in page.attachments
         }
@@ -87,7 +87,7 @@ class LinkTargets:
         }
 
     def find_page(self, space: str, title: str) -> ConfluencePage | None:
-        return self._by_title.get((space.casefold(), title.casefold()))
+        return self._pages_by_title.get((space.casefold(), title.casefold()))
 
     def find_attachment(self, page_id: str, name: str) -> Attachment | None:
         return self._attachments_by_name.get((page_id, name))
@@ -126,19 +126,19 @@ class LinkTargets:
                 (match[1], unquote(match[2]))
             ) or self._attachments_by_name.get((match[1], unquote_plus(match[2])))
         if match := _PAGE_FILE.fullmatch(path) or _PAGE_ID_URL.search(path):
-            return self._by_id.get(match[1])
+            return self._pages_by_id.get(match[1])
         if match := _PAGE_TITLE_URL.search(path):
             return self.find_page(unquote(match[1]), unquote_plus(match[2]))
         if match := _SPACE_HOME_URL.search(path):
-            return self._homes.get(unquote(match[1]).casefold())
-        if match := _SHORT_URL.search(path):
-            return self._by_id.get(_decode_short_link(match[1]))
+            return self._home_page_by_space.get(unquote(match[1]).casefold())
+        if match := _SHORT_URL_PATTERN.search(path):
+            return self._pages_by_id.get(_decode_short_link(match[1]))
         if path == "index.html":
-            return next(iter(self._homes.values()), None)
+            return next(iter(self._home_page_by_space.values()), None)
         if not path.endswith("/viewpage.action"):
             return None
         parameters = {name: values[0] for name, values in query.items()}
-        return self._by_id.get(parameters.get("pageId", "")) or self.find_page(
+        return self._pages_by_id.get(parameters.get("pageId", "")) or self.find_page(
             parameters.get("spaceKey", ""), parameters.get("title", "")
         )
 

@@ -24,7 +24,7 @@ from pknd.formats.capture.syntax.html import visible_text
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, HEADINGS, Element, parsed_html
 from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
-_CONDITIONAL_PASSAGES = OmissionKind(
+_RESTRICTED_PASSAGE_OMISSION = OmissionKind(
     "passage for some readers only", "passages for some readers only", "left out", "copy it from the old wiki"
 )
 # The export writes the end of a nested CDATA section as `]] >`.
@@ -44,7 +44,16 @@ _LAYOUT_MACROS = (
     "attachments",
 )
 _FILE_MACROS = ("view-file", "viewpdf", "viewdoc", "viewxls", "viewppt", "multimedia")
-_HIDING_MACROS = ("show-if", "hide-if", "show-to", "hide-from", "restrict", "secure", "secret", "hide")
+_CONTENT_HIDING_MACROS = (
+    "show-if",
+    "hide-if",
+    "show-to",
+    "hide-from",
+    "restrict",
+    "secure",
+    "secret",
+    "hide",
+)
 _FORMULA_MACROS = ("mathinline", "mathblock", "latex")
 _NON_CONTENT_TAGS = re.compile(
     r"ac-(?:(?:default-|adf-)?parameter|adf-(?:attribute|fallback)|placeholder|task-(?:id|uuid|status))"
@@ -91,11 +100,11 @@ class StorageConverter:
         self._targets = targets
         self._user_names = user_names
         self._omissions = omissions
-        self._listing_budget = _MAX_LISTED_PAGES
+        self._pages_left_to_list = _MAX_LISTED_PAGES
 
     def convert(self, body: Element) -> None:
         """Convert `body` to plain HTML in place, and report any words that get lost."""
-        expected = displayed_text(body, _is_non_text)
+        original_text = displayed_text(body, _is_non_text)
         # The innermost come first, so that a macro finds its content converted.
         for element in reversed(list(body.iter("*"))):
             if element.tag in ("ac-structured-macro", "ac-macro"):
@@ -108,7 +117,7 @@ class StorageConverter:
                 self._convert_extension(element)
             else:
                 _convert_simple_element(element)
-        self._omissions.add_lost_words(self._page.title, lost_words(expected, displayed_text(body)))
+        self._omissions.add_lost_words(self._page.title, lost_words(original_text, displayed_text(body)))
 
     def _resolve_target(self, element: Element) -> tuple[str, str]:
         """Return (URL, display name) for the target of a Confluence link or picture.
@@ -175,8 +184,8 @@ class StorageConverter:
         plain_body = element.find("ac-plain-text-body")
         text = "" if plain_body is None else "".join(plain_body.itertext())
         rewrite_element(element, "span", "")
-        if name in _HIDING_MACROS:
-            self._omissions.add(_CONDITIONAL_PASSAGES, self._page.title)
+        if name in _CONTENT_HIDING_MACROS:
+            self._omissions.add(_RESTRICTED_PASSAGE_OMISSION, self._page.title)
             return
         if name in CALLOUTS or name in ("panel", "expand"):
             tag = "details" if name == "expand" else "blockquote"
@@ -309,10 +318,10 @@ class StorageConverter:
 
     def _list_pages(self, element: Element, pages: Sequence[ConfluencePage]) -> None:
         rewrite_element(element, "ul", "")
-        if len(pages) > self._listing_budget:
+        if len(pages) > self._pages_left_to_list:
             self._omissions.add(UNSUPPORTED_MACROS, "children")
             return
-        self._listing_budget -= len(pages)
+        self._pages_left_to_list -= len(pages)
         for page in pages:
             if self._page.private_reason or not page.private_reason:
                 add_child(
@@ -322,7 +331,11 @@ class StorageConverter:
 
 def _is_non_text(element: Element) -> bool:
     name = (element.get("ac:name") or "").lower()
-    return name in _HIDING_MACROS or name in _FORMULA_MACROS or bool(_NON_CONTENT_TAGS.fullmatch(element.tag))
+    return (
+        name in _CONTENT_HIDING_MACROS
+        or name in _FORMULA_MACROS
+        or bool(_NON_CONTENT_TAGS.fullmatch(element.tag))
+    )
 
 
 def fill_table_of_contents(body: Element) -> None:

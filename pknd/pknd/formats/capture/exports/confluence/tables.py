@@ -62,10 +62,10 @@ _OBJECT_TABLES = (
 The first required column has the object's id.
 """
 _RESTRICTION_TABLES = ("content_perm_set", "content_permissions")
-_ALL_USERS = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
+_ALL_USERS_GROUP_PATTERN = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
 _MAX_ROWS = 10_000_000
 """Maximum number of rows in a table. It is high because each earlier version of a page has its own row."""
-_MAX_COMMAS = 2_000_000
+_MAX_COMMAS_PER_ROW = 2_000_000
 """Maximum number of commas in a row, which bounds the memory for its cells."""
 
 
@@ -89,7 +89,7 @@ class TableReader:
         )
         self._entries = {table: entry for folder, table, entry in table_files if folder == self.folder}
         self._readable_tables: set[str] = set()
-        self._row_chars = self._row_commas = 0
+        self._row_char_count = self._row_commas = 0
 
     def read(self) -> Generator[int, None, None]:
         """Add the objects in all tables to the entity index.
@@ -157,7 +157,7 @@ class TableReader:
         for row in self._read_rows("content_permissions", "content_id"):
             is_open = (
                 row.get("principal_type", "").upper() == "ACCESS_CLASS"
-                and _ALL_USERS.fullmatch(row.get("principal_id", "")) is not None
+                and _ALL_USERS_GROUP_PATTERN.fullmatch(row.get("principal_id", "")) is not None
                 and row.get("permission_type", "").upper() == "VIEW"
                 and row.get("deleted_id", "") in ("", "0")
             )
@@ -179,7 +179,7 @@ class TableReader:
         for row in self._read_rows("spacepermissions"):
             is_active = row.get("active", "").lower() not in ("f", "false", "0")
             if row.get("permtype") == "VIEWSPACE" and is_active:
-                is_for_all = _ALL_USERS.fullmatch(row.get("permalluserssubject", ""))
+                is_for_all = _ALL_USERS_GROUP_PATTERN.fullmatch(row.get("permalluserssubject", ""))
                 grant_view(row.get("spaceid", ""), "users" if is_for_all else row.get("permgroupname", ""))
             yield 0
 
@@ -211,7 +211,7 @@ class TableReader:
                     raise self._damaged_error(f'{table}.csv has no column "{missing[0]}"')
                 self._readable_tables.add(table)
                 for number, cells in enumerate(rows):
-                    self._row_chars = self._row_commas = 0
+                    self._row_char_count = self._row_commas = 0
                     if number > _MAX_ROWS:
                         raise self._too_large_error(entry)
                     if cells:
@@ -229,9 +229,9 @@ class TableReader:
         with io.TextIOWrapper(data, encoding, "replace", newline="") as text:
             while line := text.readline(MAX_PAGE_BYTES + 1):
                 chars += len(line)
-                self._row_chars += len(line)
+                self._row_char_count += len(line)
                 self._row_commas += line.count(",")
-                is_long = self._row_chars > MAX_PAGE_BYTES or self._row_commas > _MAX_COMMAS
+                is_long = self._row_char_count > MAX_PAGE_BYTES or self._row_commas > _MAX_COMMAS_PER_ROW
                 if is_long or is_zip_bomb(chars, entry.compress_size):
                     raise self._too_large_error(entry)
                 yield line

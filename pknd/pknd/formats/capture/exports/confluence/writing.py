@@ -34,10 +34,10 @@ _MISSING_PAGES = OmissionKind(
     "only the words are kept",
     "give --former-address URL to let them lead to the old wiki",
 )
-_PRIVATE_LINKS = OmissionKind(
+_PRIVATE_PAGE_LINK_OMISSION = OmissionKind(
     "link to a private page or its file", "links to private pages or their files", "only the words are kept"
 )
-_OLD_WIKI_LINKS = OmissionKind(
+_OLD_WIKI_LINK_OMISSION = OmissionKind(
     "link to the old wiki",
     "links to the old wiki",
     "unchanged, although the page is imported",
@@ -81,9 +81,9 @@ class PageWriter:
                         attachment.name,
                         href=relative_href(attachment.path, page.path),
                     )
-            expected = displayed_text(body)
+            original_text = displayed_text(body)
             text = markdown_of_document(body, lambda element: element.get("data-formula"))
-            out.omissions.add_lost_words(page.title, lost_words(expected, text))
+            out.omissions.add_lost_words(page.title, lost_words(original_text, text))
             if page.private_reason:
                 paths = (page.path, *(attachment.path for attachment in page.attachments))
                 out.private.update(dict.fromkeys(paths, page.private_reason))
@@ -114,7 +114,7 @@ class PageWriter:
         owner = target if isinstance(target, ConfluencePage) else target.page
         if owner.private_reason and not page.private_reason:
             # Its path would reveal the titles of its parent pages.
-            self._out.omissions.add(_PRIVATE_LINKS, page.title)
+            self._out.omissions.add(_PRIVATE_PAGE_LINK_OMISSION, page.title)
             rewrite_element(element, "span", element.get("alt") or "" if element.tag == "img" else None)
             return None
         address = relative_href(target.path, page.path)
@@ -147,7 +147,7 @@ class PageWriter:
         name = element.get("alt") or element_text(element)
         if "://" in link[:12] or link.startswith(("mailto:", "tel:", "data:", "//")):
             if host := self.targets.guess_wiki_host(link):
-                omissions.add(_OLD_WIKI_LINKS, host)
+                omissions.add(_OLD_WIKI_LINK_OMISSION, host)
         elif element.tag == "img" or "attachments/" in link:
             name = name or unquote(posixpath.basename(link.partition("?")[0]))
             omissions.add(_MISSING_FILES, name)
