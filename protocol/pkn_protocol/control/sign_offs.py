@@ -188,7 +188,7 @@ class AskRequest:
 
     If the user already has an open request on the same text, that request is updated and keeps its
     signatures. With `again`, or after an edit of the text, a new request replaces the open one. `shown` is as
-    in `SignRequest`.
+    in `SignRequest`. An open request stays as it is if it asks somebody whom the new one does not ask.
     """
 
     people: tuple[str, ...] = ()
@@ -327,7 +327,7 @@ class Exported:
 
 @dataclass(frozen=True, slots=True)
 class CheckedMark:
-    """A valid signature in an exported file.
+    """A verified signature, approval or request to read in an exported file.
 
     `signer` is the signer's name as the signature states it. `name` is the signer's name according to the
     person who exported the file.

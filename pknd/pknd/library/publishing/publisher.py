@@ -347,7 +347,7 @@ def _require_edit_preconditions(versions: Sequence[SignedDraft]) -> None:
     """Raise ValueError if a later version of an item has no preconditions, which is a caller's mistake."""
     for version in versions:
         if version.draft.item and not version.draft.preconditions:
-            raise ValueError("a later version needs premises")
+            raise ValueError("a later version needs preconditions")
 
 
 def _linked_ids(versions: Sequence[SignedDraft]) -> set[Cid]:

@@ -18,7 +18,7 @@ Over TLS, writing such pieces is several times faster than using aiohttp's file 
 class Limits:
     """Timeouts and resource limits of connections. The `bulk_` fields concern blocks sent over HTTP.
 
-    Times are in seconds, sizes in bytes. Tests shorten the times, and nothing else changes them.
+    Sizes are in bytes, and times in seconds unless their name ends in `_ms`. Only tests change the times.
     """
 
     handshake_seconds: float = 5.0
