@@ -134,7 +134,7 @@ class Site:
     def link_title(self, path: Path) -> str:
         """Return the text for a link to the file `path`, which is usually the page's title.
 
-        The file name is used instead for a private page, a page without a title, and in a `Generator.WIKI` site.
+        A private page, a page without a title, and any page of a `Generator.WIKI` site get their file name.
         """
         page = self.pages.get(path) if self.may_quote(path) else None
         if page is not None and page.title and self.generator is not Generator.WIKI:
