@@ -121,7 +121,7 @@ check: $(SITE_STAMP) $(NPM_STAMP)
 docs: $(STAMP)
 	$(BIN)/python tools/docs/generate.py
 
-site: $(SITE_STAMP)
+site: $(SITE_STAMP) $(NPM_STAMP)
 	$(BIN)/python -m tools.docs.website
 
 bench: $(STAMP) editor

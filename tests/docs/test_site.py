@@ -93,6 +93,7 @@ def test_a_page_that_the_navigation_lacks_is_named(tmp_path):
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     require("zensical")
+    require("editor")
     folder = tmp_path_factory.mktemp("site")
     build(ROOT, read_pages(ROOT), folder)
     yield folder
@@ -144,7 +145,14 @@ def test_all_that_the_pages_link_or_load_is_in_the_folder(site):
 
 
 @pytest.mark.slow
-def test_a_question_leads_to_its_section_without_a_network(site, chromium):  # noqa: F811
+@pytest.mark.parametrize(
+    ("question", "guide", "anchor"),
+    [
+        ("How do I import from Confluence?", "importing.html", "confluence"),
+        ("starts automatically at login", "terminal.html", "starting-at-login"),
+    ],
+)
+def test_a_question_leads_to_its_section_without_a_network(site, chromium, question, guide, anchor):  # noqa: F811
     remote = []
 
     def refuse(route):
@@ -152,11 +160,11 @@ def test_a_question_leads_to_its_section_without_a_network(site, chromium):  # n
         route.abort()
 
     context = chromium.new_context()
-    context.route(lambda address: not address.startswith(("file:", "blob:")), refuse)
+    context.route(lambda address: not address.startswith("file:"), refuse)
     page = context.new_page()
     page.goto((site / "docs/spec/sync.html").as_uri())
-    page.locator(".md-search__button").click()
-    page.get_by_role("combobox").fill("How do I import from Confluence?")
-    page.locator("a[href*='importing.html'][href$='#confluence']").click()
-    expect(page.locator("h2#confluence, h3#confluence")).to_be_in_viewport()
+    page.get_by_role("searchbox").press_sequentially(question)
+    page.get_by_role("navigation", name="Results").get_by_role("link").first.click()
+    expect(page).to_have_url(f"{(site / 'docs' / guide).as_uri()}#{anchor}")
+    expect(page.locator(f"#{anchor}")).to_be_in_viewport()
     assert remote == []

@@ -28,7 +28,7 @@ def main() -> None:
     try:
         build(ROOT, pages, output)
     except subprocess.CalledProcessError:
-        sys.exit("Zensical did not build the site. Its message is above.")
+        sys.exit("The site was not built. The reason is above.")
     print(f"Open {output / 'index.html'}")
 
 

@@ -1,8 +1,7 @@
-"""Runs Zensical, and makes its search work from `file://` without a network."""
+"""Runs Zensical on the pages, with our search in place of its own."""
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 import subprocess
@@ -15,6 +14,7 @@ import yaml
 
 from tools.docs.website.navigation import Entry, navigation
 from tools.docs.website.pages import Page
+from tools.docs.website.search import write_search
 from tools.docs.website.sources import source_path, write_sources
 
 _HERE = Path(__file__).parent
@@ -22,14 +22,15 @@ _REPOSITORY = _HERE.parents[2]
 
 
 def build(root: Path, pages: Mapping[str, Page], output: Path) -> None:
-    """Replace the folder `output` with the site. Raises CalledProcessError if Zensical fails or warns."""
+    """Replace the folder `output` with the site. Raises CalledProcessError if a program fails."""
     entries = navigation(pages)
     settings = yaml.safe_load((_HERE / "zensical.yml").read_text("utf-8"))
     settings["nav"] = [_nav_setting(entry) for entry in entries]
     with tempfile.TemporaryDirectory() as temporary:
         project = Path(temporary)
         sources = project / settings["docs_dir"]
-        write_sources(root, pages, entries, sources)
+        write_sources(root, pages, sources)
+        write_search(_REPOSITORY, pages, entries, sources)
         shutil.copyfile(_HERE / "manual.css", sources / "manual.css")
         shutil.copyfile(_REPOSITORY / "pknd/pknd/faces/web/static/icon.svg", sources / "icon.svg")
         (project / "mkdocs.yml").write_text(yaml.safe_dump(settings, sort_keys=False), "utf-8")
@@ -40,7 +41,6 @@ def build(root: Path, pages: Mapping[str, Page], output: Path) -> None:
             check=True,
         )
         site = project / settings["site_dir"]
-        _embed_search_worker(site, site / settings["extra"]["polyfills"][0])
         # Only a server could show it.
         (site / "404.html").unlink()
         if output.exists():
@@ -52,9 +52,3 @@ def _nav_setting(entry: Entry) -> dict[str, object]:
     if entry.target:
         return {entry.title: source_path(entry.target)}
     return {entry.title: [_nav_setting(child) for child in entry.children]}
-
-
-def _embed_search_worker(site: Path, script: Path) -> None:
-    (worker,) = site.glob("assets/javascripts/workers/search.*.js")
-    template = (_REPOSITORY / "tools/browser/manual-search.js").read_text("utf-8")
-    script.write_text(template.replace('"SEARCH_WORKER"', json.dumps(worker.read_text("utf-8"))), "utf-8")

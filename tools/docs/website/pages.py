@@ -72,7 +72,7 @@ def parse(text: str) -> list[Token]:
     for index, token in enumerate(tokens):
         if token.type != "heading_open":
             continue
-        title = _plain_text(tokens[index + 1].children or [])
+        title = plain_text(tokens[index + 1].children or [])
         slug = re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
         anchor = slug
         repeats = 0
@@ -120,8 +120,15 @@ def _link_text(tokens: list[Token]) -> str:
     if tokens[0].type == "image":
         return tokens[0].content
     end = [token.type for token in tokens].index("link_close")
-    return _plain_text(tokens[:end])
+    return plain_text(tokens[:end])
 
 
-def _plain_text(tokens: list[Token]) -> str:
-    return "".join(token.content for token in tokens if token.type in ("text", "code_inline"))
+def plain_text(tokens: list[Token]) -> str:
+    """Return the words of inline tokens, without their markup."""
+    parts = []
+    for token in tokens:
+        if token.type in ("text", "code_inline"):
+            parts.append(token.content)
+        elif token.type == "softbreak":
+            parts.append(" ")
+    return "".join(parts)

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
-from tools.docs.website.navigation import Entry, targets
 from tools.docs.website.pages import Page
 
 _KEPT_AS_THEY_ARE = (".md", ".png", ".svg", ".jpg", ".gif", ".pdf", ".json")
@@ -20,24 +18,16 @@ def source_path(path: str) -> str:
     return f"{path}.md"
 
 
-def write_sources(root: Path, pages: Mapping[str, Page], navigation: list[Entry], folder: Path) -> None:
+def write_sources(root: Path, pages: Mapping[str, Page], folder: Path) -> None:
     """Fill `folder` with the pages and the files that they link."""
-    groups = {path: entry.title for entry in navigation for path in targets([entry])}
     linked = {link.target for page in pages.values() for link in page.links()}
     for path in {*pages, *linked}:
         source = folder / source_path(path)
         source.parent.mkdir(parents=True, exist_ok=True)
         if source.suffix == ".md":
-            source.write_text(_front_matter(groups.get(path)) + _markdown(root / path), "utf-8")
+            source.write_text(_markdown(root / path), "utf-8")
         else:
             shutil.copyfile(root / path, source)
-
-
-def _front_matter(group: str | None) -> str:
-    """The search covers the pages of the navigation, and its filter offers their groups."""
-    if group is None:
-        return "---\nsearch: {exclude: true}\n---\n"
-    return f"---\ntags: [{json.dumps(group)}]\nhide: [tags]\n---\n"
 
 
 def _markdown(file: Path) -> str:

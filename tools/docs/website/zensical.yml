@@ -2,6 +2,8 @@
 site_name: pkn manual
 docs_dir: sources
 site_dir: site
+# Links name their files, so that they work from file://.
+use_directory_urls: false
 theme:
   # The system's fonts, since the theme's come from the internet.
   font: false
@@ -16,18 +18,16 @@ theme:
     - content.code.copy
     - navigation.footer
     - navigation.sections
-    - search.highlight
     - toc.follow
 extra_css:
   - manual.css
+extra_javascript:
+  - search.js
 extra:
   generator: false
-  polyfills:
-    # building.py writes it. Unless a name here contains "iframe-worker", Zensical loads that script from a CDN.
-    - assets/instead-of-iframe-worker.js
 plugins:
-  - search
-  - offline
+  - search:
+      enabled: false
 markdown_extensions:
   - tools.docs.website.github_markdown:GitHubMarkdown
   - attr_list
