@@ -25,6 +25,15 @@ function termOf(word) {
 }
 
 /**
+ * Index a word by its stem, and as it is written, since "notifica" is longer than the stem "notif".
+ * @param {string} word
+ */
+function indexTermsOf(word) {
+  const stem = termOf(word);
+  return stem ? [...new Set([stem, word.toLowerCase()])] : null;
+}
+
+/**
  * Load the sections by a script element, since a page from file:// cannot fetch.
  * @returns {Promise<Section[]>}
  */
@@ -44,8 +53,9 @@ async function createSearch() {
   const index = new MiniSearch({
     fields: ["page", "title", "text"],
     tokenize: (text) => text.match(WORD) ?? [],
-    processTerm: termOf,
+    processTerm: indexTermsOf,
     searchOptions: {
+      processTerm: termOf,
       boost: { page: 1.5, title: 2 },
       boostDocument: (id) => sections[id].weight,
       // The last word may be unfinished.
@@ -57,7 +67,10 @@ async function createSearch() {
     index
       .search(query)
       .slice(0, MAX_RESULTS)
-      .map((result) => ({ section: sections[result.id], terms: new Set(result.terms) }));
+      .map((result) => ({
+        section: sections[result.id],
+        terms: new Set(result.terms.flatMap((term) => indexTermsOf(term) ?? [])),
+      }));
 }
 
 /**
@@ -153,17 +166,33 @@ function moveFocus(step) {
   targets[current + step]?.focus();
 }
 
-input.addEventListener("focus", showResults);
+input.addEventListener("click", showResults);
 input.addEventListener("input", showResults);
-form.addEventListener("submit", (event) => {
+form.addEventListener("submit", async (event) => {
   event.preventDefault();
+  await showResults();
   results.querySelector("a")?.click();
 });
 form.addEventListener("keydown", (event) => {
+  // The theme would turn the page on keys such as "n".
+  event.stopPropagation();
   if (event.key === "ArrowDown" || event.key === "ArrowUp") {
     event.preventDefault();
     moveFocus(event.key === "ArrowDown" ? 1 : -1);
   } else if (event.key === "Escape") {
+    input.focus();
+    results.replaceChildren();
+  }
+});
+document.addEventListener("keydown", (event) => {
+  if (event.key === "/") {
+    event.preventDefault();
+    input.focus();
+    input.select();
+  }
+});
+document.addEventListener("focusin", () => {
+  if (!form.matches(":focus-within")) {
     results.replaceChildren();
   }
 });
