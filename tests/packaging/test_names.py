@@ -47,6 +47,10 @@ def test_a_rename_is_proven(old, new):
         pytest.param("x = min(1, 2)", "x = max(1, 2)", id="other-built-in"),
         pytest.param("x = {'held': 1}", "x = {'stored': 1}", id="key"),
         pytest.param("x = 1", "x = True", id="equal-constant"),
+        pytest.param("import a", "import a\nimport b", id="added-import"),
+        pytest.param("from .b import c\nc()", "from ..b import c\nc()", id="other-package"),
+        pytest.param("class A:\n __slots__ = ('a',)\n b = 1", "class A:\n b = 1", id="slots"),
+        pytest.param("class A:\n def __eq__(s, o): ...", "class A:\n def __ne__(s, o): ...", id="special"),
         pytest.param("x = 1 < 2", "x = 1 <= 2", id="operator"),
         pytest.param("x = 1", "x = 1\ny = 2", id="statement"),
         pytest.param("from b import total\ntotal()", "from b import count\ncount()", id="other-import"),
@@ -74,11 +78,16 @@ def test_an_import_follows_its_renamed_definition():
         ("class A:\n _LEAST_BYTES = 1", "_LEAST_BYTES"),
     ],
 )
-def test_a_name_that_says_nothing_is_refused_unless_released(code, name):
+def test_a_name_that_says_nothing_is_refused(code, name):
     source = Source("pknd/pknd/a.py", code)
     [problem] = find_problems(source, set())
     assert f'"{name}"' in problem
-    assert not list(find_problems(source, {name}))
+
+
+def test_a_released_name_is_exempt_but_no_local_variable_beside_it():
+    source = Source("protocol/pkn_protocol/a.py", "def merge(one):\n return [one for one in one]")
+    [problem] = find_problems(source, {"one"})
+    assert problem.startswith("protocol/pkn_protocol/a.py:2:")
 
 
 def test_prose_and_longer_names_pass():

@@ -33,16 +33,21 @@ def find_problems(source: Source, released: set[str]) -> Iterator[str]:
     """Yield a line for each place where a file defines a refused name."""
     for node, name, is_local in _definitions(ast.parse(source.text)):
         advice = _advice_for(name, is_local=is_local)
-        if advice and name not in released:
+        is_released = name in released and not is_local
+        if advice and not is_released:
             yield f'{source.path}:{getattr(node, "lineno", 1)}: "{name}" {advice}'
 
 
 def _definitions(tree: ast.Module) -> Iterator[tuple[ast.AST, str, bool]]:
     """Yield each node that defines a name, the name, and whether it is a local variable."""
-    for mention in find_mentions(tree):
-        if mention.binds:
-            is_inside = not isinstance(mention.scope.node, ast.Module | ast.ClassDef)
-            yield mention.node, mention.name, is_inside and not isinstance(mention.node, ast.arg | Function)
+    bindings = [mention for mention in find_mentions(tree) if mention.binds]
+    # A parameter stays one when the function assigns to it.
+    declared = {
+        (binding.owner, binding.name) for binding in bindings if isinstance(binding.node, ast.arg | Function)
+    }
+    for binding in bindings:
+        is_inside = not isinstance(binding.scope.node, ast.Module | ast.ClassDef)
+        yield binding.node, binding.name, is_inside and (binding.owner, binding.name) not in declared
     for node in ast.walk(tree):
         if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store):
             yield node, node.attr, False

@@ -4,6 +4,8 @@ Each file must keep the shape of its syntax tree and all its constants. Each men
 same variable, and each import the same definition. Docstrings and comments may change.
 
 An attribute or keyword has no meaning without types, so their renames are only counted. mypy checks those.
+The proof does not cover names that are data or that others look up: enum members, serialised fields,
+overrides of a library's methods, names of tests, and callers in files that the commit leaves alone.
 Tests and a few calls, such as `attrgetter`, spell names in strings. Each word that changed there is listed.
 """
 
@@ -37,28 +39,28 @@ class Comparison:
 
 
 class _Module:
-    """A file's syntax tree without docstrings, and without the lists of names that a rename sorts again."""
+    """A file's syntax tree without docstrings. Of lists that a rename sorts again, only the length stays."""
 
     def __init__(self, source: Source) -> None:
         self.name = source.module
         self.tree = ast.parse(source.text)
-        self._imported: dict[tuple[Scope | None, str], str] = {}
+        self._imported: dict[tuple[Scope | None, str], list[str]] = {}
         mentions = find_mentions(self.tree)
         self._note_imports(mentions)
-        for node in ast.walk(self.tree):
+        for node in list(ast.walk(self.tree)):
             for name, value in ast.iter_fields(node):
-                if isinstance(value, list):
-                    setattr(node, name, [child for child in value if not _is_ignored(child)])
+                if isinstance(value, list) and value and isinstance(value[0], ast.stmt):
+                    setattr(node, name, _normalised_block(value))
         remaining = set(ast.walk(self.tree))
         self.mentions = [mention for mention in mentions if mention.node in remaining]
 
-    def origin_of(self, mention: Mention) -> str | None:
-        """Return the dotted name of what a mention imports."""
-        return self._imported.get((mention.owner, mention.name))
+    def origins_of(self, mention: Mention) -> list[str]:
+        """List the dotted names that are imported under a mention's name."""
+        return self._imported.get((mention.owner, mention.name), [])
 
     def _note_imports(self, mentions: list[Mention]) -> None:
         packages = {
-            alias: f"{statement.module}."
+            alias: f"{'.' * statement.level}{statement.module}."
             for statement in ast.walk(self.tree)
             if isinstance(statement, ast.ImportFrom)
             for alias in statement.names
@@ -66,16 +68,26 @@ class _Module:
         for mention in mentions:
             if isinstance(mention.node, ast.alias):
                 origin = packages.get(mention.node, "") + mention.node.name
-                self._imported[mention.owner, mention.name] = origin
+                self._imported.setdefault((mention.owner, mention.name), []).append(origin)
 
 
-def _is_ignored(node: object) -> bool:
-    match node:
-        case ast.Import() | ast.ImportFrom() | ast.Expr(value=ast.Constant(value=str())):
-            return True
-        case ast.Assign(targets=[ast.Name(id="__slots__" | "__all__")]):
-            return True
-    return False
+def _normalised_block(statements: list[ast.stmt]) -> list[ast.AST]:
+    """Drop a block's docstrings, and replace its imports by the number of names that they import."""
+    block: list[ast.AST] = []
+    import_count = 0
+    for statement in statements:
+        match statement:
+            case ast.Import(names=names) | ast.ImportFrom(names=names):
+                import_count += len(names)
+            case ast.Expr(value=ast.Constant(value=str())):
+                pass
+            case ast.Assign(
+                targets=[ast.Name(id="__slots__" | "__all__")], value=ast.Tuple() | ast.List() as listed
+            ):
+                block.append(ast.Constant(len(listed.elts)))
+            case _:
+                block.append(statement)
+    return [*block, ast.Constant(f"{import_count} imports")]
 
 
 def compare(files: list[tuple[Source, Source]]) -> Comparison:
@@ -104,10 +116,10 @@ def _confused_variables(before: _Module, after: _Module, result: Comparison) -> 
     for was, now in zip(before.mentions, after.mentions, strict=True):
         if was.owner and was.owner.parent is None:
             result.definitions[f"{before.name}.{was.name}"] = f"{after.name}.{now.name}"
-        old_origin = before.origin_of(was)
-        new_origin = after.origin_of(now)
-        if old_origin and new_origin:
-            result.imports.add((old_origin, new_origin))
+        old_origins = before.origins_of(was)
+        new_origins = after.origins_of(now)
+        if old_origins and len(old_origins) == len(new_origins):
+            result.imports.update(zip(old_origins, new_origins, strict=True))
             continue
         old_variable = (was.owner, was.name)
         new_variable = (now.owner, now.name)
@@ -116,7 +128,7 @@ def _confused_variables(before: _Module, after: _Module, result: Comparison) -> 
         is_split = renamed.setdefault(old_variable, new_variable) != new_variable
         is_merged = former.setdefault(new_variable, old_variable) != old_variable
         is_other_built_in = None in (was.owner, now.owner) and old_variable != new_variable
-        if is_split or is_merged or is_other_built_in or old_origin or new_origin:
+        if is_split or is_merged or is_other_built_in or old_origins or new_origins:
             yield f'line {_line(now.node)}: "{now.name}" is not the variable that "{was.name}" was'
 
 
@@ -150,6 +162,9 @@ class _Differences:
     def _count_rename(self, node: ast.AST, field_name: str, was: object, now: object) -> bool:
         """Count a changed value if it is a name, and tell whether it is."""
         if not isinstance(was, str) or not isinstance(now, str):
+            return False
+        if was.endswith("__") or now.endswith("__"):
+            # Python gives these names their meaning.
             return False
         if isinstance(node, ast.Constant):
             may_spell_names = self.in_test or node in self._spelled_names
