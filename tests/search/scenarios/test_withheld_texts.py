@@ -94,6 +94,8 @@ async def test_a_text_of_another_size_than_its_author_signed_counts_for_less_at_
     lie = liar.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=signed)
     async with ann.running() as daemon, linked(liar, daemon) as link:
         await trusted_beside_an_own_note(daemon, liar)
+        # Otherwise the round for the new connection may fetch the text beside the round for the new record.
+        await settle()
         await liar.push(link, [lie])
         await settle()
         assert await found(daemon) == [("Here", 1.0), ("Claimed", 0.5)]

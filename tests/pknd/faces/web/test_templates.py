@@ -19,6 +19,7 @@ from pknd.library.reading.collections import Branch
 from pknd.library.reading.folders import TrashPlan
 from pknd.library.reading.recent_changes import Change
 from pknd.storage.backup.envelope import Header
+from pknd.storage.store.private_drafts import DraftFile
 from pknd.storage.store.records.trees import FolderEntry
 from tests.support.page import Browser, anna, browser, published
 
@@ -48,7 +49,7 @@ def names_in_python(file: Path) -> set[object]:
 def unknown_names(folder: Path, planted: str = "") -> set[str]:
     """Find the variables and attributes in templates that neither the source nor a template defines."""
     sources = [*folder.rglob("*.py"), *Path(control.__file__).parent.glob("*.py")]
-    shown = (Heading, FolderEntry, Branch, TrashPlan, Change, Header, Notifications, ConflictBlock)
+    shown = (Heading, FolderEntry, Branch, TrashPlan, Change, Header, Notifications, ConflictBlock, DraftFile)
     sources += [Path(inspect.getfile(one)) for one in shown]
     known, used = OF_JINJA.union(*map(names_in_python, sources)), set[str]()
     for text in (planted, *(file.read_text("utf-8") for file in folder.rglob("*.html"))):
