@@ -18,7 +18,7 @@ BREAKS = [
     ("_apply_seat", "self._ended.setdefault(place, removal)", "pass", "seats follow"),
     ("_apply_seat", "(not add.past)", "0", "all members read"),
     ("_index_voidable", "change.seat is not None", "False", "seats follow"),
-    ("_mark_void", "self._voidable.get(place, 0)", "0", "seats follow"),
+    ("_mark_void", "self._voidable.get(position, 0)", "0", "seats follow"),
     ("_apply_removal", "self._ending_keys |= 1 << place", "pass", "the removed get no"),
     ("_apply_removal", "(not removal.quit)", "0", "only open links"),
     ("_apply_loss", "self._ending_keys |= 1 << place", "pass", "a thief gets no"),
@@ -31,7 +31,7 @@ BREAKS = [
     ("entitles", "self.knows(key, seat)", "True", "keys follow"),
     ("received", "if self.seats(sender)", "if True", "who has heard"),
     ("received", "(sender, device) in log.lost", "False", "who has heard"),
-    ("received", "log.made_under(doubtful)", "set()", "who has heard"),
+    ("received", "log.made_under(ids_by_lost_devices)", "set()", "who has heard"),
     ("heads_for", "frozenset(self.heads)", "frozenset([min(self.heads)])", "members agree"),
 ]
 """A method of the log, a part of it, what replaces that, and the property that then fails."""
