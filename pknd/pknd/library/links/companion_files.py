@@ -83,9 +83,12 @@ def companion_files(db: sqlite3.Connection, version: StoredRecord) -> list[Store
     if not (is_recording(version) or is_transcript(version)):
         return []
     entry = episode_of(db, version)
-    candidate_files = (
-        downloads_of(db, entry) if entry else _find_companions_by_name(db, version) if version.head else []
-    )
+    if entry:
+        candidate_files = downloads_of(db, entry)
+    elif version.head:
+        candidate_files = _find_companions_by_name(db, version)
+    else:
+        candidate_files = []
     return [version, *(other for other in candidate_files if is_recording(other) != is_recording(version))]
 
 

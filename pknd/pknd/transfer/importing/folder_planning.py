@@ -398,10 +398,10 @@ class FolderPlanner:
             # A rank needs a path, so an item that had none got the top with it.
             return True
         if self._requested_folder is not None:
-            export = None if root is None else self._exports.get(root)
-            stored_root = (
-                None if root is None else self._load_import_root(root if export is None else export.file)
-            )
+            stored_root = None
+            if root is not None:
+                export = self._exports.get(root)
+                stored_root = self._load_import_root(root if export is None else export.file)
             # A `--folder` asks for a move, unless it repeats the earlier one.
             if root is None or (
                 stored_root is not None and stored_root.destination != self._requested_folder

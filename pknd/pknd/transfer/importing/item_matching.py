@@ -103,7 +103,9 @@ def match_existing_items(
     if is_upload:
         is_copy = _is_newer_upload(scan, plans, sources)
     for number, source in sources.items():
-        scanned, item, state = scan.files[number], source.item, state_of(db, source.item)
+        scanned = scan.files[number]
+        item = source.item
+        state = state_of(db, item)
         owner = state.creator or people.me
         owner_note = FileNote(
             format_path(scanned.file.path), _OWN_NAME_LABEL if owner == people.me else people.name(owner)[0]

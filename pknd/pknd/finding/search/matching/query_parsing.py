@@ -222,7 +222,12 @@ def parse_and_expand(
         unknown = [word for word in unknown_words(widened_query, index) if word in unknown]
     # More unknown words mean another language or subject, not typos.
     may_correct = not as_typed and len(unknown) <= MAX_CORRECTED_WORDS
-    words_to_check = unknown if with_suggestions else _possible_typos(query, unknown) if may_correct else []
+    if with_suggestions:
+        words_to_check = unknown
+    elif may_correct:
+        words_to_check = _possible_typos(query, unknown)
+    else:
+        words_to_check = []
     candidates = suggest_spellings(db, index, query, words_to_check, langs, filters, text_of)
     # A prefix is not a typo. Its whole word may occur in a text that only a peer has.
     whole_words = [word for word in candidates if word.suggestion.word not in completions]

@@ -125,7 +125,10 @@ def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Pa
         plain = plain[: plain.rfind(" ", PASSAGE_CHARS // 2, PASSAGE_CHARS) + 1 or PASSAGE_CHARS].rstrip()
     marked = best_passage(plain, item.lang or "", query, [1.0] * len(query.terms))
     target = words_around(strip_markup(text[starts[-1] : end]).lstrip(), 0, 1)
-    return Passage(plain, start, () if marked is None else marked.marks, target=target) if plain else None
+    if not plain:
+        return None
+    marks = () if marked is None else marked.marks
+    return Passage(plain, start, marks, target=target)
 
 
 def markup_stripper(item: Item) -> Callable[[str], str]:

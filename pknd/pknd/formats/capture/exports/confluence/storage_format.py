@@ -148,8 +148,12 @@ class StorageConverter:
         return f"/display/{quote(space)}/{quote_plus(title)}", title
 
     def _convert_link(self, element: Element) -> None:
-        (address, name), anchor = self._resolve_target(element), element.get("ac:anchor") or ""
-        address += f"#{quote(anchor)}" if anchor else "" if name or address else f"{self._page.id}.html"
+        address, name = self._resolve_target(element)
+        anchor = element.get("ac:anchor") or ""
+        if anchor:
+            address += f"#{quote(anchor)}"
+        elif not name and not address:
+            address = f"{self._page.id}.html"
         has_content = element_text(element) or element.find(".//img") is not None
         rewrite_element(
             element, "a", None if has_content else name or anchor or self._page.title, href=address
