@@ -24,6 +24,7 @@ RELEASES = {
     "0.5.0": "560e7418eee8b57a7894a3ba94e68a863f775b83",
     "0.6.0": "d7cf47ece4707f5f9eec4ba7330091232a01f476",
     "0.7.0": "853e7614937e2845733e980467e8f8a2a73f9455",
+    "0.8.0": "436f11191a458c5937acadb01a186057cf0993b5",
 }
 _REPOSITORY = Path(__file__).parents[2]
 
