@@ -12,10 +12,11 @@ from pkn_protocol.records.model import Record, Share
 from pknd.finding.copies.storing import is_synced
 from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decode_stored, get_record
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored, get_record
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.supplied import all_copies, copy_of
 from pknd.storage.store.records.version_list import writers_of
+from pknd.storage.store.records.visibility import by_known_sql
 
 _FROM_COMMENT_LINKS_SQL = (
     "FROM record JOIN named_id ON named_id.record = record.rowid WHERE kind = 'comment' AND shown"
@@ -57,7 +58,7 @@ def plan_shared_items(db: sqlite3.Connection, condition: str = "1", *values: obj
     `condition` is an SQL test of the share's row, with `values` as its parameters.
     """
     rows = db.execute(
-        f"SELECT block FROM record WHERE kind = 'share' AND shown AND {BY_KNOWN} AND {condition}"  # noqa: S608
+        f"SELECT block FROM record WHERE kind = 'share' AND shown AND {by_known_sql()} AND {condition}"  # noqa: S608
         " AND NOT EXISTS (SELECT 1 FROM record AS held WHERE held.item = record.item"
         f" AND held.kind IN ({ITEM_KIND_LIST}) AND +held.author IN near) ORDER BY time DESC LIMIT ?",
         (*values, _MAX_SCANNED_TEXTS),

@@ -46,14 +46,13 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.records import states
 from pknd.storage.store.records.conversations import question_of, read_side
 from pknd.storage.store.records.lookup import (
-    BY_COLLEAGUE,
-    BY_KNOWN,
     COLUMNS,
     ItemFilter,
     StoredRecord,
     filter_clauses,
     stored_from_row,
 )
+from pknd.storage.store.records.visibility import by_colleague_sql, by_known_sql
 from pknd.storage.store.settings import SKIPPED_QUESTION
 
 _HOUR_MS = 3_600_000
@@ -68,7 +67,7 @@ _CACHE_INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE
 _LAST_ACTIVITY_SQL = (
     "(SELECT max(min(post.time, post.received)) FROM record AS post WHERE post.item = record.item"  # noqa: S608
     " AND post.kind IN ('question', 'comment') AND post.shown AND (post.audience NOT NULL"
-    f" OR {BY_KNOWN.replace('record.', 'post.')} OR post.author = record.author))"
+    f" OR {by_known_sql('post')} OR post.author = record.author))"
 )
 
 
@@ -287,7 +286,7 @@ def _read_questions_by_activity(
     rows = db.execute(
         f"SELECT {COLUMNS}, {_LAST_ACTIVITY_SQL} AS active FROM record INDEXED BY record_kind "  # noqa: S608
         f"WHERE {clause}"
-        f" AND ({BY_KNOWN} OR {BY_COLLEAGUE}) ORDER BY active DESC, record.id",
+        f" AND ({by_known_sql()} OR {by_colleague_sql()}) ORDER BY active DESC, record.id",
         values,
     ).fetchall()
     return [(stored_from_row(row[:-1]), row[-1]) for row in rows]

@@ -37,9 +37,10 @@ from pknd.storage.store.records.audience_changes import current_item_id, current
 from pknd.storage.store.records.distinct_versions import distinct_rows_sql
 from pknd.storage.store.records.item_names import NAMED_RECORDS
 from pknd.storage.store.records.links import linked_ids, resolve_targets
-from pknd.storage.store.records.lookup import VISIBLE, decode_stored, get_record
+from pknd.storage.store.records.lookup import decode_stored, get_record
 from pknd.storage.store.records.states import STATE_OF_FOUND_ITEMS, state_of
 from pknd.storage.store.records.version_list import version_number
+from pknd.storage.store.records.visibility import visible_sql
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.sources.source_files import path_of, source_at
 
@@ -408,7 +409,7 @@ def _resolve_by_name(db: sqlite3.Connection, record: Record, hrefs: Sequence[str
     rows = select_from_values(
         db,
         f"SELECT record.item, time FROM found CROSS JOIN {NAMED_RECORDS} CROSS JOIN item_state USING (item)"  # noqa: S608
-        f" WHERE item_name.name = column1 AND +owner = ? AND +audience IS ? AND {VISIBLE}",
+        f" WHERE item_name.name = column1 AND +owner = ? AND +audience IS ? AND {visible_sql()}",
         [(name,) for name in names],
         state.creator,
         record.audience,

@@ -22,15 +22,9 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.audience_changes import earlier_items, replacement_of
 from pknd.storage.store.records.distinct_versions import distinct_rows_sql
 from pknd.storage.store.records.item_names import CURRENT_FOLDER, MAX_NAMESAKES, NAMED_RECORDS, folder_key
-from pknd.storage.store.records.lookup import (
-    BY_KNOWN,
-    COLUMNS,
-    NO_FEED_ENTRY,
-    VISIBLE,
-    StoredRecord,
-    stored_from_row,
-)
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.visibility import by_known_sql, no_feed_entry_sql, visible_sql
 
 _MAX_LOOKUPS_PER_TEXT = 2000
 """Maximum number of title lookups for one text. The text may come from a stranger, so the work is limited."""
@@ -47,7 +41,7 @@ _NAME_MATCH_QUERY = (
     " item_name.name = :name AND (head OR record.rowid = item_state.record),"
     f" live, coalesce(trashed, ended) NOT NULL FROM {NAMED_RECORDS}"
     " LEFT JOIN item_state ON item_state.item = record.item"
-    f" WHERE item_name.name IN (:name, :hash) AND shown AND {NO_FEED_ENTRY}"
+    f" WHERE item_name.name IN (:name, :hash) AND shown AND {no_feed_entry_sql()}"
     # Only an item with later records can have moved. `_matches_path` checks its folder.
     " AND (instr(coalesce(item_name.folder, '/'), :above) OR state NOT NULL AND filed"
     " AND item_name.folder IS NOT lower(replace(replace(item_state.folder, '-', ' '), '_', ' ')))"
@@ -299,7 +293,8 @@ def backlinks_by_name(db: sqlite3.Connection, item: Cid, *, limit: int) -> list[
     for target, key in name_targets(db, item, limit).items():
         rows = db.execute(
             f"SELECT {COLUMNS} FROM link CROSS JOIN record ON record.rowid = link.record"  # noqa: S608
-            f" WHERE target = ? AND item <> ? AND {VISIBLE} ORDER BY {BY_KNOWN} DESC, time DESC LIMIT ?",
+            f" WHERE target = ? AND item <> ? AND {visible_sql()}"
+            f" ORDER BY {by_known_sql()} DESC, time DESC LIMIT ?",
             (target, item, limit - len(texts)),
         ).fetchall()
         for stored in map(stored_from_row, rows):

@@ -15,7 +15,8 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
-from pknd.storage.store.records.lookup import NO_FEED_ENTRY, StoredRecord, get_by_rowid
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
+from pknd.storage.store.records.visibility import no_feed_entry_sql
 from pknd.storage.store.sources.feeds import feed_title
 
 _NOTE_TYPE = "text/markdown"
@@ -55,7 +56,7 @@ def find_own_bookmark(
     """
     rows = db.execute(
         "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND url = ?"  # noqa: S608
-        f" AND {NO_FEED_ENTRY}"
+        f" AND {no_feed_entry_sql()}"
         " ORDER BY time DESC, rowid DESC",
         (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace").decode()),
     ).fetchall()

@@ -39,11 +39,12 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of
 from pknd.storage.store.records.links import LINKS_TO_ITEM
-from pknd.storage.store.records.lookup import VISIBLE, ItemFilter
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.records.places import BLANK_FRONT_NAME, is_blank_front_page
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
+from pknd.storage.store.records.visibility import visible_sql
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.sources.source_files import sources_of
 
@@ -307,6 +308,6 @@ def _to_unmoved_item(state: ItemState, reason: str) -> UnmovedItem:
 
 def _linking_page_titles(db: sqlite3.Connection, item: Cid, to_trash: Container[Cid]) -> dict[Cid, str]:
     """Find the pages outside `to_trash` that link to an item. Return their titles by page id."""
-    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
+    query = f"SELECT item FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {visible_sql()}"  # noqa: S608
     pages = (state_of(db, page) for (page,) in db.execute(query, (item,)).fetchall() if page not in to_trash)
     return {state.item: state.text_merge.title for state in pages if state.heads and not state.is_attached}

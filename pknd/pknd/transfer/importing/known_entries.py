@@ -22,8 +22,9 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.conversion import NoteSummary, make_import_key
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
-from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get_by_rowid, get_record
+from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.visibility import no_feed_entry_sql
 from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
 from pknd.transfer.importing.converted_exports import ConvertedExport
 from pknd.transfer.importing.vault_folders import nested_tag
@@ -64,7 +65,7 @@ class KnownBookmarks:
     def _load_bookmarks(self, db: sqlite3.Connection) -> dict[str, Record]:
         rows = db.execute(
             "SELECT rowid FROM record WHERE author = ? AND kind = ? AND head AND shown"  # noqa: S608
-            f" AND {NO_FEED_ENTRY} ORDER BY time",
+            f" AND {no_feed_entry_sql()} ORDER BY time",
             (self._me, ItemKind.BOOKMARK.value),
         ).fetchall()
         bookmarks = (get_by_rowid(db, row) for (row,) in rows)

@@ -13,7 +13,7 @@ from pknd.storage.store.index.catalogue import Catalogue, DocumentGroup
 from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.restricted import Exclusion, ReducedIndex
-from pknd.storage.store.records.lookup import OPENED_OR_SHARED
+from pknd.storage.store.records.visibility import OPENED_OR_SHARED
 from pknd.storage.store.social.leads import hidden_leads
 
 _VISIBLE_LEAD_DOCS_SQL = (

@@ -36,7 +36,7 @@ from pknd.storage.store.contents.own_pieces import (
     encode_pieces,
     read_content,
 )
-from pknd.storage.store.records.lookup import KNOWN_SHARES, RECORD_COPY
+from pknd.storage.store.records.visibility import copy_row_sql, known_shares_sql
 from pknd.storage.store.rows import insert_rows, select_from_values
 
 MAX_IN_ROW_BYTES = 64 * 1024
@@ -342,8 +342,8 @@ A scope says which peers may get a record. Only the user's neighbours may get re
 strangers must not learn which items the user has opened.
 """
 _SCOPE_SQL = (
-    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {RECORD_COPY}"  # noqa: S608
-    f" AND record.scope = x'' AND NOT EXISTS ({KNOWN_SHARES} AND +share.scope = x'')), record.scope)"
+    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {copy_row_sql()}"  # noqa: S608
+    f" AND record.scope = x'' AND NOT EXISTS ({known_shares_sql(in_public=True)})), record.scope)"
 )
 """SQL expression for a record's scope, which says which peers may get the record.
 

@@ -26,15 +26,14 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import IS_MERGED_BY_JOIN, delete_arrivals, last_arrival_seq
-from pknd.storage.store.records.lookup import (
-    BY_COLLEAGUE,
-    IN_CIRCLE,
-    NO_ATTACHMENT,
-    ItemFilter,
-    StoredRecord,
-    filter_clauses,
-)
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses
 from pknd.storage.store.records.relayed import IS_RELAYED_BY_NEAR
+from pknd.storage.store.records.visibility import (
+    by_colleague_sql,
+    in_circle_sql,
+    no_attachment_sql,
+    not_blocked_sql,
+)
 from pknd.storage.store.rows import insert_from_values, select_in, slice_into_batches
 from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_SEEN_AT
 
@@ -69,10 +68,11 @@ _FEED_NUMBER_OF_ITEM_SQL = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.i
 # Outside a circle, a colleague counts for personal news and for items addressed to the user.
 _VALID_REASON = (
     "CASE WHEN news.reason IN ('version', 'watched') OR record.author IN"  # noqa: S608
-    f" (SELECT author FROM person WHERE trust = 'trusted') OR {IN_CIRCLE}"
+    f" (SELECT author FROM person WHERE trust = 'trusted') OR {in_circle_sql()}"
     " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question')"
     f" AND (record.author IN (SELECT author FROM near) OR {IS_RELAYED_BY_NEAR}))"
-    f" OR ({BY_COLLEAGUE} AND (news.reason NOT IN ('published', 'feed') OR record.audience LIKE 'did:%'))"
+    f" OR ({by_colleague_sql()} AND (news.reason NOT IN ('published', 'feed')"
+    " OR record.audience LIKE 'did:%'))"
     f" OR (news.reason = 'feed' AND {_FEED_NUMBER_OF_ITEM_SQL} IS NOT NULL) THEN news.reason END"
 )
 _IS_NEW_PAGE = (
@@ -112,7 +112,7 @@ _IS_PUBLICATION_OR_EDIT_SQL = (
 _SHOULD_REPORT_NEWS_SQL = (
     f"({_VALID_REASON} IS NOT NULL OR record.rowid IN"  # noqa: S608
     " (SELECT record FROM watch_match JOIN watch ON watch.number = watch_match.watch))"
-    f" AND (NOT {_IS_PUBLICATION_OR_EDIT_SQL} OR {_IS_REMARK} OR {NO_ATTACHMENT}"
+    f" AND (NOT {_IS_PUBLICATION_OR_EDIT_SQL} OR {_IS_REMARK} OR {no_attachment_sql()}"
     " OR record.rowid IN (SELECT record FROM watch_match))"
     # An unread mention stands for the later versions of its text too.
     f" AND NOT ({_IS_PUBLICATION_OR_EDIT_SQL} AND record.head AND EXISTS"
@@ -392,12 +392,11 @@ def _visibility_clause(now: int) -> tuple[str, list[object]]:
 
 
 def _visible_item_clause(now: int) -> tuple[str, list[object]]:
-    item_clause, values = filter_clauses(ItemFilter(now=now, in_transit=True))
-    aliased_clause = item_clause.replace("record.", "one.")
+    item_clause, values = filter_clauses(ItemFilter(now=now, in_transit=True), "one")
     clause = (
         "(record.expires IS NULL OR record.expires > ?) AND record.time <= ?"  # noqa: S608
-        " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
-        f" AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND {aliased_clause})"
+        f" AND {not_blocked_sql()}"
+        f" AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND {item_clause})"
     )
     return clause, [now, now + MAX_AHEAD_MS, *values]
 

@@ -10,20 +10,13 @@ from pkn_protocol.records.ids import Cid, short_id
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.links import LINKS_TO_ITEM
-from pknd.storage.store.records.lookup import (
-    BY_KNOWN,
-    COLUMNS,
-    ITEM_KIND_LIST,
-    NO_HIDDEN_LEAD,
-    VISIBLE,
-    StoredRecord,
-    stored_from_row,
-)
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, StoredRecord, stored_from_row
 from pknd.storage.store.records.version_list import VersionIds
+from pknd.storage.store.records.visibility import by_known_sql, no_hidden_lead_sql, visible_sql
 
 _IS_VISIBLE_COMMENT_SQL = (
     "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"  # noqa: S608
-    f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {NO_HIDDEN_LEAD}"
+    f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {no_hidden_lead_sql()}"
 )
 _FROM_SHOWN_COMMENTS_SQL = (
     "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
@@ -51,8 +44,8 @@ def backlink_rows(db: sqlite3.Connection, item: Cid) -> dict[Cid, int]:
     Known authors come first, and then the newest versions.
     """
     query = (
-        f"SELECT item, rowid FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
-        f" ORDER BY {BY_KNOWN} DESC, record.time DESC"
+        f"SELECT item, rowid FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {visible_sql()}"  # noqa: S608
+        f" ORDER BY {by_known_sql()} DESC, record.time DESC"
     )
     rows_by_item: dict[Cid, int] = {}
     for link_target in (
@@ -85,21 +78,21 @@ class CommentList:
         """List up to `limit` comments, leaving out the first `skip`."""
         order_and_limit = "ORDER BY time DESC, id DESC LIMIT :most OFFSET :skip"
         comments = list(
-            self._select("record_comment", f"{BY_KNOWN} {order_and_limit}", most=limit, skip=skip)
+            self._select("record_comment", f"{by_known_sql()} {order_and_limit}", most=limit, skip=skip)
         )
         if len(comments) < limit:
-            skip = 0 if comments else max(skip - self._count(BY_KNOWN), 0)
+            skip = 0 if comments else max(skip - self._count(by_known_sql()), 0)
             # The owner's setting may be missing, which makes the condition null.
-            by_strangers = f"{BY_KNOWN} IS NOT 1 {order_and_limit}"
+            by_strangers = f"{by_known_sql()} IS NOT 1 {order_and_limit}"
             comments += self._select("record_comment", by_strangers, most=limit - len(comments), skip=skip)
         return comments
 
     def position_of(self, comment: StoredRecord) -> int:
         """Count the comments that are listed before `comment`."""
         is_newer = "(time, id) > (:time, :id)"
-        query = f"SELECT {BY_KNOWN} FROM record WHERE rowid = ?"  # noqa: S608
+        query = f"SELECT {by_known_sql()} FROM record WHERE rowid = ?"  # noqa: S608
         [is_by_known_person] = self._db.execute(query, (comment.rowid,)).fetchone()
-        sorts_earlier_sql = f"{BY_KNOWN} {'AND' if is_by_known_person else 'OR'} {is_newer}"
+        sorts_earlier_sql = f"{by_known_sql()} {'AND' if is_by_known_person else 'OR'} {is_newer}"
         return self._count(sorts_earlier_sql, time=comment.record.time, id=comment.record.id)
 
     def find_by_id(self, cid: Cid) -> list[StoredRecord]:
@@ -131,12 +124,12 @@ class CommentList:
         version_ids = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
         has_marked_reply = (
             f"EXISTS (SELECT 1 {_FROM_SHOWN_COMMENTS_SQL} AND subject IN ({version_ids}) AND "
-            f"{BY_KNOWN} AND mark = '{{}}')"
+            f"{by_known_sql()} AND mark = '{{}}')"
         )
         resolved = has_marked_reply.format("resolved")
         reopened = has_marked_reply.format("reopened")
         is_open = f"SELECT NOT {resolved} OR {reopened} FROM record AS first WHERE first.rowid = record.rowid"  # noqa: S608
-        condition = f"has_quote AND {BY_KNOWN} AND ({is_open})"
+        condition = f"has_quote AND {by_known_sql()} AND ({is_open})"
         return list(self._select("record_quote", f"{condition} ORDER BY time DESC LIMIT :most", most=limit))
 
     def _count(self, condition: str, **values: object) -> int:

@@ -14,16 +14,10 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.referrals import SOLVED, is_kept_note, original_of, referral_in
 from pknd.storage.store.records.audience_changes import replacement_of
 from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lookup import (
-    BY_COLLEAGUE,
-    BY_KNOWN,
-    StoredRecord,
-    decode_stored,
-    get_record,
-    stored_versions,
-)
+from pknd.storage.store.records.lookup import StoredRecord, decode_stored, get_record, stored_versions
 from pknd.storage.store.records.remarks import IS_REMARK
 from pknd.storage.store.records.states import current_version, owner_of, state_of
+from pknd.storage.store.records.visibility import by_colleague_sql, by_known_sql
 from pknd.storage.store.settings import COPIED_ANSWER, COPY_NAME, DELETED_ANSWER
 
 _BY_ACCEPTED_ANSWERER_SQL = (
@@ -34,7 +28,8 @@ _BY_ACCEPTED_ANSWERER_SQL = (
 """SQL condition for comments by a person whose answer the asker has marked as the solution."""
 _SELECT_COMMENTS = (
     f"SELECT block, received FROM record WHERE item = ?1 AND kind = 'comment' AND {IS_REMARK} AND understood"  # noqa: S608
-    f" AND (audience NOT NULL OR author = ?2 OR {BY_KNOWN} OR {BY_COLLEAGUE} OR {_BY_ACCEPTED_ANSWERER_SQL})"
+    f" AND (audience NOT NULL OR author = ?2 OR {by_known_sql()}"
+    f" OR {by_colleague_sql()} OR {_BY_ACCEPTED_ANSWERER_SQL})"
 )
 """SQL that selects the comments that can matter to the conversation on a question.
 

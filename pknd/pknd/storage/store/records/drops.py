@@ -25,7 +25,6 @@ from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden_comments import hidden_records
 from pknd.storage.store.records.kept_records import save_before_drop, save_signatures
 from pknd.storage.store.records.lookup import (
-    BY_KNOWN,
     COLUMNS,
     StoredRecord,
     decode_stored,
@@ -38,6 +37,7 @@ from pknd.storage.store.records.remarks import IS_REMARK
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.retract import remember_erased_records
 from pknd.storage.store.records.versions import refresh_item
+from pknd.storage.store.records.visibility import by_known_sql
 from pknd.storage.store.settings import OWNER
 
 
@@ -234,6 +234,6 @@ def items_of_dropped(db: sqlite3.Connection, low: bytes, high: bytes) -> list[Ci
     """
     query = (
         f"SELECT DISTINCT item FROM {DROPS} AND old >= ? AND old <= ?"  # noqa: S608
-        f" AND item NOT NULL AND {BY_KNOWN} LIMIT 2"
+        f" AND item NOT NULL AND {by_known_sql()} LIMIT 2"
     )
     return [Cid(item) for (item,) in db.execute(query, (low, high))]

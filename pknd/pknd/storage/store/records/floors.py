@@ -13,8 +13,8 @@ from contextlib import contextmanager
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import RECORD_COPY
 from pknd.storage.store.records.removal import Removal, remove_records
+from pknd.storage.store.records.visibility import copy_row_sql
 
 
 @value_class
@@ -70,7 +70,7 @@ def raise_author_floor(db: sqlite3.Connection, author: AuthorId, floor: Floor) -
     )
     rows = db.execute(
         "SELECT rowid FROM record WHERE wire AND author = ? AND period <> 0 AND kind <> 'grant'"  # noqa: S608
-        f" AND (time, id) < (?, ?) AND NOT EXISTS (SELECT 1 FROM {RECORD_COPY} AND opened)",
+        f" AND (time, id) < (?, ?) AND NOT EXISTS (SELECT 1 FROM {copy_row_sql()} AND opened)",
         (author, floor.time, floor.id),
     ).fetchall()
     return remove_records(db, [rowid for (rowid,) in rows])

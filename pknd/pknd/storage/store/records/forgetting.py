@@ -10,8 +10,8 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from pknd.storage.store.engine.erasure import release_database_pages
-from pknd.storage.store.records.lookup import NO_HIDDEN_LEAD
 from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.visibility import no_hidden_lead_sql
 
 TOMBSTONE_BYTES = 100
 """Size of a retraction's tombstone row."""
@@ -76,7 +76,8 @@ def forget_lead(db: sqlite3.Connection, author: AuthorId, *, with_retractions: b
     """
     rows = db.execute(
         "SELECT rowid FROM record WHERE author = ? AND wire AND (scope <> x''"  # noqa: S608
-        f" OR item IN (SELECT item FROM supplied) OR {NO_HIDDEN_LEAD} OR (kind = 'retraction' AND NOT ?))",
+        f" OR item IN (SELECT item FROM supplied) OR {no_hidden_lead_sql()}"
+        " OR (kind = 'retraction' AND NOT ?))",
         (author, with_retractions),
     )
     if not (kept_rows := {row for (row,) in rows}):

@@ -16,14 +16,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import name_key, split_former_names
-from pknd.storage.store.records.lookup import (
-    BY_KNOWN,
-    COLUMNS,
-    NO_FEED_ENTRY,
-    VISIBLE,
-    StoredRecord,
-    stored_from_row,
-)
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
+from pknd.storage.store.records.visibility import by_known_sql, no_feed_entry_sql, visible_sql
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import OWNER_SQL
 
@@ -73,7 +67,7 @@ def sibling_files(db: sqlite3.Connection, item: Cid, prefix: str) -> list[Stored
         f"SELECT {COLUMNS} FROM item_state AS own CROSS JOIN record AS lead ON lead.rowid = own.record"  # noqa: S608
         f" CROSS JOIN {NAMED_RECORDS} CROSS JOIN item_state AS other ON other.record = record.rowid"
         " WHERE own.item = ? AND own.live AND item_name.name > ?2 AND item_name.name < ?2 || char(1114111)"
-        f" AND is_file AND {VISIBLE} AND other.live AND other.folder = own.folder"
+        f" AND is_file AND {visible_sql()} AND other.live AND other.folder = own.folder"
         " AND record.audience IS lead.audience AND (own.circle NOT NULL OR other.owner = own.owner) LIMIT ?3",
         (item, prefix, MAX_NAMESAKES),
     )
@@ -87,7 +81,7 @@ def folder_key(path: str | None) -> str:
 
 def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[StoredRecord]:
     """List known people's items with this current title. Exact matches of letter case are preferred."""
-    condition = _IS_IN_TRASH_SQL if trashed else f"{VISIBLE} AND {BY_KNOWN}"
+    condition = _IS_IN_TRASH_SQL if trashed else f"{visible_sql()} AND {by_known_sql()}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name = ? AND {condition}"  # noqa: S608
         " ORDER BY time, id LIMIT ?",
@@ -114,7 +108,7 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
 
     Only the items that `items_with_title` can find are searched.
     """
-    condition = _IS_IN_TRASH_SQL if trashed else f"{VISIBLE} AND {BY_KNOWN}"
+    condition = _IS_IN_TRASH_SQL if trashed else f"{visible_sql()} AND {by_known_sql()}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "  # noqa: S608
         f"AND {condition}"
@@ -142,9 +136,9 @@ def search_item_names(db: sqlite3.Connection, typed: str, audience: str, *, limi
         f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT record FROM item_name"  # noqa: S608
         " LEFT JOIN item_state USING (record) WHERE typeof(item_name.name) = 'text'"
         + "".join(f" AND instr({_ITEM_FULL_PATH_SQL}, ?{number})" for number in range(4, len(words) + 4))
-        + f") AND {VISIBLE} AND {NO_FEED_ENTRY}"  # noqa: S608
+        + f") AND {visible_sql()} AND {no_feed_entry_sql()}"  # noqa: S608
         " AND (audience IS ?1 OR NOT instr(?1, '/') OR NOT instr(coalesce(audience, ''), '/'))"
-        f" ORDER BY {BY_KNOWN} DESC, kind = 'file', (SELECT max((name = ?2) + (instr(name, ?2) = 1)"
+        f" ORDER BY {by_known_sql()} DESC, kind = 'file', (SELECT max((name = ?2) + (instr(name, ?2) = 1)"
         " + (instr(name, ?2) > 0)) FROM item_name WHERE item_name.record = record.rowid"
         " AND typeof(name) = 'text') DESC,"
         " coalesce(audience, 'public') <> ?1, time DESC LIMIT ?3",

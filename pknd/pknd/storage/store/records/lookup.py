@@ -7,13 +7,27 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
-from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS, REFUSED_AHEAD_MS
+from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.audience_changes import earlier_items, redirect_notice_of
 from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.visibility import (
+    by_colleague_sql,
+    by_known_sql,
+    in_circle_sql,
+    introduced_sql,
+    listed_clauses,
+    no_attachment_sql,
+    no_feed_entry_sql,
+    no_feed_twin_sql,
+    no_hidden_lead_sql,
+    not_carried_copy_sql,
+    not_in_transit_sql,
+    visible_sql,
+)
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.settings import OWNER_SQL
 
@@ -26,116 +40,20 @@ The corrected record is then refused. The margin is wide, since ordinary clock s
 refused.
 """
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
-NO_FEED_ENTRY = (
-    "NOT record.has_feed AND record.item NOT IN (SELECT item FROM feed_entry)"
-    " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
-)
-"""SQL condition that excludes feed entries.
 
-Entries that earlier releases wrote are recognised by their field `feed`, or by being private bookmarks that
-expire.
-"""
-OWN_DATE = "coalesce(record.dated, record.time)"
-"""SQL for the date that a record states for its item, or else the record's time."""
-_ITEM_CALENDAR_DAY_SQL = (
-    f"date({OWN_DATE} / 1000, 'unixepoch', iif(record.dated % 86400000 = 0, '+0 days', 'localtime'))"
-)
-"""SQL for the calendar day of `OWN_DATE`, in local time.
 
-A date without a time is stored as midnight in UTC, and counts as the same day in every time zone.
-"""
-NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
-"""SQL condition that excludes the current versions of pictures and files attached to a note."""
-_IS_SHOWN_HEAD_VERSION_SQL = (
-    "record.head AND record.shown"
-    " AND record.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
-)
-BY_NEAR = (
-    "(record.author IN (SELECT author FROM near)"  # noqa: S608
-    f" OR record.author = {OWNER_SQL})"
-)
-"""SQL for records by the user and by people within the horizon."""
+def own_date_sql(alias: str = "record") -> str:
+    """Return SQL for the date that a record states for its item, or else the record's time."""
+    return f"coalesce({alias}.dated, {alias}.time)"
 
-IN_CIRCLE = "coalesce(instr(record.audience, '/'), 0) > 0"
-"""SQL for records in a named circle, whose members count at any trust distance."""
-BY_KNOWN = f"({BY_NEAR} OR {IN_CIRCLE})"
-"""SQL condition for records by known people.
 
-These are the user, people within the trust horizon, and anybody who writes in a named circle.
-"""
-BY_COLLEAGUE = (
-    "record.author IN (SELECT person FROM circle_member WHERE present AND circle IN"  # noqa: S608
-    f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL}))"
-)
-REMOTE_COPIES = "supplied WHERE supplied.author NOT IN (SELECT author FROM near)"
-"""SQL for the rows of table `supplied`, which describe cached copies of strangers' items.
+def _calendar_day_sql(alias: str) -> str:
+    """Return SQL for the calendar day of `own_date_sql`, in local time.
 
-A peer in between supplied each copy. An item stops counting as a copy once its author is within the user's
-trust horizon.
-"""
-KNOWN_SHARES = (
-    "SELECT 1 FROM record AS share WHERE share.item = record.item AND +share.kind = 'share'"  # noqa: S608
-    f" AND +share.shown AND {BY_KNOWN.replace('record.', 'share.')}"
-)
-"""SQL for known people's shares of a record's item."""
-_IS_SHARED = f"EXISTS ({KNOWN_SHARES})"
-RECORD_COPY = (
-    f"{REMOTE_COPIES} AND supplied.item = record.item"
-    " AND (supplied.author = record.author OR instr(supplied.records, record.id))"
-)
-"""SQL for the row of table `supplied` that describes the cached copy to which a record belongs."""
-_SELECT_COPY = f"SELECT 1 FROM {RECORD_COPY}"  # noqa: S608
-_NOT_CACHED_ONLY_TO_PASS_ON = f"NOT EXISTS ({_SELECT_COPY} AND NOT opened AND NOT {_IS_SHARED})"
-"""SQL condition that excludes the cached copies that are stored only to pass on to other people.
-
-These are the copies that the user has not opened and that no known person has shared.
-"""
-_IS_ENCLOSURE_IN_TRANSIT_SQL = (
-    f"note.is_enclosure AND (note.author = {OWNER_SQL} OR NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
-    " WHERE answer.brings = note.item AND +answer.author = note.author))"
-)
-_NOT_ENCLOSURE_IN_TRANSIT_SQL = (
-    "(record.audience IS NULL OR record.audience NOT GLOB 'did:*' OR instr(record.audience, '/')"  # noqa: S608
-    " OR NOT EXISTS (SELECT 1 FROM record AS note WHERE note.rowid IN (SELECT record.rowid UNION ALL"
-    " SELECT link.record FROM link WHERE target = record.item AND record.kind = 'file')"
-    f" AND {_IS_ENCLOSURE_IN_TRANSIT_SQL}))"
-)
-"""SQL condition that excludes the notes attached to comments, unless meant for the user to read.
-
-It excludes the notes that the user sent, the notes that the user only forwards, and invitations. The pictures
-of such notes are excluded too.
-"""
-_SELECT_OPENED_ITEMS_SQL = "SELECT item FROM supplied WHERE opened"
-# This uses its own table alias, since the news queries rename `record` in all of these clauses.
-_SHARER_IS_KNOWN_SQL = BY_KNOWN.replace("record.", "sharing.")
-_SELECT_SHARED_ITEMS_SQL = (
-    f"SELECT item FROM record AS sharing WHERE kind = 'share' AND shown AND {_SHARER_IS_KNOWN_SQL}"  # noqa: S608
-)
-OPENED_OR_SHARED = f"{_SELECT_OPENED_ITEMS_SQL} UNION {_SELECT_SHARED_ITEMS_SQL}"
-NO_HIDDEN_LEAD = (
-    "(+record.author NOT IN lead OR record.audience NOT NULL"
-    f" OR (+record.item IN ({_SELECT_OPENED_ITEMS_SQL}) AND EXISTS ({_SELECT_COPY}))"
-    f" OR +record.item IN ({_SELECT_SHARED_ITEMS_SQL}))"
-)
-"""SQL condition that excludes the public records of leads (second-degree contacts).
-
-The records of an item are not excluded if the user has opened the item, or a known person has shared it.
-"""
-VISIBLE = f"{_IS_SHOWN_HEAD_VERSION_SQL} AND {NO_HIDDEN_LEAD}"
-"""SQL for visible records. `filter_clauses` adds the time limits."""
-_NOT_DUPLICATE_FEED_ENTRY_SQL = "(record.expires IS NULL OR record.item NOT IN (SELECT twin FROM feed_twin))"
-"""SQL that excludes the expiring feed entries that table `feed_twin` lists as duplicates."""
-_MAY_BE_FUTURE_DATED = (
-    f"record.id <> record.item OR record.time <= record.received + {MAX_AHEAD_MS}"  # noqa: S608
-    f" OR record.author = {OWNER_SQL} OR EXISTS (SELECT 1 FROM moved WHERE moved.record = record.rowid)"
-)
-"""SQL condition for current versions that are shown even if they are dated in the future.
-
-A wrong clock may delay the appearance of a new item, but must not hide an item that was already shown.
-"""
-_BY_NEIGHBOUR = "(supplier IN near OR supplier IN (SELECT person FROM circle_member WHERE present))"
-_IS_INTRODUCED = f"({IN_CIRCLE} OR {_IS_SHARED} OR EXISTS ({_SELECT_COPY} AND {_BY_NEIGHBOUR}))"
-"""SQL for a stranger's items that a known person has supplied or shared."""
+    A date without a time is stored as midnight in UTC, and counts as the same day in every time zone.
+    """
+    zone = f"iif({alias}.dated % 86400000 = 0, '+0 days', 'localtime')"
+    return f"date({own_date_sql(alias)} / 1000, 'unixepoch', {zone})"
 
 
 @value_class
@@ -158,7 +76,7 @@ _TAGGINGS = (
     "record AS said JOIN tag ON tag.record = said.rowid"  # noqa: S608
     " WHERE said.kind = 'tagging' AND said.shown"
     " AND (said.author IN (SELECT author FROM person WHERE trust = 'trusted')"
-    f" OR {IN_CIRCLE.replace('record.', 'said.')}"
+    f" OR {in_circle_sql('said')}"
     f" OR said.author = {OWNER_SQL})"
 )
 """SQL for the tags that the user, trusted people and members of a circle have given to items.
@@ -200,7 +118,7 @@ def is_in_row(db: sqlite3.Connection, cid: Cid, rowid: int) -> bool:
 
 def is_introduced(db: sqlite3.Connection, rowid: int) -> bool:
     """Tell whether a record is in a named circle, or a known person has supplied or shared its item."""
-    query = f"SELECT 1 FROM record WHERE rowid = ? AND {_IS_INTRODUCED}"  # noqa: S608
+    query = f"SELECT 1 FROM record WHERE rowid = ? AND {introduced_sql()}"  # noqa: S608
     return db.execute(query, (rowid,)).fetchone() is not None
 
 
@@ -337,87 +255,80 @@ class ItemFilter:
     leads: bool = False
 
 
-def filter_clauses(item_filter: ItemFilter) -> tuple[str, list[object]]:
-    """Return the SQL condition for the current versions that pass a filter, and its parameters."""
-    clauses = [
-        _IS_SHOWN_HEAD_VERSION_SQL if item_filter.leads else VISIBLE,
-        "(record.expires IS NULL OR record.expires > ?)",
-        f"(record.time <= ? OR {_MAY_BE_FUTURE_DATED})",
-        f"(+record.author IN lead OR {_NOT_CACHED_ONLY_TO_PASS_ON})"
-        if item_filter.leads
-        else _NOT_CACHED_ONLY_TO_PASS_ON,
-        _NOT_DUPLICATE_FEED_ENTRY_SQL,
-    ]
-    values: list[object] = [item_filter.now, item_filter.now + MAX_AHEAD_MS]
+def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str, list[object]]:
+    """Return the SQL condition for the current versions that pass a filter, and its parameters.
+
+    `alias` is the query's name for the table `record`.
+    """
+    clauses, values = listed_clauses(alias, item_filter.now, leads=item_filter.leads)
     if item_filter.author is not None:
-        clauses.append("record.author = ?")
+        clauses.append(f"{alias}.author = ?")
         values.append(item_filter.author)
     if item_filter.strangers:
-        is_passer_by = (
-            f"(record.author IN ({', '.join('?' * len(item_filter.strangers))}) AND NOT {_IS_INTRODUCED})"
-        )
+        placeholders = ", ".join("?" * len(item_filter.strangers))
+        is_passer_by = f"({alias}.author IN ({placeholders}) AND NOT {introduced_sql(alias)})"
         clauses.append(is_passer_by if item_filter.passers_by else f"NOT {is_passer_by}")
         values += item_filter.strangers
     if item_filter.owner is not None:
         owned = "SELECT record FROM item_state WHERE owner = ? AND"
-        clauses.append(f"record.rowid IN ({owned} live AND NOT attached UNION ALL {owned} attached)")
+        clauses.append(f"{alias}.rowid IN ({owned} live AND NOT attached UNION ALL {owned} attached)")
         values += [item_filter.owner] * 2
     if item_filter.one_per_item:
-        clauses.append("EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid)")
+        clauses.append(f"EXISTS (SELECT 1 FROM item_state WHERE item_state.record = {alias}.rowid)")  # noqa: S608
     if item_filter.kind is not None:
-        clauses.append("record.kind = ?")
+        clauses.append(f"{alias}.kind = ?")
         values.append(item_filter.kind)
     if item_filter.since is not None:
-        clauses.append("record.time >= ?")
+        clauses.append(f"{alias}.time >= ?")
         values.append(item_filter.since)
     for operator, date_bound in ((">=", item_filter.dated_from), ("<=", item_filter.dated_until)):
         if date_bound is not None:
-            clauses.append(f"substr({_ITEM_CALENDAR_DAY_SQL}, 1, {len(date_bound)}) {operator} ?")
+            clauses.append(f"substr({_calendar_day_sql(alias)}, 1, {len(date_bound)}) {operator} ?")
             values.append(date_bound)
     if item_filter.audience == "public":
-        clauses.append("record.scope = x''")
+        clauses.append(f"{alias}.scope = x''")
     elif item_filter.audience == "sealed":
-        clauses.append("record.scope <> x''")
+        clauses.append(f"{alias}.scope <> x''")
     elif item_filter.audience is not None:
-        clauses.append(f"record.audience IN (?{', ?' * len(item_filter.sections)})")
+        clauses.append(f"{alias}.audience IN (?{', ?' * len(item_filter.sections)})")
         values += [item_filter.audience, *item_filter.sections]
     if item_filter.folder is not None:
         clauses.append(
-            "EXISTS (SELECT 1 FROM item_state AS placed WHERE placed.item = record.item"
+            f"EXISTS (SELECT 1 FROM item_state AS placed WHERE placed.item = {alias}.item"  # noqa: S608
             " AND placed.folder >= ? AND placed.folder < ?)"
         )
         values += [item_filter.folder + "/", item_filter.folder + "0"]
     if item_filter.unanswered:
-        known = f"({BY_KNOWN} OR {BY_COLLEAGUE})"
+        known = f"({by_known_sql(alias)} OR {by_colleague_sql(alias)})"
         clauses.append(
-            f"record.kind = 'question' AND {known} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
-            " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
-            " AND (answer.author <> record.author OR (answer.mark = 'solved' AND EXISTS (SELECT 1"
+            f"{alias}.kind = 'question' AND {known} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
+            f" WHERE answer.item = {alias}.item AND answer.kind = 'comment' AND answer.shown"
+            f" AND (answer.author <> {alias}.author OR (answer.mark = 'solved' AND EXISTS (SELECT 1"
             " FROM named_id CROSS JOIN record AS solution ON solution.id = named"
             " WHERE named_id.record = answer.rowid AND +solution.item = answer.item"
             " AND +solution.kind = 'comment' AND +solution.shown)))"
-            f" AND {known.replace('record.', 'answer.')})"
+            f" AND ({by_known_sql('answer')} OR {by_colleague_sql('answer')}))"
         )
     if not item_filter.attachments:
-        clauses.append(NO_ATTACHMENT)
+        clauses.append(no_attachment_sql(alias))
     if not item_filter.in_transit:
-        clauses.append(_NOT_ENCLOSURE_IN_TRANSIT_SQL)
+        clauses.append(not_in_transit_sql(alias))
     if not item_filter.private:
-        clauses.append("record.audience IS NOT 'private'")
+        clauses.append(f"{alias}.audience IS NOT 'private'")
     if not item_filter.feeds:
-        clauses.append(NO_FEED_ENTRY)
+        clauses.append(no_feed_entry_sql(alias))
     for tag in item_filter.tags:
         # Tags nest by "/", and a tag includes its descendants.
         casefolded_tag = tag.casefold()
         tag_values = [casefolded_tag, casefolded_tag + "/", casefolded_tag + "0"]
         tag_matches = "(tag.tag = ? OR (tag.tag >= ? AND tag.tag < ?))"
-        clause = f"EXISTS (SELECT 1 FROM tag WHERE tag.record = record.rowid AND {tag_matches})"  # noqa: S608
+        clause = f"EXISTS (SELECT 1 FROM tag WHERE tag.record = {alias}.rowid AND {tag_matches})"  # noqa: S608
         if item_filter.only_author_tags:
             clauses.append(clause)
             values += tag_values
         else:
             clauses.append(
-                f"({clause} OR record.item IN (SELECT said.item FROM {_TAGGINGS} AND {tag_matches}))"  # noqa: S608
+                f"({clause} OR {alias}.item IN (SELECT said.item FROM {_TAGGINGS} AND {tag_matches}))"  # noqa: S608
             )
             values += tag_values * 2
     return " AND ".join(clauses), values
@@ -485,8 +396,8 @@ def backlinks(db: sqlite3.Connection, item: Cid, *, limit: int) -> list[StoredRe
 
 def _linking_records(db: sqlite3.Connection, item: bytes, limit: int) -> list[StoredRecord]:
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {VISIBLE}"  # noqa: S608
-        f" ORDER BY {BY_KNOWN} DESC, record.time DESC LIMIT ?2",
+        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKS_TO_ITEM} AND {visible_sql()}"  # noqa: S608
+        f" ORDER BY {by_known_sql()} DESC, record.time DESC LIMIT ?2",
         (item, limit),
     )
     return [stored_from_row(row) for row in rows]
@@ -558,14 +469,14 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
     """
     condition = "" if author is None else " AND record.author = :author"
     is_shown_sql = (
-        f"record.head AND record.shown AND {NO_HIDDEN_LEAD} AND {_NOT_CACHED_ONLY_TO_PASS_ON}"
-        f" AND {_NOT_DUPLICATE_FEED_ENTRY_SQL}{condition}"
+        f"record.head AND record.shown AND {no_hidden_lead_sql()} AND {not_carried_copy_sql()}"
+        f" AND {no_feed_twin_sql()}{condition}"
     )
     return [
         (tag, count)
         for tag, count in db.execute(
             "SELECT tag, count(*) AS n FROM ("  # noqa: S608
-            f"SELECT tag.tag, {BY_KNOWN} AS known FROM tag JOIN record ON record.rowid = tag.record"
+            f"SELECT tag.tag, {by_known_sql()} AS known FROM tag JOIN record ON record.rowid = tag.record"
             f" WHERE {is_shown_sql}"
             f" UNION ALL SELECT tag, 1 FROM (SELECT DISTINCT tag.tag, said.item FROM {_TAGGINGS}) AS other"
             f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {is_shown_sql})"

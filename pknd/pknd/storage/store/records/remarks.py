@@ -26,17 +26,14 @@ from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import (
-    BY_KNOWN,
-    BY_NEAR,
     COLUMNS,
-    IN_CIRCLE,
-    NO_HIDDEN_LEAD,
     StoredRecord,
     decode_stored,
     get_by_rowid,
     stored_from_row,
 )
 from pknd.storage.store.records.recognised import reindex_words
+from pknd.storage.store.records.visibility import by_known_sql, by_near_sql, in_circle_sql, no_hidden_lead_sql
 from pknd.storage.store.settings import COPY_NAME, ENCLOSURE_ITEM, OWNER
 
 IS_REMARK = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
@@ -228,8 +225,8 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bo
         return tuple(map(stored_from_row, rows))
 
     known_people_ratings_sql = (
-        f"FROM rating WHERE item = :item AND {IS_RATING_CURRENT} AND ({BY_NEAR.replace('record.', 'rating.')}"  # noqa: S608
-        f" OR (SELECT {IN_CIRCLE} FROM record WHERE record.rowid = rating.record))"
+        f"FROM rating WHERE item = :item AND {IS_RATING_CURRENT} AND ({by_near_sql('rating')}"  # noqa: S608
+        f" OR (SELECT {in_circle_sql()} FROM record WHERE record.rowid = rating.record))"
     )
     count, total = db.execute(
         f"SELECT count(*), coalesce(sum(value), 0) {known_people_ratings_sql}", values
@@ -239,9 +236,9 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bo
         {**values, "most": MAX_RATINGS_BY},
     ).fetchall()
     return Remarks(
-        read_kind("comment", NO_HIDDEN_LEAD) if with_comments else (),
-        read_kind("share", NO_HIDDEN_LEAD),
-        read_kind("tagging", BY_KNOWN),
+        read_kind("comment", no_hidden_lead_sql()) if with_comments else (),
+        read_kind("share", no_hidden_lead_sql()),
+        read_kind("tagging", by_known_sql()),
         (count, total),
         tuple((AuthorId(author), value) for author, value in ratings),
     )

@@ -11,9 +11,10 @@ from pkn_protocol.pages.state import ItemState, Position, TextMerge, TrashSettin
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, decode_stored, stored_from_row
 
-STATE_OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
+_STATE_WITH_RECORD = "item_state CROSS JOIN record ON record.rowid = item_state.record"
+STATE_OF_ITEM = f"{_STATE_WITH_RECORD} WHERE item_state.item = ?"
 """SQL for an item's row in `item_state`, joined to the record that represents the item."""
-STATE_OF_FOUND_ITEMS = f"found CROSS JOIN {STATE_OF_ITEM.replace('?', 'column1')}"
+STATE_OF_FOUND_ITEMS = f"found CROSS JOIN {_STATE_WITH_RECORD} WHERE item_state.item = column1"
 """SQL like `STATE_OF_ITEM` for many items at once, for use with `select_from_values`."""
 
 

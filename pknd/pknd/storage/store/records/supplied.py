@@ -13,16 +13,10 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.floors import is_below_floor
 from pknd.storage.store.records.links import LINKS_TO_ITEM, linked_ids
-from pknd.storage.store.records.lookup import (
-    COLUMNS,
-    KNOWN_SHARES,
-    REMOTE_COPIES,
-    StoredRecord,
-    stored_from_row,
-    stored_versions,
-)
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row, stored_versions
 from pknd.storage.store.records.removal import drop_payload, remove_records
 from pknd.storage.store.records.versions import refresh_item
+from pknd.storage.store.records.visibility import REMOTE_COPIES, known_shares_sql
 from pknd.storage.store.settings import OWNER_SQL
 
 COPY_LIFETIME_MS = 30 * 86_400_000
@@ -110,7 +104,7 @@ def is_synced_from_lead(db: sqlite3.Connection, record: Record, leads: Collectio
 
 def is_shared(db: sqlite3.Connection, item: Cid, *, in_public: bool = False) -> bool:
     """Tell whether a known person has shared an item. With `in_public`, only public shares count."""
-    query = KNOWN_SHARES.replace("record.item", "?") + (" AND +share.scope = x''" if in_public else "")
+    query = known_shares_sql("?", in_public=in_public)
     return db.execute(query, (item,)).fetchone() is not None
 
 

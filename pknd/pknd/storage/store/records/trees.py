@@ -21,7 +21,7 @@ from pknd.storage.store.records.folder_settings import (
     split_path,
     subfolder_settings,
 )
-from pknd.storage.store.records.lookup import VISIBLE, ItemFilter, filter_clauses
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses
 from pknd.storage.store.records.places import (
     FRONT_PAGE_NAMES,
     FRONT_PAGE_PREFIX,
@@ -31,6 +31,7 @@ from pknd.storage.store.records.places import (
     path_of_folder_key,
     position_of,
 )
+from pknd.storage.store.records.visibility import visible_sql
 from pknd.storage.store.settings import OWNER
 
 AFTER_FRONT_PAGES = f"{RANKED_PREFIX}{FRONT_PAGE_RANK}!"
@@ -90,7 +91,7 @@ class ListsInUse(NamedTuple):
 
 def lists_in_use(db: sqlite3.Connection, me: AuthorId) -> ListsInUse:
     query = (
-        f"SELECT EXISTS (SELECT 1 FROM record WHERE kind = 'bookmark' AND {VISIBLE}),"
+        f"SELECT EXISTS (SELECT 1 FROM record WHERE kind = 'bookmark' AND {visible_sql()}),"
         " EXISTS (SELECT 1 FROM feed), EXISTS (SELECT 1 FROM record INDEXED BY record_period"
         " WHERE wire AND scope = ? AND author = ? AND head AND shown)"
     )

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import RECOGNISED_MARK as WORDS
 from pkn_protocol.values import value_class
 from pknd.formats.media.feed_facts import MAX_ENTRIES
-from pknd.storage.store.records.lookup import OWN_DATE, ItemFilter, filter_clauses
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, own_date_sql
 from pknd.storage.store.rows import select_in, slice_into_batches
 from pknd.storage.store.settings import OWNER_SQL
 
@@ -302,7 +302,7 @@ def entry_rows(db: sqlite3.Connection, feed: int | None, *, now: int) -> list[tu
         f"SELECT record.rowid, record.item, {_IS_ENTRY_UNREAD_SQL} FROM"  # noqa: S608
         " (SELECT DISTINCT item FROM feed_entry WHERE coalesce(feed = ?, 1)) AS entry"
         f" CROSS JOIN record ON record.item = entry.item WHERE {clause}"
-        f" ORDER BY min({OWN_DATE}, record.time) DESC, record.rowid DESC",
+        f" ORDER BY min({own_date_sql()}, record.time) DESC, record.rowid DESC",
         (feed, *values),
     ).fetchall()
 
