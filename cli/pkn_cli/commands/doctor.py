@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.diagnosis import daemon, machine
+from pkn_cli.diagnosis import daemon, invitations, machine
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.failures import Failure, NotRunning, ReportedFailure
 from pkn_cli.output.alerts import print_alert
@@ -15,6 +15,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import INVITATIONS, JOINS
 from pkn_protocol.control.people import NETWORK, PEERS, Peers
 from pkn_protocol.control.status import ALERTS, STATUS, Alert
 
@@ -27,8 +28,8 @@ from pkn_protocol.control.status import ALERTS, STATUS, Alert
 def doctor(app: App) -> None:
     """Find out what is wrong, and what to do.
 
-    The command checks your daemon, its version and database, the disk, keys, clock, network, announcements
-    and firewall, and lists all present troubles. It changes nothing.
+    The command checks your daemon, its version and database, the disk, keys, clock, network, announcements,
+    firewall and waiting invitations, and lists all present troubles. It changes nothing.
     """
     findings = list(_run_checks(app))
     # The daemon's own alert, which has a time, takes the place of the check of that name.
@@ -73,6 +74,7 @@ def _run_checks(app: App) -> Iterator[Finding]:
             yield daemon.explain_removal()
         else:
             yield from daemon.check_network(_fetch_peers(app))
+            yield from _check_invitations(app)
     except NotRunning as failure:
         yield machine.explain_not_running(app.home, failure)
         yield machine.check_clock(app.home)
@@ -82,6 +84,15 @@ def _run_checks(app: App) -> Iterator[Finding]:
     yield machine.check_keys(app.home)
     yield machine.check_service(app.home)
     yield machine.check_editor()
+
+
+def _check_invitations(app: App) -> Iterator[Finding]:
+    try:
+        yield from invitations.check_invitations(app.client.call(INVITATIONS))
+        yield from invitations.check_joins(app.client.call(JOINS))
+    except Failure as failure:
+        if failure.code != ErrorCode.NO_SUCH_ROUTE:  # an older daemon
+            raise
 
 
 def _fetch_peers(app: App) -> Peers:

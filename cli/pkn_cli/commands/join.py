@@ -20,7 +20,7 @@ from pkn_cli.leads import show_leads_notice
 from pkn_cli.mailboxes import ask_for_mailbox_place, offer_mailbox, parse_mailbox_place
 from pkn_cli.output.amounts import count, format_age, format_time
 from pkn_cli.output.command_hints import shell_command, typed
-from pkn_cli.output.joins import note_team_searches
+from pkn_cli.output.joins import note_team_searches, ways_to_inviter
 from pkn_cli.output.people import print_person
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
@@ -31,7 +31,15 @@ from pkn_cli.output.terminal import can_ask
 from pkn_cli.trust_preview import offer_to_make_private
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.codec import Json
-from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
+from pkn_protocol.control.invitations import (
+    GIVE_UP_JOIN,
+    JOIN,
+    JOINS,
+    Joining,
+    JoinRequest,
+    JoinState,
+    range_explanation,
+)
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_protocol.invitations.message import INVITATION_FILE_SUFFIX, MAX_FILE_BYTES, decode_file
@@ -140,6 +148,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         show_leads_notice(app)
     else:
         _print_problems(join_status)
+        _note_range(app, join_status)
         if join_status.mailbox:
             app.note(
                 f"this team has a mailbox, which needs no connection: {typed('join LINK --mailbox PLACE')}"
@@ -182,6 +191,12 @@ def _print_problems(joining: Joining) -> None:
     )
 
 
+def _note_range(app: App, joining: Joining) -> None:
+    if explanation := range_explanation(joining):
+        app.note(explanation)
+        app.note(ways_to_inviter())
+
+
 def _list_waiting_invitations(app: App) -> None:
     joins = app.call_for_result(JOINS).joins
     if not joins:
@@ -195,6 +210,11 @@ def _list_waiting_invitations(app: App) -> None:
         ],
         flexible=3,
     )
+    for joining in joins:
+        if explanation := range_explanation(joining):
+            app.note(f"{joining.number}: {explanation}")
+    if any(joining.out_of_range for joining in joins):
+        app.note(ways_to_inviter())
     app.note(f"to give one up: {typed('join --give-up N')}")
 
 

@@ -10,7 +10,7 @@ from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
-from pkn_protocol.control.invitations import Invitation, InvitationState
+from pkn_protocol.control.invitations import Invitation, InvitationState, range_warning
 
 _LINES_RESERVED_BESIDE_QR = 5
 """Terminal lines to keep free beside the QR code, for the invitation's text, the notes and the prompt."""
@@ -20,6 +20,21 @@ def _invite_command(invitation: Invitation) -> str:
     if invitation.circle is None:
         return typed("device invite" if invitation.kind == "device" else "invite")
     return typed("invite --team {} --reader" if invitation.reader else "invite --team {}", invitation.circle)
+
+
+def ways_to_guest(invitation: Invitation) -> list[str]:
+    """List the ways by which the inviter reaches a guest in another network."""
+    if invitation.kind == "device":
+        return ["bring both computers into one network for this step"]
+    between_homes = f"between homes: you both type {typed('config set tor true')}, then invite again"
+    if invitation.circle is not None:
+        mailbox_command = typed("team mailbox {} FOLDER", invitation.circle)
+        return [f"with a shared cloud folder: {mailbox_command}, then make a new link", between_homes]
+    team_commands = f"{typed('team new NAME')}; {typed('team mailbox NAME FOLDER')}"
+    return [
+        f"between firms, share a cloud folder: {team_commands}; {typed('invite --team NAME')}",
+        between_homes,
+    ]
 
 
 def print_invitation(app: App, invitation: Invitation, *, message: str | None = None) -> None:
@@ -71,6 +86,10 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
         app.note(invitation.open_port)
     if invitation.local and not invitation.mailbox:
         app.note("only people on this machine can use it: your daemon listens on no other address")
+    elif warning := range_warning(invitation):
+        app.note(warning)
+        for way in ways_to_guest(invitation):
+            app.note(way)
     if not (qr_lines or message) and is_terminal(sys.stdout):
         app.note(
             "the window is too small for the QR code; enlarge it: "

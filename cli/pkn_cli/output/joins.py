@@ -13,6 +13,14 @@ from pkn_protocol.control.invitations import JOINS, JoinState
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE
 
 
+def ways_to_inviter() -> str:
+    """Say what a guest can do about an invitation that does not work from their network."""
+    return (
+        "from elsewhere, ask for a link to a team with a mailbox in a shared cloud folder; "
+        f"between homes, you both type {typed('config set tor true')}, and the inviter invites again"
+    )
+
+
 def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
     try:
         joins = app.client.call(JOINS).joins

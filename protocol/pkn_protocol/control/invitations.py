@@ -18,6 +18,26 @@ class InvitationState(StrEnum):
     EXPIRED = "expired"
 
 
+class InvitationRange(StrEnum):
+    """The places from which a guest can use an invitation, judged by the addresses and ways in it."""
+
+    NETWORK = "network"
+    """The inviter's own network or VPN. A common contact can also bring a guest from elsewhere."""
+    IPV6 = "ipv6"
+    """The same, and the internet if the inviter's router admits connections over IPv6."""
+    INTERNET = "internet"
+
+
+RANGE_WORDS = {
+    InvitationRange.NETWORK: "works only in {whose} network or VPN, or through a common contact",
+    InvitationRange.IPV6: (
+        "works in {whose} network or VPN, or through a common contact; "
+        "its IPv6 address works from elsewhere only if {whose} router lets it in, and most do not"
+    ),
+}
+"""The warning for each limited range. `whose` is "your" or "the inviter's"."""
+
+
 @dataclass(frozen=True, slots=True)
 class InviteRequest:
     """A request to create an invitation.
@@ -74,6 +94,8 @@ class Invitation:
     """People who join by the link get the reader role."""
     mailbox: bool = False
     """Whether guests are asked for the location of the circle's mailbox (its files on a shared drive)."""
+    range: InvitationRange = InvitationRange.INTERNET
+    """The places from which a guest can use it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,6 +177,8 @@ class Joining:
     """Whether the daemon has left a join request in the mailbox, and waits for an admin's answer."""
     late: bool = False
     """Whether the link expired while the join request waited in the mailbox, so an admin must decide."""
+    out_of_range: InvitationRange | None = None
+    """The invitation's limited range, if that may be why the last try did not reach the inviter."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,6 +186,20 @@ class Joins:
     """The attempts to join that have not succeeded, the oldest first."""
 
     joins: tuple[Joining, ...]
+
+
+def range_warning(invitation: Invitation) -> str | None:
+    """Warn the inviter that an open invitation does not work from everywhere."""
+    if invitation.state is not InvitationState.OPEN or invitation.range not in RANGE_WORDS:
+        return None
+    return "this invitation " + RANGE_WORDS[invitation.range].format(whose="your")
+
+
+def range_explanation(joining: Joining) -> str | None:
+    """Tell the guest that the invitation does not work from everywhere, if that may be the obstacle."""
+    if joining.out_of_range is None or joining.out_of_range not in RANGE_WORDS:
+        return None
+    return "the invitation " + RANGE_WORDS[joining.out_of_range].format(whose="the inviter's")
 
 
 INVITATIONS = Route("GET /v1/invitations", NOTHING, Invitations, "List invitations made here")

@@ -127,6 +127,8 @@ class NoticeCode(Enum):
     CROWDED = auto()  # Many guests at once cause it, and it passes within seconds.
     ANOTHER_PERSON = auto()
     """Somebody other than the inviter answered at an invitation's address."""
+    OWN_ADDRESS = auto()
+    """This computer itself answered at an invitation's address."""
     TEAM_FULL = auto()
     NOT_CAUGHT_UP = auto()
     """This computer may lack records of a device that is to be removed."""

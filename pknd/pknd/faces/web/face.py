@@ -19,6 +19,7 @@ from pkn_protocol import amounts
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import range_explanation
 from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
@@ -329,6 +330,7 @@ class Face:
             "admin_could_hide": ADMIN_COULD_HIDE,
             "colleagues_see": COLLEAGUES_SEE,
             "guest_waits": GUEST_WAITS,
+            "range_explanation": range_explanation,
             "guest_is_late": GUEST_IS_LATE,
             "marked": icons.marked,
             "hue": icons.hue,

@@ -15,6 +15,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
+from pknd.network.invitations.addresses import is_local, range_of
 from pknd.network.invitations.circles import is_introduction_link, was_member
 from pknd.network.invitations.joining import CLOCK_TOLERANCE_MS, EXPIRED_MESSAGE, JoinAttempt, Joiner
 from pknd.network.peers.service import join_address
@@ -274,6 +275,7 @@ class JoinService:
             person=None
             if inviter is None or content.kind is Kind.CIRCLE
             else await self._people.person(did_key(inviter)),
+            out_of_range=None if attempt is None else _find_range_obstacle(attempt),
             circle=None
             if circle is None
             else await self._env.store.read(lambda db: describe_circle(db, view, circle)),
@@ -290,6 +292,16 @@ def checked_invitation(text: str) -> Invitation:
 
 def _attempt_has_problem(attempt: JoinAttempt, *codes: NoticeCode) -> bool:
     return any(code.matches(unreached.problem) for unreached in attempt.problems for code in codes)
+
+
+def _find_range_obstacle(attempt: JoinAttempt) -> shapes.InvitationRange | None:
+    """Return the invitation's range if it is limited, and the inviter's pkn has not answered."""
+    invitation_range = range_of(attempt.content)
+    if invitation_range is shapes.InvitationRange.INTERNET or is_local(attempt.content.addresses):
+        return None
+    # Many networks use the same private addresses.
+    is_other_computer = _attempt_has_problem(attempt, NoticeCode.ANOTHER_PERSON, NoticeCode.OWN_ADDRESS)
+    return invitation_range if attempt.is_unanswered or is_other_computer else None
 
 
 def _unusable_invitation_error(reason: str) -> DomainError:

@@ -1,15 +1,17 @@
-"""Addresses of this machine for an invitation."""
+"""Addresses of this machine for an invitation, and the places from which an invitation works."""
 
 from __future__ import annotations
 
 import asyncio
 import ipaddress
 import socket
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
-from pkn_protocol.invitations.invitation import Address
+from pkn_protocol.control.invitations import InvitationRange
+from pkn_protocol.invitations.invitation import Address, Invitation
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback, is_public
 from pknd.base import log
+from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.network.peers.mdns import interface_addresses, interface_ipv6_addresses
 
 _MAX_NAME_CHARS = 34
@@ -26,22 +28,28 @@ def own_addresses(listen_host: str | None, port: int) -> tuple[Address, ...]:
     on_all_interfaces = listen_host is None or ipaddress.ip_address(listen_host).is_unspecified
     if listen_host is not None and not on_all_interfaces:
         return (Address(listen_host, port),)
-    return reachable_addresses([*interface_addresses(), *interface_ipv6_addresses()], port)
+    return reachable_addresses(interface_addresses(), interface_ipv6_addresses(), port)
 
 
-def reachable_addresses(hosts: Iterable[str], port: int) -> tuple[Address, ...]:
+def reachable_addresses(hosts: Iterable[str], ipv6_hosts: Iterable[str], port: int) -> tuple[Address, ...]:
     """Choose the addresses at which others may reach this machine, the most useful first.
 
-    Loopback addresses are chosen only if there are no other addresses. IPv6 addresses of a local network are
-    chosen only if there is no IPv4 address.
+    `hosts` has the IPv4 addresses, and an IPv6 address for each adapter without IPv4. So each network keeps
+    an address, whatever other adapters exist. Of the further `ipv6_hosts`, only the public ones add a way.
     """
-    ips = [ipaddress.ip_address(host) for host in dict.fromkeys(hosts) if "%" not in host]
-    external_ips = [ip for ip in ips if not (ip.is_loopback or (ip.version == 6 and ip.is_link_local))]
-    usable_ips = external_ips or ips
-    ipv4 = [ip for ip in usable_ips if ip.version == 4]
-    ipv4.sort(key=lambda ip: (ip in _LIKELY_VIRTUAL_NETWORK, ip.is_link_local))
-    ipv6 = [ip for ip in usable_ips if ip.version == 6 and (ip.is_global or not ipv4)]
-    return tuple(Address(str(ip), port) for ip in (*ipv4[:_MAX_IPV4_ADDRESSES], *ipv6[:_MAX_IPV6_ADDRESSES]))
+    ranked_hosts = sorted(hosts, key=_rank_host)
+    candidates = list(dict.fromkeys([*ranked_hosts, *filter(is_public, ipv6_hosts)]))
+    ipv4 = [host for host in candidates if not is_ipv6(host)][:_MAX_IPV4_ADDRESSES]
+    ipv6 = [host for host in candidates if is_ipv6(host)][:_MAX_IPV6_ADDRESSES]
+    return tuple(Address(host, port) for host in candidates if host in ipv4 or host in ipv6)
+
+
+def _rank_host(host: str) -> tuple[bool, ...]:
+    """Return a sort key that puts the bridges of containers and virtual machines after real networks."""
+    ip = ipaddress.ip_address(host)
+    # A computer is the router of its own bridges, and a router has the first address.
+    is_likely_bridge = ip.version == 4 and not is_public(host) and host.endswith(".1")
+    return ip.is_link_local, is_likely_bridge, ip.version == 6, ip in _LIKELY_VIRTUAL_NETWORK
 
 
 def is_too_long(address: Address) -> bool:
@@ -73,3 +81,23 @@ async def _resolve_public_ips(name: str) -> list[str]:
 def is_local(addresses: Iterable[Address]) -> bool:
     """Tell whether only programs on this machine reach these addresses."""
     return all(is_loopback(address.host) for address in addresses)
+
+
+def is_private(host: str) -> bool:
+    """Tell whether an address or a name leads to its computer only within one network or VPN."""
+    return not is_public(host) and scope_of_host(host) is NetworkScope.PRIVATE_NETWORK
+
+
+def range_of(invitation: Invitation, vouched: Collection[Address] = ()) -> InvitationRange:
+    """Judge from where an invitation works. The user has said that the internet reaches `vouched`."""
+    public = [address for address in invitation.addresses if _is_on_internet(address.host)]
+    # Nearly every home with IPv6 has such an address, and a router that refuses connections to it.
+    has_open_address = any(address in vouched or not is_ipv6(address.host) for address in public)
+    has_introducer = any(_is_on_internet(address.host) for address in invitation.introducers)
+    if has_open_address or has_introducer or invitation.mailbox:
+        return InvitationRange.INTERNET
+    return InvitationRange.IPV6 if public else InvitationRange.NETWORK
+
+
+def _is_on_internet(host: str) -> bool:
+    return is_public(host) or scope_of_host(host) is NetworkScope.INTERNET

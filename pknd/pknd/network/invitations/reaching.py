@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.control.invitations import Unreached
@@ -12,6 +13,7 @@ from pkn_protocol.invitations.invitation import Address, Invitation
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.dial import AwaitTurn
 from pknd.network.channel.network import Network
+from pknd.network.invitations.addresses import is_private
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 from pknd.network.peers.dial_race import STAGGER_SECONDS, DialAttempt, race_dials
 from pknd.network.peers.service import join_address
@@ -28,6 +30,11 @@ The delay keeps many friends from opening a relayed connection at the same time.
 ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
 """The problem that is reported when a connection ends before the join is complete."""
 _OTHER_NETWORK_TEXT = "answers: you may be on another network"
+_PRIVATE_ADDRESS_ADVICE = (
+    "this address is in a private network; if you are in it too, check that computer and its firewall"
+)
+_SILENCE_CODES = (NoticeCode.NO_ANSWER, NoticeCode.NO_ROUTE)
+"""The failures that look the same for a computer that is off, and for one in another network."""
 _BUSY_NOTICE = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
 
@@ -101,12 +108,16 @@ async def dial_inviter(
         failures.__setitem__,
         lambda name: STAGGER_SECONDS if name in dialers else _FALLBACK_STAGGER_SECONDS,
     )
-    if connection is None:
-        raise InviterNotReached(tuple(Unreached(name, _describe_failure(failures[name])) for name in dialers))
-    return connection
+    if connection is not None:
+        return connection
+    for address in invitation.addresses:
+        name = join_address(address.host, address.port)
+        if is_private(address.host) and failures[name].code in _SILENCE_CODES:
+            failures[name] = replace(failures[name], advice=_PRIVATE_ADDRESS_ADVICE)
+    raise InviterNotReached(tuple(Unreached(name, _describe_failure(failures[name])) for name in dialers))
 
 
 def _describe_failure(failure: DialFailure) -> str:
     if failure.outcome is DialOutcome.SELF:
-        return f"this computer itself {_OTHER_NETWORK_TEXT}"
+        return Notice(f"this computer itself {_OTHER_NETWORK_TEXT}", code=NoticeCode.OWN_ADDRESS)
     return _BUSY_NOTICE if failure.code is NoticeCode.CROWDED else failure.to_notice()

@@ -25,7 +25,7 @@ from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
-from pknd.network.invitations.addresses import is_local, shorten_addresses
+from pknd.network.invitations.addresses import is_local, range_of, shorten_addresses
 from pknd.network.invitations.circles import admin_addresses
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.peers.discovery_timer import DiscoveryTimer
@@ -272,4 +272,5 @@ class InvitationService:
             suspended=is_suspended,
             mailbox=content.mailbox,
             reader=is_reader_invitation(self._people.view.teams.get(saved.circle or ""), saved),
+            range=range_of(content, self._introducers.configured_address()),
         )

@@ -10,7 +10,7 @@ from urllib.parse import quote, urlencode
 from aiohttp import web
 from markupsafe import Markup
 
-from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequest
+from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequest, range_warning
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.message import InvitationMessage, write_message
@@ -108,6 +108,7 @@ async def _show_invitation(request: web.Request) -> web.StreamResponse:
         "invitation.html",
         invitation=invitation,
         message=message,
+        warning=range_warning(invitation),
         mailto="mailto:?" + urlencode(mail, quote_via=quote),
         code=qr_code(invitation.invitation),
     )
