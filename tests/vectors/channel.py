@@ -101,6 +101,8 @@ def _messages() -> list[tuple[str, m.Message]]:
         ("a copy that was confirmed a day ago", m.Records((b"one block",), age_ms=86_400_000)),
         ("a content beyond the day's limit", m.Records((), lacks="limit")),
         ("forwarded answers with gaps", m.Answers((), 2, partial=True, cut=True)),
+        ("an elastic query", m.Ask(bytes(16), "wing", (), (), (), 0, 1, 10, 8, 4096, 2, 2000, elastic=True)),
+        ("a first part before a slow line", m.Answers((), 1, more=True, slack_ms=6000)),
         (
             "a forwarded query as typed, with dates",
             m.Ask(

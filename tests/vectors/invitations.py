@@ -25,6 +25,7 @@ Json = dict[str, Any]
 AUTHOR = AuthorId(Ed25519Key.from_seed(b"author of vectors".ljust(32, b".")).public)
 SECRET = sha256(b"secret of the invitation").digest()[:16]
 TRANSCRIPT = sha256(b"transcript").digest()
+ONION = Ed25519Key.from_seed(b"onion of vectors".ljust(32, b".")).public
 EXPIRES = 29_400_000 * MINUTE_MS
 PLAIN = Invitation(Kind.PERSON, hash_key(AUTHOR), SECRET, EXPIRES, ())
 HOME = (Address("192.168.1.20", 7867), Address("2001:db8::20", 7867))
@@ -39,13 +40,24 @@ def files() -> Json:
         ("with a port and a host name", long),
         ("with two introducers", replace(PLAIN, addresses=HOME[:1], introducers=FRIENDS)),
         ("of another machine", replace(PLAIN, kind=Kind.DEVICE, addresses=HOME[:1])),
+        ("with an onion", replace(PLAIN, addresses=HOME[:1], onion=ONION)),
+        ("a link with an onion", replace(PLAIN, kind=Kind.CIRCLE, pin=bytes(12), mailbox=True, onion=ONION)),
     )
     text = write_invitation(long)
     return {
         "author": AUTHOR.hex(),
         "read": [
             *({"name": name, "text": write_invitation(one), "invitation": plain(one)} for name, one in read),
-            {"name": "with an entry of a later type", "text": _with_entry(), "invitation": plain(PLAIN)},
+            {
+                "name": "with an entry of a later type",
+                "text": _with_entry(b"\xc3new"),
+                "invitation": plain(PLAIN),
+            },
+            {
+                "name": "with an onion as a host name",
+                "text": _with_entry(b"\x4b\x1e\xbbabc.onion"),
+                "invitation": plain(PLAIN),
+            },
         ],
         "refused": [
             {"name": "cut off", "text": text[:-2], "flaw": "INCOMPLETE"},
@@ -87,6 +99,7 @@ def plain(invitation: Invitation) -> Json:
         "expires": invitation.expires,
         "addresses": [[address.host, address.port] for address in invitation.addresses],
         "introducers": [[address.host, address.port] for address in invitation.introducers],
+        "onion": invitation.onion.hex(),
     }
 
 
@@ -100,8 +113,7 @@ def _changed(place: int, value: int) -> str:
     return _sealed(bytes(body))
 
 
-def _with_entry() -> str:
-    entry = b"\xc3new"
+def _with_entry(entry: bytes) -> str:
     body = bytearray(encode_invitation(PLAIN)[:-2] + entry)
     body[1] += len(entry)
     return _sealed(bytes(body))

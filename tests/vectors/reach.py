@@ -7,10 +7,11 @@ from hashlib import sha256
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import encode_message
 from pkn_protocol.reach.hashes import handle_proof, invitation_handle, lookup_hash
+from pkn_protocol.reach.onions import onion_name
 from pkn_protocol.records.cbor import Value, encode
 from pkn_protocol.records.ids import DeviceId
 from tests.vectors.channel import Json, plain
-from tests.vectors.invitations import AUTHOR, SECRET, TRANSCRIPT
+from tests.vectors.invitations import AUTHOR, ONION, SECRET, TRANSCRIPT
 
 CONTACT = m.Contact(DeviceId(sha256(b"device").digest()), AUTHOR)
 TICKET = sha256(b"ticket").digest()
@@ -21,6 +22,7 @@ ENVELOPES = (
     m.Envelope(m.Seek((SOUGHT,), (SOUGHT,), (HANDLE,))),
     m.Envelope(m.Present((CONTACT,), "198.51.100.2", OFFER.listeners, trusts=True, helper=True)),
     m.Envelope(m.Present(trusts=True, public=("pkn.example.org", 7867))),
+    m.Envelope(m.Present(onions=((CONTACT, ONION),))),
     m.Envelope(m.Introduce(CONTACT.device, OFFER), request=1),
     m.Envelope(m.Meet(OFFER, CONTACT, 21), request=1),
     m.Envelope(m.Relay(CONTACT.device), request=1),
@@ -37,6 +39,7 @@ MALFORMED: dict[str, dict[str, Value]] = {
     "a pipe to nobody": {"t": "relay", "q": 1},
     "a pipe to a device and an inviter": {"t": "relay", "q": 1, "device": CONTACT.device, "proof": PROOF},
     "half a ticket": {"t": "come", "q": 1, "ticket": TICKET[:16]},
+    "an onion without its device": {"t": "present", "onions": [ONION]},
 }
 
 
@@ -49,4 +52,5 @@ def files() -> Json:
         ],
         "malformed": [{"name": name, "frame": encode(frame).hex()} for name, frame in MALFORMED.items()],
         "hashes": {name: value.hex() for name, value in (given | derived).items()},
+        "onion": {"key": ONION.hex(), "name": onion_name(ONION)},
     }

@@ -42,6 +42,9 @@ MAX_LOOKUP_HASHES = 1024
 MAX_GUESTS = 64
 MAX_PRESENT_CONTACTS = 64
 MAX_COLLEAGUES = 16
+MAX_ONIONS = 16
+"""Onions in one `Present`. With more, a full message would exceed the size that releases accept."""
+MAX_SLACK_MS = 10_000
 MAX_LISTENERS = 6
 MAX_WAIT_MS = 2000
 PASSAGE_BYTES = 1024
@@ -579,6 +582,8 @@ class Ask:
     dated_until: str | None = None
     public: bool = False
     """The answer must be based on public items only."""
+    elastic: bool = False
+    """The asker waits beyond `timeout_ms` if the answer's first part names a `slack_ms`."""
 
 
 @value_class
@@ -626,6 +631,8 @@ class Answers:
     """A peer that the sender asked did not answer."""
     cut: bool = False
     """The query's budget did not allow the sender to ask all its peers."""
+    slack_ms: int = 0
+    """The second part may take this much longer, because the sender has asked over a slow line."""
 
 
 class JoinState(IntEnum):
@@ -768,6 +775,8 @@ class Present:
     """The devices of colleagues whom the two have in common, each with its private address."""
     public: Endpoint | None = None
     """The permanent address that the sender's user has set. Its host may be a DNS name."""
+    onions: tuple[tuple[Contact, bytes], ...] = ()
+    """The sender's device and those of common colleagues, each with the key of its onion service."""
 
 
 @value_class

@@ -5,10 +5,12 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from enum import Enum, IntEnum, auto
 from hashlib import blake2b, sha256
 
 from pkn_protocol.aliases import add_aliases
+from pkn_protocol.reach.onions import ONION_KEY_BYTES, is_onion
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 
@@ -43,7 +45,7 @@ _IP_ENTRY_TYPE, _HOST_NAME_ENTRY_TYPE, _INTRODUCER_ENTRY_TYPE, _PIN_ENTRY_TYPE =
 """The types of the entries that follow an invitation's header.
 
 In an invitation link, the first pin entry is the hash that names the circle. An empty second pin entry says
-that the circle has a mailbox.
+that the circle has a mailbox. In any invitation, a pin entry of 32 bytes is the key of the inviter's onion.
 """
 _MAX_ENTRY_BYTES = 63
 _IP_ADDRESS_BYTE_LENGTHS = (4, 16)
@@ -104,6 +106,8 @@ class Invitation:
     """The keyed hash by which an invitation link names its circle."""
     mailbox: bool = False
     """Whether the circle has a mailbox on a shared drive, in which the guest can leave a join request."""
+    onion: bytes = b""
+    """The key of the inviter's onion service in the Tor network, if the invitation has one."""
 
     def is_by(self, author: AuthorId) -> bool:
         """Tell whether an author made this invitation."""
@@ -139,6 +143,21 @@ def fitting_addresses(
     )[:MAX_ADDRESSES]
 
 
+def with_onion(invitation: Invitation, key: bytes, *, keep: Iterable[Address]) -> Invitation:
+    """Add the key of an onion service, which may displace the addresses that are not in `keep`.
+
+    Return the invitation unchanged if the key does not fit even then.
+    """
+    kept_addresses = [address for address in keep if address in invitation.addresses]
+    other_entries = _encode_entries((), invitation.introducers, invitation.pin, invitation.mailbox, key)
+    fitting = _choose_addresses_that_fit(
+        (*kept_addresses, *invitation.addresses), _encode_address, len(other_entries)
+    )
+    if MIN_BYTES + len(other_entries) > MAX_BYTES or not set(kept_addresses) <= set(fitting):
+        return invitation
+    return replace(invitation, addresses=fitting, onion=key)
+
+
 def _choose_addresses_that_fit(
     addresses: Iterable[Address], encode_entry: Callable[[Address], bytes | None], used_bytes: int
 ) -> tuple[Address, ...]:
@@ -155,7 +174,7 @@ def _choose_addresses_that_fit(
 def encode_invitation(invitation: Invitation) -> bytes:
     """Encode an invitation as bytes. The caller must have chosen addresses that fit."""
     entries = _encode_entries(
-        invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox
+        invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox, invitation.onion
     )
     length = MIN_BYTES + len(entries)
     if length > MAX_BYTES:
@@ -197,6 +216,9 @@ def decode_invitation(data: bytes) -> Invitation:
         for entry in _decode_entries(content)
     ]
     pins = [content for entry, content in entries if entry == _PIN_ENTRY_TYPE and kind == Kind.CIRCLE]
+    onions = [
+        content for entry, content in entries if entry == _PIN_ENTRY_TYPE and len(content) == ONION_KEY_BYTES
+    ]
     pin = pins[0] if pins else b""
     if kind == Kind.CIRCLE and len(pin) != PIN_BYTES:
         raise BadInvitation(Flaw.TOO_NEW)
@@ -209,6 +231,7 @@ def decode_invitation(data: bytes) -> Invitation:
         tuple(_decode_addresses(introducer_entries))[:MAX_INTRODUCERS],
         pin,
         pins[1:2] == [b""],
+        onions[0] if onions else b"",
     )
 
 
@@ -217,16 +240,22 @@ def _checksum(body: bytes) -> bytes:
 
 
 def _encode_entries(
-    addresses: Iterable[Address], introducers: Iterable[Address], pin: bytes, mailbox: bool
+    addresses: Iterable[Address],
+    introducers: Iterable[Address],
+    pin: bytes,
+    mailbox: bool,
+    onion: bytes = b"",
 ) -> bytes:
     pin_entry = _encode_entry(_PIN_ENTRY_TYPE, pin) if pin else None
     mailbox_entry = _encode_entry(_PIN_ENTRY_TYPE, b"") if mailbox else None
+    onion_entry = _encode_entry(_PIN_ENTRY_TYPE, onion) if onion else None
     return b"".join(
         filter(
             None,
             (
                 pin_entry,
                 mailbox_entry,
+                onion_entry,
                 *map(_encode_address, addresses),
                 *map(_encode_introducer, introducers),
             ),
@@ -248,7 +277,7 @@ def _encode_address(address: Address) -> bytes | None:
         content = packed + (b"" if address.port == DEFAULT_PORT else port)
     except ValueError:
         kind, content = _HOST_NAME_ENTRY_TYPE, port + address.host.lower().encode("ascii", "ignore")
-        if not _HOST_NAME_PATTERN.fullmatch(address.host.lower()):
+        if not _is_dns_name(address.host.lower()):
             return None
     return _encode_entry(kind, content)
 
@@ -300,7 +329,11 @@ def _decode_ip_address(content: bytes) -> Address | None:
 def _decode_named_address(content: bytes) -> Address | None:
     port = int.from_bytes(content[:_PORT_BYTES], "big")
     name = content[_PORT_BYTES:].decode("ascii", "replace")
-    return Address(name, port) if port and _HOST_NAME_PATTERN.fullmatch(name) else None
+    return Address(name, port) if port and _is_dns_name(name) else None
+
+
+def _is_dns_name(name: str) -> bool:
+    return _HOST_NAME_PATTERN.fullmatch(name) is not None and not is_onion(name)
 
 
 add_aliases(globals())

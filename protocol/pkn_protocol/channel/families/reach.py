@@ -7,6 +7,7 @@ from ipaddress import ip_address
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.families.table import HASH_BYTES, KEY_BYTES, KIB, Row, Stage, Table, flag, listed
 from pkn_protocol.reach.hashes import HANDLE_BYTES, TICKET_BYTES
+from pkn_protocol.reach.onions import ONION_KEY_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import BadField, Fields, checked_bytes
 from pkn_protocol.records.ids import AuthorId, DeviceId
@@ -95,6 +96,11 @@ def _read_colleague(value: Value) -> tuple[m.Contact, m.Endpoint]:
     return _read_contact(packed[: 2 * KEY_BYTES]), _read_endpoint(packed[2 * KEY_BYTES :])
 
 
+def _read_onions(fields: Fields) -> tuple[tuple[m.Contact, bytes], ...]:
+    entries = _read_fixed_size_list(fields, "onions", 2 * KEY_BYTES + ONION_KEY_BYTES, m.MAX_ONIONS)
+    return tuple((_read_contact(entry[: 2 * KEY_BYTES]), entry[2 * KEY_BYTES :]) for entry in entries)
+
+
 def _read_present_message(fields: Fields) -> m.Present:
     packed_seen_host = fields.take("seen")
     host = fields.optional_text("host", _MAX_HOST_NAME_BYTES)
@@ -111,6 +117,7 @@ def _read_present_message(fields: Fields) -> m.Present:
         flag(fields, "helper"),
         tuple(map(_read_colleague, listed(fields, "colleagues", m.MAX_COLLEAGUES))),
         None if host is None else (host, fields.integer("port", 1, 65_535)),
+        _read_onions(fields),
     )
 
 
@@ -126,6 +133,7 @@ def _write_present_message(message: m.Present) -> dict[str, Value]:
         ],
         host=message.public[0] if message.public else None,
         port=message.public[1] if message.public else None,
+        onions=[_write_contact(contact) + key for contact, key in message.onions],
     )
 
 

@@ -89,6 +89,7 @@ def _read_query_message(fields: Fields) -> m.Ask:
         dated_from=_read_period(fields, "from"),
         dated_until=_read_period(fields, "until"),
         public=flag(fields, "public"),
+        elastic=flag(fields, "elastic"),
         seen=tuple(
             checked_bytes(part, "seen", HASH_BYTES, HASH_BYTES)
             for part in listed(fields, "seen", m.MAX_SEEN_DEVICES)
@@ -119,7 +120,8 @@ def _write_query_message(ask: m.Ask) -> dict[str, Value]:
         fields["seen"] = list(ask.seen)
     fields |= _omit_none({"author": ask.author, "kind": ask.kind, "since": ask.since})
     fields |= _omit_none({"from": ask.dated_from, "until": ask.dated_until})
-    return fields | _omit_none({"as_typed": ask.as_typed or None, "public": ask.public or None})
+    flags = {"as_typed": ask.as_typed, "public": ask.public, "elastic": ask.elastic}
+    return fields | {name: True for name, is_set in flags.items() if is_set}
 
 
 def _omit_none(fields: dict[str, Value | None]) -> dict[str, Value]:
@@ -197,6 +199,7 @@ SEARCH: Table = (
                 flag(f, "more"),
                 flag(f, "partial"),
                 flag(f, "cut"),
+                f.optional_integer("slack", 0, m.MAX_SLACK_MS) or 0,
             ),
             lambda x: {
                 "hits": [[CidLink(h.id), h.score, h.passage, list(h.marks), h.confirmed] for h in x.hits],
@@ -204,6 +207,7 @@ SEARCH: Table = (
                 "asked": x.asked,
                 "more": x.more,
                 **{name: True for name, is_set in (("partial", x.partial), ("cut", x.cut)) if is_set},
+                **_omit_none({"slack": x.slack_ms or None}),
             },
         ),
     ),
