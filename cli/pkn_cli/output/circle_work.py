@@ -33,6 +33,9 @@ def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
             )
         if total > len(contributions):
             yield f"  and {count(total - len(contributions), 'other')}"
+    if work.missed_erasure:
+        yield "These changes may have erased words, so their own titles are hidden."
+        yield "If you accept them, erase the words again."
     if work.missing_texts:
         yield f"Not on this machine yet: {count(work.missing_texts, 'text')}"
     if work.cut:

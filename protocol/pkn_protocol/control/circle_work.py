@@ -31,7 +31,8 @@ class CircleWork:
     Each list has at most 20 entries. The matching `_total` field counts all entries.
 
     `missing_texts` counts the texts that are not on this computer. `cut` says that older records were left
-    out for lack of room.
+    out for lack of room. `missed_erasure` says that the withheld records may have words that an admin has
+    erased. Their own titles are then left out.
     """
 
     single: tuple[Contribution, ...]
@@ -42,3 +43,4 @@ class CircleWork:
     withheld_total: int
     missing_texts: int
     cut: bool
+    missed_erasure: bool = False

@@ -30,6 +30,7 @@ from pknd.library.deleting.plans import DeletionOutcome, Erasure
 from pknd.library.deleting.recent_words import RecentlyErasedWords
 from pknd.library.deleting.typed_text import list_draft_texts
 from pknd.library.deleting.words import WordMatcher
+from pknd.social.circles.work_report import count_waiting_changes
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.drafts import draft_rows, read_step_tree
@@ -118,6 +119,7 @@ class WordSearch:
             self._problems += await store.read(
                 partial(warn_of_folder_names, circle=circle, words=self._words)
             )
+        await store.read(self._warn_of_waiting_changes)
 
     def replan(self, db: sqlite3.Connection, item: Cid) -> Erasure | None:
         """Search a changed item again and return its new plan.
@@ -182,6 +184,14 @@ class WordSearch:
                 ][state.item] = repr(title)
             if finding.problem is not None and state.circle in self._target_circles:
                 self._problems.append(f"{title!r} (pkn:{ref}): {finding.problem}")
+
+    def _warn_of_waiting_changes(self, db: sqlite3.Connection) -> None:
+        waiting = sum(count_waiting_changes(db, self._view, circle) for circle in self._target_circles)
+        if waiting:
+            self._problems.append(
+                f"the words may stay in {count(waiting, 'late change')} by former members or readers; "
+                "if you accept late changes, erase the words again"
+            )
 
     def _search_drafts(self, db: sqlite3.Connection) -> None:
         circles_by_label = {

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any, TypeAlias
+from functools import partial
 
 from pkn_protocol.mailbox.reading import unread_packs
 from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot, SignedFile
@@ -15,14 +15,12 @@ from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
+from pknd.storage.store.records.waiting_titles import UnreadRecordRow, hide_unread_titles
 from pknd.storage.store.settings import UNREAD_WORK
 
 _MAX_UNREAD_RECORDS = 1000
 """Most unread records of one circle that its admin is shown. A former member must not fill the store."""
 _ITEM_AND_COMMENT_KINDS = ITEM_KINDS | {"comment"}
-
-_UnreadRecordRow: TypeAlias = list[Any]
-"""A record in the setting `UNREAD_WORK`: its circle, its id, and the fields of `UnreadRecord`."""
 
 
 class UnreadWork:
@@ -44,7 +42,7 @@ class UnreadWork:
         cached = self._unread_by_pack
         self._unread_by_pack = {}
         stored_rows = await self._env.store.read(unread_work_setting.get) or []
-        rows: list[_UnreadRecordRow] = []
+        rows: list[UnreadRecordRow] = []
         for local_state in local_states:
             if local_state.me in local_state.team.admins:
                 waiting = await self._find_waiting_records(local_state, packs, cached, stored_rows)
@@ -53,8 +51,9 @@ class UnreadWork:
             cid: author for _, cid, author, kind, *_ in stored_rows if kind in _ITEM_AND_COMMENT_KINDS
         }
         self._record_vanished_work(local_states, undecided)
-        if rows != stored_rows:
-            await self._env.store.write(lambda db: unread_work_setting.put(db, rows))
+        if await self._env.store.read(partial(hide_unread_titles, rows=rows)) != stored_rows:
+            # An erasure may come between the two transactions.
+            await self._env.store.write(lambda db: unread_work_setting.put(db, hide_unread_titles(db, rows)))
 
     async def accept(self, snapshot: MailboxSnapshot, packs: Packs, people: Collection[AuthorId]) -> None:
         """Store the waiting records of these people."""
@@ -70,7 +69,7 @@ class UnreadWork:
         local_state: MailboxLocalState,
         packs: Packs,
         cached: Mapping[str, dict[Cid, UnreadRecord]],
-        stored_rows: Sequence[_UnreadRecordRow],
+        stored_rows: Sequence[UnreadRecordRow],
     ) -> dict[Cid, UnreadRecord]:
         """Find the records in a circle's unread packs that are not stored, accepted or erased."""
         snapshot = MailboxSnapshot(local_state, self._storage.catalogue.entries)
@@ -115,12 +114,12 @@ class UnreadWork:
         return ids
 
 
-def _unread_records_to_rows(circle: str, waiting: Mapping[Cid, UnreadRecord]) -> list[_UnreadRecordRow]:
+def _unread_records_to_rows(circle: str, waiting: Mapping[Cid, UnreadRecord]) -> list[UnreadRecordRow]:
     """List a circle's waiting records up to the limit, beginning with those that delete something."""
     ordered_ids = sorted(waiting, key=lambda cid: (waiting[cid].kind not in DELETING_KINDS, cid))
     return [[circle, cid, *waiting[cid]] for cid in ordered_ids[:_MAX_UNREAD_RECORDS]]
 
 
-def _unread_records_from_rows(rows: Sequence[_UnreadRecordRow], pack: SignedFile) -> dict[Cid, UnreadRecord]:
+def _unread_records_from_rows(rows: Sequence[UnreadRecordRow], pack: SignedFile) -> dict[Cid, UnreadRecord]:
     """Return the saved records that belong to a pack."""
     return {cid: UnreadRecord(*fields) for _, cid, *fields in rows if cid in pack.entry.contents.records}

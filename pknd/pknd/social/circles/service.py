@@ -41,6 +41,7 @@ from pknd.social.circles.team_membership import (
     removal_rule_text,
 )
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.waiting_titles import has_erased_text
 from pknd.storage.store.social.circles import opt_into_circle, rostered_circles, set_circle_choice
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.mailboxes import saved_mailboxes
@@ -285,7 +286,12 @@ class CircleService(SectionCommands, ParticipationCommands):
             ]
 
         await self.announce_change(circle.id, await env.store.write(write_departures))
-        return with_warnings(await self.circle(ref), "their changes up to now count for all members")
+        warnings = ["their changes up to now count for all members"]
+        if await env.store.read(lambda db: has_erased_text(db, circle.id)):
+            warnings.append(
+                f"their changes may have words that were erased in {circle.name}; erase the words again"
+            )
+        return with_warnings(await self.circle(ref), *warnings)
 
     async def delete(self, ref: str) -> Circle:
         """Remove all members of a circle, and stop listing it."""

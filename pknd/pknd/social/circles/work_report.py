@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from itertools import chain
 
 from pkn_protocol.amounts import count
 from pkn_protocol.control.circle_work import CircleWork, Contribution
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.ids import AuthorId, cid_text, did_key
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_recognised_part
@@ -34,6 +35,8 @@ from pknd.storage.store.records.former_members import (
     withheld_records,
 )
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.waiting_titles import has_erased_text, hide_unread_titles
 from pknd.storage.store.settings import UNREAD_WORK
 
 MAX_LISTED_ENTRIES = 20
@@ -64,10 +67,15 @@ def build_work_report(
     single_copy_rows = list(dict.fromkeys([*single_copy_rows, *reversed(local_rows)]))
     withheld_changes = _all_withheld_work(db, view, circle)
     unread_contributions = unread_mailbox_work(db, view, circle)
-    unaccepted = [
-        *(_describe_contribution(db, view, record) for record in withheld_changes[:MAX_LISTED_ENTRIES]),
-        *unread_contributions,
-    ]
+    is_waiting = bool(withheld_changes or unread_contributions)
+    missed_erasure = is_waiting and has_erased_text(db, circle)
+    unaccepted = []
+    for record in withheld_changes[:MAX_LISTED_ENTRIES]:
+        contribution = _describe_contribution(db, view, record)
+        if missed_erasure:
+            contribution = replace(contribution, title=_readable_title(db, record.item_id))
+        unaccepted.append(contribution)
+    unaccepted += unread_contributions
 
     def describe_rows(rows: list[int]) -> tuple[Contribution, ...]:
         records = (get_by_rowid(db, row) for row in rows[:MAX_LISTED_ENTRIES])
@@ -88,7 +96,19 @@ def build_work_report(
         withheld_total=len(withheld_changes) + len(unread_contributions),
         missing_texts=sum(content.is_head for content in missing_texts(db, [circle])) if count_copies else 0,
         cut=bool(_list_partly_kept_authors(db, view, circle)),
+        missed_erasure=missed_erasure,
     )
+
+
+def _readable_title(db: sqlite3.Connection, item: Cid) -> str:
+    """Return the title that members see now, which an erasure has cleaned. A withheld page has none."""
+    state = state_of(db, item)
+    return state.text_merge.title if state.readable_versions else ""
+
+
+def count_waiting_changes(db: sqlite3.Connection, view: PeopleView, circle: str) -> int:
+    """Count the changes that wait for an admin's acceptance, in the store and in the mailbox."""
+    return len(_all_withheld_work(db, view, circle)) + len(unread_mailbox_work(db, view, circle))
 
 
 def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Collection[str]) -> list[Alert]:
@@ -180,7 +200,7 @@ def unread_mailbox_work(
     contributions = {}
     people = view.former_members(circle) - view.blocked
     lists = [UNREAD_WORK.of(mailbox).get(db) or []] if mailbox else UNREAD_WORK.members(db).values()
-    for audience, sealed_id, author, kind, item, title in chain(*lists):
+    for audience, sealed_id, author, kind, item, title in hide_unread_titles(db, [*chain(*lists)]):
         if (
             audience == circle
             and author in people

@@ -10,8 +10,10 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
+from pkn_protocol.control.work import RetractRequest
 from pknd.network.mailbox.places.folder import FolderPlace
 from tests.support.apart import OFFLINE, Apart, alerts, awake, visit
+from tests.support.disk import files_with
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, readable, write
 from tests.support.office import invite
@@ -95,6 +97,31 @@ async def test_an_erased_page_beside_unread_work_is_told_until_that_is_accepted(
         await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
         await settle(70)
         assert readable(anna) == {"Handover"} and not await alerts(daemon)
+
+
+async def test_an_erasure_hides_the_title_of_a_page_that_waits(tmp_path: Path) -> None:
+    anna, bruno = await Apart(tmp_path, "Anna", "Bruno").found()
+    async with awake(anna):
+        await page(anna, "# Codes\n\nThe door has qqsesame7.\n")
+    await visit(bruno, anna)
+    async with awake(bruno):
+        await write(bruno, "About qqsesame7", CIRCLE)
+    with patch.object(FolderPlace, "list", side_effect=OFFLINE):
+        async with awake(anna) as daemon:
+            await daemon.social.circles.remove(CIRCLE, BRUNO)
+    async with awake(anna) as daemon:
+        assert "qqsesame7" in str(await daemon.network.mailboxes.state(CIRCLE))
+        request = RetractRequest(words="qqsesame7", circle=CIRCLE)
+        events = [event async for event in daemon.library.items.retract_all(request)]
+        assert "may stay in 1 late change" in str(events[-1])
+        assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == ("Bruno's work",)
+        await settle(70)
+        work = (await daemon.social.circles.circle(CIRCLE)).work
+        assert work.missed_erasure and [change.title for change in work.withheld] == [""]
+        await daemon.env.store.erase_traces()
+        assert not files_with(daemon.env.store.home, b"About qqsesame7")
+        accepted = await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
+        assert "erase the words again" in accepted.warnings[-1]
 
 
 async def test_a_removed_computers_unread_work_is_told_for_a_week(tmp_path: Path) -> None:
