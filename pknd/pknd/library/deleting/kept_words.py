@@ -14,6 +14,7 @@ from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import draft_signature_copies
 from pknd.library.deleting.erased_words import ErasedWorkFinder
 from pknd.library.deleting.kept_drafts import draft_private_copies
@@ -153,9 +154,19 @@ class ErasedWorkSaver:
             mark_drafted(db, plan.late_versions)
             erase_saved_records(db, item, plan.borrowed_lines)
 
-        await self._publisher.commit(signed_drafts, plan.precondition, in_transaction=finish)
+        # The files go first, since only the backups that `finish` erases tell which files are stranded.
         for file in plan.stranded_files:
+            await self._withdraw_file(file)
+        await self._publisher.commit(signed_drafts, plan.precondition, in_transaction=finish)
+
+    async def _withdraw_file(self, file: AttachmentPlan) -> None:
+        try:
             await self._retractor.withdraw_attachment(file)
+        except WriteConflict:
+            raise
+        except DomainError as error:
+            # A file that cannot be copied must not keep the user's words from being saved.
+            log.failure("items.file_stays", error)
 
     def _plan_saving(self, db: sqlite3.Connection, item: Cid) -> _SavePlan | None:
         own_keys = self._env.keys

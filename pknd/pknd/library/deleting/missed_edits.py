@@ -45,7 +45,7 @@ from pknd.storage.store.private_drafts import (
     private_drafts,
     put_private_draft,
 )
-from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.audience_changes import current_item_id, replacement_of
 from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.hidden_comments import hidden_records
 from pknd.storage.store.records.kept_records import SavedRecord
@@ -140,7 +140,7 @@ class MissedEdits:
         files = {}
         for link in find_links(edited_content.text):
             file = None if link.target in known or item_id_in_link(link.target) else targets.get(link.target)
-            if file and state_of(db, file).is_attached:
+            if file and state_of(db, current_item_id(db, file)).is_attached:
                 _, hash_sign, fragment = file_name(link).partition("#")
                 files[file_name(link)] = cid_text(file) + hash_sign + quote(fragment, safe="%&,:=")
         erasure_level = level_of(db, self.state, [edit.head]) if self.state.late_versions else 0
@@ -174,8 +174,7 @@ class MissedEdits:
 
         These are the files that are embedded only in edits which missed the page's erasure or move.
         """
-        # The files of a draft of the successor are made private with that draft.
-        if self._new_item_after_move is not None or not (self.state.ended or self.has_moved):
+        if not (self.state.ended or self.has_moved):
             return []
         db = self._db
         versions = self._history.versions

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Iterator
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.live.batches import clock_covers
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -32,6 +34,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import DraftRow, delete_drafts, draft_rows, mark_batches_published
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.links import linking_items
+from pknd.storage.store.records.states import state_of
 
 _CLOSED_DRAFT_RETENTION_MS = 10 * 60_000
 """How long to keep the editing steps of a shared draft that no browser tab has open any more.
@@ -172,9 +175,10 @@ class DraftSweeper:
         """
 
         def read(db: sqlite3.Connection) -> list[AttachmentPlan]:
-            files = {
-                file.item: file for file in find_stranded_files(db, item, self._env.keys.author).values()
-            }
+            stranded_files = [*find_stranded_files(db, item, self._env.keys.author).values()]
+            if self._read_page(db, item).is_gone:
+                stranded_files += _find_files_of_kept_words(db, item)
+            files = {file.item: file for file in stranded_files}
             return [
                 AttachmentPlan(
                     version,
@@ -222,6 +226,17 @@ class DraftSweeper:
                     self._failed_files.add(file)
                     continue
             await self._env.store.write(partial(stored.forget_early_file, file=file))
+
+
+def _find_files_of_kept_words(db: sqlite3.Connection, page: Cid) -> Iterator[ItemState]:
+    """Yield the files that were shared during live editing, and that only the user's private texts show."""
+    texts = "\n".join(draft.content.text for draft in stored.private_drafts(db))
+    for file in stored.early_files(db, page):
+        audiences = {state_of(db, item).audience for item in linking_items(db, file)}
+        if cid_text(file) in texts:
+            audiences.add(PRIVATE)
+        if audiences == {PRIVATE}:
+            yield state_of(db, file)
 
 
 def _is_saved_by_other_tab(db: sqlite3.Connection, draft: PrivateDraft) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,12 +17,15 @@ from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
+from pknd.library.drafts.service import DraftForm
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import UnsignedVersion
+from pknd.storage.store.private_drafts import DraftBase, PrivateDraft
 from pknd.storage.store.records.lookup import get_record
 from tests.support.authoring import hits, refused, seen, text_of
 from tests.support.disk import files_with
@@ -324,20 +328,74 @@ async def test_a_file_that_was_attached_offline_becomes_private(tmp_path: Path) 
         files = {}
         async with unaware_of(ann.daemon.library.audience_changer.change(item, MOVE), people, ben, cy):
             for person in (ben, cy):
-                found = await person.env.store.read(lambda db: get_record(db, parse_cid(item)))
-                assert found and found.record.audience
-                audience = found.record.audience
-                chart = replace(capture_markdown("Chart.\n", fallback_title=person.name), name="chart.txt")
-                [made] = await person.daemon.library.publisher.publish(
-                    [UnsignedVersion(chart, audience, is_attached=True)]
-                )
-                files[person.name] = cid_text(made.record.id)
+                files[person.name] = await share_chart(person, item)
                 await change(person, item, "Check", f"Check ![chart](pkn:{files[person.name]})")
 
         assert (await seen(ben.daemon, files["Ben"])).audience == "private"
         await refused(seen(ann.daemon, files["Cy"]), ErrorCode.RETRACTED)
         assert (await seen(cy.daemon, files["Cy"])).audience == "private"
         assert not await ann.env.store.read(lambda db: get_record(db, parse_cid(files["Ben"])))
+
+
+async def share_chart(person, item):
+    found = await person.env.store.read(lambda db: get_record(db, parse_cid(item)))
+    chart = replace(capture_markdown("Chart.\n", fallback_title=person.name), name="chart.txt")
+    unsigned = UnsignedVersion(chart, found.record.audience, is_attached=True)
+    [made] = await person.daemon.library.publisher.publish([unsigned])
+    return cid_text(made.record.id)
+
+
+@pytest.mark.slow
+async def test_a_file_becomes_private_before_the_moved_text_arrives(tmp_path: Path, monkeypatch) -> None:
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, _, cy = people
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Cy",)))
+        item = await page(ann, TEXT)
+        await change(cy, item, "Ask", "Inquire")
+        async with unaware_of(ann.daemon.library.audience_changer.change(item, MOVE), people, cy):
+            file = await share_chart(cy, item)
+            await change(cy, item, "Check", f"Check ![chart](pkn:{file})")
+            monkeypatch.setattr("pknd.library.drafts.rebasing.read_merged_text", lambda *_: None)
+        assert (await seen(cy.daemon, file)).audience == "private"
+        await refused(seen(ann.daemon, file), ErrorCode.RETRACTED)
+
+
+@pytest.mark.slow
+async def test_a_file_of_a_draft_becomes_private_with_the_kept_words(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest())
+        item = await page(ann, TEXT)
+        async with unaware_of(ann.daemon.library.audience_changer.change(item, MOVE), people, ben):
+            file = await share_chart(ben, item)
+            base = DraftBase(parse_cid(item), (parse_cid(item),), 0, DraftContent("Router", (), TEXT))
+            content = DraftContent("Router", (), f"{TEXT}\nMy chart: ![chart](pkn:{file})\n")
+            await ben.daemon.library.drafts.save(DraftForm(PrivateDraft("tab", base, content, ben.env.now())))
+            await ben.daemon.library.drafts.record_early_file(parse_cid(file), parse_cid(item))
+        await settle(60)
+        assert not await drafts(ben)
+        assert (await seen(ben.daemon, file)).audience == "private"
+        await refused(seen(ann.daemon, file), ErrorCode.RETRACTED)
+
+
+@pytest.mark.slow
+async def test_an_unsent_comment_gets_a_warning_if_its_base_is_lost(tmp_path: Path) -> None:
+    async def check(start):
+        async with browser_of(ann.daemon) as browser:
+            _, reply = await browser.send(
+                f"/items/{item}/unsent", text="qqsesame7?", start=start, shown="yes"
+            )
+        return json.loads(reply)
+
+    async with wiki(tmp_path, "Ann") as (ann,):
+        item = await page(ann, TEXT)
+        start = (await check(""))["start"]
+        await ann.stop()
+        await ann.start()
+        await erase_words(ann)
+        await settle()
+        reply = await check(start)
+        assert reply["unchecked"] and not (await check(reply["start"]))["unchecked"]
 
 
 @pytest.mark.slow

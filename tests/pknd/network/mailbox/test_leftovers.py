@@ -118,8 +118,8 @@ async def test_an_erasure_hides_the_title_of_a_page_that_waits(tmp_path: Path) -
         await settle(70)
         work = (await daemon.social.circles.circle(CIRCLE)).work
         assert work.missed_erasure and [change.title for change in work.withheld] == [""]
-        await daemon.env.store.erase_traces()
-        assert not files_with(daemon.env.store.home, b"About qqsesame7")
+        await anna.env.store.erase_traces()
+        assert not files_with(anna.env.store.home, b"About qqsesame7")
         accepted = await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
         assert "erase the words again" in accepted.warnings[-1]
 

@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.draft_forms import encode_draft_base
 from pknd.faces.web.face import FACE, Face, digest, form_field
-from pknd.library.drafts.rebasing import copied_from
+from pknd.library.drafts.rebasing import RebaseStatus, copied_from
 from pknd.library.drafts.service import DraftForm
 from pknd.storage.store.private_drafts import DraftCause, PrivateDraft, decode_base, encode_base
 
@@ -54,7 +54,8 @@ async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> 
     form field `start`. The second are words that the user has erased after the time in the field `since`.
 
     The reply has a new `start`, which leaves out the page's text. That text stays in memory, in the cache
-    `origins`, so that it never reaches a disk.
+    `origins`, so that it never reaches a disk. A restart loses it. The erased words are then unknown, and the
+    reply's `unchecked` makes the tab warn the writer.
     """
     face = request.app[FACE]
     ref = request.match_info["item"]
@@ -79,6 +80,7 @@ async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> 
     )
     outcome = await drafts.rebase_form(DraftForm(draft))
     draft_status = outcome.status.name.lower()
+    is_unchecked = outcome.status is RebaseStatus.MERGED and origin == start
     if base := copied_from(outcome.draft):
         start = encode_base(replace(base, content=None))
         if base.content is not None and start not in origins:
@@ -92,5 +94,11 @@ async def _apply_erasures(origins: LRUCache[str, str], request: web.Request) -> 
         draft = replace(draft, cause=DraftCause.MIXED) if origin == start else draft
         await drafts.save(DraftForm(replace(draft, content=outcome.draft.content, fields={"to": "private"})))
     return web.json_response(
-        {"text": outcome.draft.content.text, "start": start, "since": str(now), "fate": draft_status}
+        {
+            "text": outcome.draft.content.text,
+            "start": start,
+            "since": str(now),
+            "fate": draft_status,
+            "unchecked": is_unchecked,
+        }
     )

@@ -38,6 +38,7 @@ from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.retract import remember_erased_records
 from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.records.visibility import by_known_sql
+from pknd.storage.store.records.waiting_titles import erase_unread_titles
 from pknd.storage.store.settings import OWNER
 
 
@@ -79,6 +80,7 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     is_own = OWNER.get(db) == drop.author
     if has_admin_right(db, drop):
         rows += _later_remarks(db, drop)
+        erase_unread_titles(db)
         if not is_own and any(stored.record.author != drop.author for stored in targets):
             db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (drop.id,))
     if rows:

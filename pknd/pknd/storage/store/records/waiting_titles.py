@@ -1,6 +1,6 @@
 """Titles of changes that wait for an admin's acceptance, and so were not cleaned by an erasure.
 
-No record names the erased words. So once an admin has erased anything in a circle, all these titles are hidden.
+No record names the erased words. So all these titles are hidden once an admin has erased text in the circle.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@ import { isNewVisit, recall, store } from "./stored.js";
 import { say } from "./toast.js";
 import { onView } from "./view.js";
 
-/** @typedef {{ action: string, text: string, start?: string, since?: string, passage?: string, isSent?: boolean, view?: string }} Words */
+/** @typedef {{ action: string, text: string, start?: string, since?: string, passage?: string, isSent?: boolean, isUnchecked?: boolean, view?: string }} Words */
 /** @typedef {HTMLTextAreaElement & { form: HTMLFormElement }} Field */
 
 const FIELD = "form:not([data-editor]) [name=text]:not([type])";
@@ -25,7 +25,7 @@ function keyOf(/** @type {Field} */ { form }) {
 async function follow(key, words) {
   const find = () => fieldsIn(document).find((field) => keyOf(field) === key);
   const { action, text, start = "", since = "" } = words;
-  let reply = { text, start, since, fate: "stands" };
+  let reply = { text, start, since, fate: "stands", unchecked: false };
   if (action.startsWith("/items/")) {
     const token = document.querySelector("[data-token]")?.getAttribute("data-token") ?? "";
     const body = new URLSearchParams({ token, text, start, since, shown: find() ? "yes" : "" });
@@ -35,6 +35,7 @@ async function follow(key, words) {
   const isCleaned = reply.text.trim() !== text.trim();
   if (words.text !== text && (isCleaned || reply.fate === "merged")) return follow(key, words);
   Object.assign(words, { start: reply.start, since: reply.since }, isCleaned && { text: reply.text });
+  if (reply.unchecked) words.isUnchecked = true;
   if (reply.fate === "ended") {
     kept.delete(key);
     if (reply.text) say("The page of your unsent comment was moved or erased. Your words are under Drafts.");
@@ -43,6 +44,7 @@ async function follow(key, words) {
   const field = find();
   // The new wording of a comment that is gone must not return.
   if (!field) return key.endsWith(" ") && kept.has(key) ? moveBelow(key, words) : undefined;
+  if (words.isUnchecked) warnOfErasure(field);
   const isShown = field.value !== field.defaultValue;
   field.autocomplete = "off";
   if (field.value !== words.text) field.value = words.text;
@@ -58,8 +60,15 @@ async function follow(key, words) {
   field.form.dispatchEvent(new Event("pkn:restored"));
 }
 
+function warnOfErasure(/** @type {Field} */ { form }) {
+  if (form.querySelector(".unchecked")) return;
+  const textContent = "Words were erased from this page. Delete them from your comment before you send it.";
+  const warning = { className: "note unchecked", role: "alert", textContent };
+  form.prepend(Object.assign(document.createElement("p"), warning));
+}
+
 /** Show words whose own field the page lacks. @param {string} key @param {Words} words */
-function moveBelow(key, { action, text }) {
+function moveBelow(key, { action, text, isUnchecked }) {
   const below = /** @type {Field | null} */ (document.querySelector("textarea#comment"));
   if (below?.form.getAttribute("action") !== action) return;
   // That field gets its own words first.
@@ -67,6 +76,11 @@ function moveBelow(key, { action, text }) {
   below.value = `${below.value}\n\n${text}`.trim();
   kept.delete(key);
   keepWords(below);
+  if (isUnchecked) {
+    Object.assign(kept.get(keyOf(below)) ?? {}, { isUnchecked });
+    save();
+    warnOfErasure(below);
+  }
   say("Your unsent comment is now below the page.");
 }
 
