@@ -113,6 +113,7 @@ class FacesWing:
         report.add_check(network.directory.alerts)
         report.add_check(transfer.folders.list_alerts)
         report.add_check(network.port_mapper.alerts)
+        report.add_check(network.channel.routes.alerts)
         report.add_check(self.newer_releases.alerts)
 
     async def start(self) -> None:

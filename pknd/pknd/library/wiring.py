@@ -8,6 +8,7 @@ from functools import partial
 from pknd.base.tasks import Loop
 from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
+from pknd.formats.http_client.routes import RouteChooser
 from pknd.formats.media.reader import MediaReader
 from pknd.library.audience_changes.missed_notices import MissedNotices
 from pknd.library.audience_changes.notebook import TrustedNotes
@@ -57,7 +58,7 @@ class LibraryWing:
         self._config = storage.config
         self._people = social.people
         self._network = network
-        self._create_readers()
+        self._create_readers(storage.routes)
         self._create_publisher()
         self._create_organising()
         # Upward: this service of the social wing publishes the user's name.
@@ -69,15 +70,10 @@ class LibraryWing:
         storage.config_changed.add(self._sync_profile_name)
         self.loops = self._background_loops()
 
-    def _create_readers(self) -> None:
+    def _create_readers(self, routes: RouteChooser) -> None:
         """Create the services that read media files and download web pages."""
         self.media = Media(self._env.store, MediaReader())
-        # Upward: the client lies below the settings, so it reads them through callbacks.
-        self.http = HttpClient(
-            f"pkn/{VERSION}",
-            proxy=lambda: self._config.config.proxy,
-            intranet=lambda: self._config.config.intranet or (),
-        )
+        self.http = HttpClient(f"pkn/{VERSION}", routes, self._env.now)
         self.web_page_fetcher = WebPageFetcher(self.http, self.media.reader)
 
     def _create_publisher(self) -> None:

@@ -24,7 +24,6 @@ from pknd.base.threads import release_free_memory
 from pknd.base.version import PEER_AGENT
 from pknd.network.channel.network import HIDDEN_REASON, Network
 from pknd.network.channel.ports import AddressUnavailable
-from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
@@ -281,7 +280,7 @@ class NetworkWing:
         dependencies = MailboxDependencies(
             env=self._env,
             keys_folder=storage.home.keys,
-            config=lambda: self._config.config,
+            routes=storage.routes,
             people=self._people,
             sync=self.sync,
             changes=self.changes,
@@ -504,7 +503,8 @@ class NetworkWing:
             await self.directory.load_saved_peers()
 
     async def _on_config_changed(self, config: Config) -> None:
-        """Apply the settings for hidden mode, reach and disk space."""
+        """Apply the settings for the proxy, hidden mode, reach and disk space."""
+        await self.channel.close_forbidden_connections()
         if config.hidden != self._was_hidden:
             self._was_hidden = config.hidden
             await self._disconnect_strangers(include_dialled=True)
@@ -541,5 +541,5 @@ async def _create_channel(storage: StorageWing) -> Network:
         agent=PEER_AGENT,
         random_bytes=env.random_bytes,
         clock=env.monotonic,
-        find_tunnel=partial(find_tunnel, lambda: storage.config.config),
+        routes=storage.routes,
     )

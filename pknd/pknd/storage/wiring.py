@@ -10,6 +10,7 @@ from pkn_protocol.control.status import Alert
 from pkn_system.home import MIN_FREE_BYTES, MOVE_HOME_HINT, network_drive_warning
 from pknd.base.listeners import Listeners
 from pknd.base.tasks import Loop
+from pknd.formats.http_client.routes import RouteChooser
 from pknd.storage.backup.nightly import NightlyBackups
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
@@ -25,6 +26,8 @@ class StorageWing:
         self.env = env
         self.config = config
         self.home = home
+        # Upward: the chooser lies below the settings, so it reads them through a callback.
+        self.routes = RouteChooser(lambda: config.config.route_settings)
         self.backups = NightlyBackups(env, config)
         # Upward: the network, library and finding wings add their reactions to these listeners.
         self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))

@@ -1,12 +1,9 @@
-"""Peers are dialled through an HTTP proxy. Only that proxy knows where `anna.example` is."""
+"""Peers are dialled through a proxy. Only that proxy knows where `anna.example` is."""
 
 from __future__ import annotations
 
-import asyncio
 import random
 import socket
-from base64 import b64encode
-from contextlib import closing, suppress
 from dataclasses import replace
 
 import pytest
@@ -19,42 +16,14 @@ from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import Address
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pknd.base.errors import DomainError
-from pknd.base.tasks import Tasks
-from pknd.network.channel.tunnels import find_tunnel
+from pknd.formats.http_client.routes import Direct, RouteChooser, Traffic
 from pknd.storage.config.settings import build_config
 from tests.support.inside import Inside
 from tests.support.machines import join, until_read
 from tests.support.page import anna as anna
+from tests.support.proxy import running_proxy
 
 NAME = "anna.example"
-
-
-class Proxy:
-    """A CONNECT proxy with a password. It leads every name to loopback."""
-
-    def __init__(self):
-        self.address, self.carried = "", 0
-
-    @property
-    def url(self):
-        return f"http://ada:s%40cret@{self.address}"
-
-    async def serve(self, reader, writer):
-        with closing(writer):
-            head = await reader.readuntil(b"\r\n\r\n")
-            if b"Proxy-Authorization: Basic " + b64encode(b"ada:s@cret") not in head:
-                writer.write(b"HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")
-                return
-            back, onward = await asyncio.open_connection("127.0.0.1", int(head.split()[1].split(b":")[1]))
-            writer.write(b"HTTP/1.0 200 Connection established\r\n\r\n")
-            await asyncio.gather(self._carry(reader, onward), self._carry(back, writer))
-
-    async def _carry(self, reader, writer):
-        with closing(writer), suppress(OSError):
-            while data := await reader.read(65536):
-                self.carried += len(data)
-                writer.write(data)
-                await writer.drain()
 
 
 @pytest.fixture(autouse=True)
@@ -74,18 +43,17 @@ def dns(monkeypatch):
 
 @pytest.fixture
 async def proxy():
-    proxy, tasks = Proxy(), Tasks()
-    async with await asyncio.start_server(
-        lambda *ends: tasks.begin(proxy.serve(*ends)), "127.0.0.1"
-    ) as server:
-        proxy.address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    async with running_proxy() as proxy:
         yield proxy
-        await tasks.stop()
 
 
 def by_name(inviter, made):
     address = Address(NAME, inviter.daemon.network.channel.port)
     return write_invitation(replace(read_invitation(made.invitation), addresses=(address,)))
+
+
+async def bypasses(daemon):
+    return [alert.text for alert in await daemon.faces.report.alerts() if alert.code == "proxy-bypassed"]
 
 
 async def link(anna):
@@ -95,25 +63,27 @@ async def link(anna):
     )
 
 
-async def test_joining_records_and_files_go_through_the_proxy(anna, proxy, tmp_path):
+@pytest.mark.parametrize("scheme", ["http", pytest.param("socks5", marks=pytest.mark.slow)])
+async def test_joining_records_and_files_go_through_the_proxy(anna, proxy, tmp_path, scheme):
     bruno, invitation = Inside("Bruno", tmp_path), await link(anna)
     (path := tmp_path / "film.bin").write_bytes(random.Random(1).randbytes(1_200_000))
     await anna.daemon.library.items.publish(PublishRequest(path=str(path), title="Film", audience="aero"))
     async with bruno.running() as daemon:
-        shown = (await bruno.config.set("proxy", proxy.url)).value
+        shown = (await bruno.config.set("proxy", proxy.url(scheme))).value
         # A script saves the value, and sets it again later.
         await bruno.config.set("proxy", "off")
         await bruno.config.set("proxy", shown)
         assert (await daemon.network.joins.join(invitation)).circle
         await until_read(bruno, "Film")
-        assert proxy.carried > 1_200_000
+        assert proxy.carried > 1_200_000 and set(proxy.names) == {NAME}
+        assert await bypasses(daemon) == []
 
 
 @pytest.mark.slow
 async def test_a_further_machine_joins_through_the_proxy_of_the_environment(
     anna, proxy, tmp_path, monkeypatch
 ):
-    monkeypatch.setenv("https_proxy", proxy.url)
+    monkeypatch.setenv("https_proxy", proxy.url())
     made = await anna.daemon.network.device_invitations.invite_device(InviteDeviceRequest())
     await join(Inside("Desk", tmp_path), anna, by_name(anna, made))
     assert proxy.carried
@@ -123,8 +93,8 @@ async def test_a_further_machine_joins_through_the_proxy_of_the_environment(
 async def test_a_failure_names_the_proxy_and_a_direct_way_still_works(anna, proxy, dns, tmp_path):
     bruno, request = Inside("Bruno", tmp_path), ConnectRequest(f"{NAME}:{anna.daemon.network.channel.port}")
     async with bruno.running() as daemon:
-        with pytest.raises(DomainError, match=r"socks5://ada:\*\*\*@"):
-            await bruno.config.set("proxy", f"socks5://ada:hunter2@{proxy.address}")
+        with pytest.raises(DomainError, match=r"socks4://ada:\*\*\*@"):
+            await bruno.config.set("proxy", f"socks4://ada:hunter2@{proxy.address}")
         await bruno.config.set("proxy", f"http://ada:hunter2@{proxy.address}")
         with pytest.raises(DomainError, match=f"the proxy {proxy.address} refuses the user name"):
             await daemon.network.directory.connect(request)
@@ -137,13 +107,63 @@ async def test_a_failure_names_the_proxy_and_a_direct_way_still_works(anna, prox
             assert (await daemon.network.directory.connect(request)).state == "online"
 
 
-async def test_local_and_excepted_addresses_stay_direct(dns, monkeypatch):
+@pytest.mark.slow
+@pytest.mark.parametrize("scheme", ["http", "socks5h"])
+async def test_a_bypass_is_told_and_can_be_forbidden(anna, proxy, dns, tmp_path, scheme):
+    bruno, request = Inside("Bruno", tmp_path), ConnectRequest(f"{NAME}:{anna.daemon.network.channel.port}")
+    async with bruno.running() as daemon:
+        await bruno.config.set("proxy", proxy.url(scheme))
+        proxy.is_down = True
+        dns += [None, "127.0.0.1"]
+        assert (await daemon.network.directory.connect(request)).state == "online"
+        reason = f"the proxy {proxy.address} refuses the user name and password"
+        assert await bypasses(daemon) == [f"pkn went around the proxy to reach {NAME}, because {reason}"]
+
+        (bypassing,) = daemon.network.channel.connections.values()
+        await bruno.config.set("proxy_only", "true")
+        assert bypassing.closed and await bypasses(daemon) == []
+
+
+@pytest.mark.slow
+async def test_proxy_only_dials_nobody_directly(anna, proxy, dns, tmp_path):
+    bruno, request = Inside("Bruno", tmp_path), ConnectRequest(f"{NAME}:{anna.daemon.network.channel.port}")
+    async with bruno.running() as daemon:
+        await bruno.config.set("proxy", proxy.url("socks5"))
+        await bruno.config.set("proxy_only", "true")
+        proxy.is_down = True
+        dns += [None, "127.0.0.1"]
+        with pytest.raises(DomainError, match="refuses the user name and password"):
+            await daemon.network.directory.connect(request)
+        dns.clear()
+        proxy.is_down = False
+        assert (await daemon.network.directory.connect(request)).state == "online"
+
+
+async def direct_part(host, traffic=Traffic.PEER, **settings):
+    routes = RouteChooser(lambda: build_config(settings).route_settings)
+    return (await routes.choose(traffic, host, 7867)).direct
+
+
+@pytest.mark.parametrize(("proxy_only", "rule"), [("false", Direct.FALLBACK), ("true", Direct.NEVER)])
+@pytest.mark.parametrize("address", ["127.0.0.1:3128", "socks5://127.0.0.1", "socks4://127.0.0.1:1080"])
+async def test_local_and_excepted_addresses_stay_direct(dns, monkeypatch, address, proxy_only, rule):
     monkeypatch.setenv("no_proxy", ".near.example")
-    config = build_config({"proxy": "127.0.0.1:3128", "intranet": "firm.example"})
+    monkeypatch.setenv("all_proxy", address)
+    settings = {"intranet": "firm.example", "proxy_only": proxy_only}
     local = ("127.0.0.1", "192.168.1.5", "100.64.0.7", "fe80::1%2", "desk", "desk.local", "a.firm.example")
     for host in (*local, "a.near.example", "a.example\r\nX: y"):
-        assert await find_tunnel(lambda: config, host, 7867) is None, host
+        assert await direct_part(host, **settings) is Direct.ONLY, host
     for host in (NAME, "203.0.113.5", "2001:db8::1"):
-        assert await find_tunnel(lambda: config, host, 7867), host
+        assert await direct_part(host, **settings) is rule, host
+    for traffic in (Traffic.WEB, Traffic.MODEL):
+        assert await direct_part(NAME, traffic, **settings) is Direct.NEVER
     dns.append("10.0.0.7")
-    assert await find_tunnel(lambda: config, NAME, 7867) is None
+    assert await direct_part(NAME, **settings) is Direct.ONLY
+
+
+@pytest.mark.parametrize("traffic", Traffic)
+@pytest.mark.parametrize("setting", ["off", "system", "socks5://127.0.0.1:9050"])
+async def test_an_onion_name_never_goes_to_dns(dns, traffic, setting):
+    dns.append("127.0.0.1")
+    assert await direct_part("a" * 56 + ".Onion.", traffic, proxy=setting) is Direct.NEVER
+    assert dns

@@ -35,6 +35,7 @@ from tests.support.models import english_model
 from tests.support.page import Browser, published
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
+from tests.support.proxy import running_proxy
 from tests.support.settling import settle
 from tests.support.sharing import rows
 
@@ -371,9 +372,9 @@ def test_a_download_uses_the_proxy_sends_no_token_and_refuses_other_bytes(hub: A
 
 
 @pytest.mark.slow
-def test_socks_stops_a_download_only_without_an_http_proxy(hub: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("ALL_PROXY", hub.address.replace("http://", "socks5://ada:hunter2@"))
-    with pytest.raises(ModelError, match=r"all_proxy .* cannot use SOCKS; give the setting proxy") as failure:
+def test_an_unusable_proxy_stops_a_download(hub: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ALL_PROXY", hub.address.replace("http://", "socks4://ada:hunter2@"))
+    with pytest.raises(ModelError, match=r"all_proxy names neither .*; give the setting proxy") as failure:
         ModelDownload("system").fetch_model(PUBLISHED_MODELS["english"])
     assert not hub.asked and "hunter2" not in str(failure.value)
 
@@ -381,6 +382,16 @@ def test_socks_stops_a_download_only_without_an_http_proxy(hub: Any, monkeypatch
     with pytest.raises(ModelError, match="not the file that its makers published"):
         ModelDownload("system").fetch_model(PUBLISHED_MODELS["english"])
     assert all(path.startswith("http://") for path, _ in hub.asked)
+
+
+@pytest.mark.slow
+async def test_a_download_goes_through_socks(hub: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HF_ENDPOINT", f"http://hub.example:{hub.server_port}")
+    async with running_proxy() as proxy:
+        download = ModelDownload(proxy.url("socks5"))
+        with pytest.raises(ModelError, match="not the file that its makers published"):
+            await asyncio.to_thread(download.fetch_model, PUBLISHED_MODELS["english"])
+    assert set(proxy.names) == {"hub.example"}
 
 
 @pytest.mark.long

@@ -6,7 +6,6 @@ The client keeps no cookies and sends no referrer. `guard.py` decides which netw
 from __future__ import annotations
 
 import asyncio
-import socket
 from collections.abc import Callable, Collection
 from contextlib import AsyncExitStack, suppress
 
@@ -16,22 +15,21 @@ from yarl import URL
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.values import value_class
-from pknd.base.network_scopes import NetworkScope, scope_of_host, scope_of_ip
+from pknd.base.network_scopes import NetworkScope
 from pknd.base.sizes import format_size
 from pknd.formats.http_client.authorities import verifying_tls_context
 from pknd.formats.http_client.body import ACCEPTED_ENCODING, BadBody, TooLong, read_body, stream_body
-from pknd.formats.http_client.failures import FetchError, connection_error, status_error
+from pknd.formats.http_client.connectors import create_connector
+from pknd.formats.http_client.failures import FetchError, connection_error, retry_after_seconds, status_error
 from pknd.formats.http_client.guard import NetworkGuard
-from pknd.formats.http_client.proxies import proxy_for
 from pknd.formats.http_client.ranges import BodySink, OtherVersion, range_headers
+from pknd.formats.http_client.routes import UNUSABLE_PROXY_HINT, Direct, RouteChooser, Traffic
 from pknd.formats.http_client.urls import parse_web_address, redirect_target, with_login
 
 _REDIRECT_STATUSES = frozenset({301, 302, 303, 307, 308})
 _PERMANENT_REDIRECTS = frozenset({301, 308})
 _CONNECT_TIMEOUT_SECONDS = 10
 _READ_TIMEOUT_SECONDS = 15
-_DNS_TIMEOUT_SECONDS = 2
-"""Time limit of a DNS lookup. Behind a proxy, the local DNS server may never answer for public names."""
 _MAX_HEADER_BYTES = 128 * 1024
 """Limit on the size of one response header. Large sites send security policies of tens of kilobytes."""
 _MAX_STORED_HEADER_CHARS = 1024
@@ -93,27 +91,26 @@ _NO_VALIDATORS = Validators()
 class HttpClient:
     """Client that fetches web addresses. It has no state, so one instance serves the whole daemon.
 
-    `proxy` is a function that returns the user's proxy setting. `intranet` is a function that returns the
-    domains that the user has declared as private.
-
-    `resolver` looks up host names, and `place_of` tells which kind of network an IP address is in. Tests
-    replace both, since tests can connect only to their own machine.
+    `now` is the clock, in ms since 1970. `resolver` looks up host names. Tests replace it, since they can
+    connect only to their own machine.
     """
 
     def __init__(
         self,
         user_agent: str,
+        routes: RouteChooser,
+        now: Callable[[], int],
         *,
-        proxy: Callable[[], str] = lambda: "off",
-        intranet: Callable[[], tuple[str, ...]] = tuple,
         resolver: Callable[[], AbstractResolver] = aiohttp.ThreadedResolver,
-        place_of: Callable[[str], NetworkScope] = scope_of_ip,
     ) -> None:
         self._user_agent = user_agent
-        self._proxy = proxy
-        self.intranet = intranet
+        self._routes = routes
+        self._now = now
         self._resolver = resolver
-        self._network_scope_of = place_of
+
+    def intranet(self) -> tuple[str, ...]:
+        """Return the domains that the user has declared as private."""
+        return self._routes.settings().intranet
 
     async def fetch(
         self,
@@ -142,7 +139,7 @@ class HttpClient:
             FetchError: there is no usable answer.
         """
         url = with_login(parse_web_address(address), login)
-        guard = NetworkGuard(self._network_scope_of, found_in, self.intranet())
+        guard = NetworkGuard(self._routes.scope_of, found_in, self.intranet())
         headers = {
             "User-Agent": self._user_agent,
             "Accept": "*/*" if types is None else ", ".join((*types, "*/*;q=0.1")),
@@ -158,7 +155,7 @@ class HttpClient:
                     return await self._follow_redirects(
                         url, headers | resume_headers, guard, types, limits, sink, login
                     )
-                guard = NetworkGuard(self._network_scope_of, found_in, self.intranet())
+                guard = NetworkGuard(self._routes.scope_of, found_in, self.intranet())
             return await self._follow_redirects(url, headers, guard, types, limits, sink, login)
         except FetchError as error:
             error.is_private = guard.is_private
@@ -184,6 +181,7 @@ class HttpClient:
                     async with AsyncExitStack() as stack:
                         response = await self._request(stack, url, headers, guard)
                         if response.status not in _REDIRECT_STATUSES or "Location" not in response.headers:
+                            self._check_status(response)
                             return await _read_response(response, guard, types, limits, moved_to, sink)
                     url = with_login(redirect_target(url, response.headers["Location"]), login)
                     is_permanent = is_permanent and response.status in _PERMANENT_REDIRECTS
@@ -196,6 +194,16 @@ class HttpClient:
             ) from error
         raise FetchError(ErrorCode.UNREACHABLE, f"{url.host} redirects too often")
 
+    def _check_status(self, response: aiohttp.ClientResponse) -> None:
+        """Raise an error unless the response has content, or says that the content is unchanged."""
+        is_resumed = "Range" in response.request_info.headers
+        if is_resumed and response.status == 416:
+            raise OtherVersion
+        if response.status in (*_SUCCESS_STATUSES, 304) or (is_resumed and response.status == 206):
+            return
+        retry_after = retry_after_seconds(response.headers, self._now())
+        raise status_error(response.url.host or "", response.status, retry_after)
+
     async def _request(
         self, stack: AsyncExitStack, url: URL, headers: dict[str, str], guard: NetworkGuard
     ) -> aiohttp.ClientResponse:
@@ -204,7 +212,8 @@ class HttpClient:
 
         async def send(proxy: URL | None) -> aiohttp.ClientResponse:
             # A connector of its own: a connection that is used again would not be checked again.
-            connector = aiohttp.TCPConnector(
+            connector, http_proxy = create_connector(
+                proxy,
                 resolver=self._resolver(),
                 force_close=True,
                 socket_factory=guard.open_socket if proxy is None else None,
@@ -219,47 +228,29 @@ class HttpClient:
                 ),
                 max_line_size=_MAX_HEADER_BYTES,
                 max_field_size=_MAX_HEADER_BYTES,
+                proxy=http_proxy,
             )
             await stack.enter_async_context(session)
-            request = session.get(url, headers=headers, proxy=proxy, allow_redirects=False)
+            request = session.get(url, headers=headers, allow_redirects=False)
             return await stack.enter_async_context(request)
 
-        try:
-            proxy = await asyncio.to_thread(proxy_for, url, self._proxy())
-        except FetchError:
-            # Private servers are tried directly in any case, so an unusable proxy stops only others.
-            if await self._estimate_network_scope(url.raw_host or "") is NetworkScope.INTERNET:
-                raise
-            proxy = None
-        if proxy is None:
+        route = await self._routes.choose(Traffic.WEB, url.raw_host or "", url.port or 0, url.scheme)
+        if route.direct is Direct.ONLY:
             return await send(None)
-        network_scope = await self._estimate_network_scope(url.raw_host or "")
-        if network_scope is not NetworkScope.INTERNET:
+        if route.proxy is None:
+            raise FetchError(ErrorCode.UNREACHABLE, route.problem, UNUSABLE_PROXY_HINT)
+        if route.direct is Direct.FIRST:
             try:
                 return await send(None)
             except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
-                # Some offices reach even their own servers only through the proxy.
                 if isinstance(error, aiohttp.ClientSSLError):
                     raise
-        guard.enter_network(network_scope)
+        guard.enter_network(route.scope)
         try:
-            return await send(proxy)
+            return await send(route.proxy)
         except (aiohttp.ClientProxyConnectionError, aiohttp.ClientConnectorDNSError) as error:
-            raise FetchError(
-                ErrorCode.UNREACHABLE, f"the proxy {proxy.host} is not reachable", "check the setting proxy"
-            ) from error
-
-    async def _estimate_network_scope(self, host: str) -> NetworkScope:
-        """Tell which kind of network a host is in, judging by its name and by a local DNS lookup.
-
-        This is needed with a proxy, because a proxy does not reveal the IP address that it connects to.
-        """
-        network_scopes = [scope_of_host(host, self.intranet())]
-        with suppress(OSError):  # Only the proxy knows the name.
-            async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):
-                addresses = await self._resolver().resolve(host, family=socket.AF_UNSPEC)
-            network_scopes += [self._network_scope_of(address["host"]) for address in addresses]
-        return max(network_scopes)
+            message = f"the proxy {route.proxy.host} is not reachable"
+            raise FetchError(ErrorCode.UNREACHABLE, message, "check the setting proxy") from error
 
 
 async def _read_response(
@@ -275,11 +266,6 @@ async def _read_response(
     media_type = _safe_header_value(response.content_type) or "application/octet-stream"
     data = None
     if response.status != 304:
-        is_resumed = "Range" in response.request_info.headers
-        if is_resumed and response.status == 416:
-            raise OtherVersion
-        if response.status not in _SUCCESS_STATUSES and not (is_resumed and response.status == 206):
-            raise status_error(host, response.status, response.headers)
         if types is not None and media_type not in types:
             raise FetchError(ErrorCode.NOT_CAPTURED, f"{host} sent {media_type}, not a page")
         try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Mapping
-from email.utils import parsedate_to_datetime
+from email.utils import mktime_tz, parsedate_tz
 from http import HTTPStatus
 
 import aiohttp
@@ -40,7 +40,11 @@ class FetchError(DomainError):
         """Number of seconds that the server asks the client to wait before trying again, if it says so."""
 
 
-def status_error(host: str, status: int, headers: Mapping[str, str]) -> FetchError:
+class SocksFailed(aiohttp.ClientConnectionError):
+    """Failure to connect through a SOCKS proxy. The message continues "the proxy …", and has no password."""
+
+
+def status_error(host: str, status: int, retry_after: int | None = None) -> FetchError:
     """Build the error for a response with an unsuccessful HTTP status, such as 404."""
     if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
         return FetchError(
@@ -55,7 +59,7 @@ def status_error(host: str, status: int, headers: Mapping[str, str]) -> FetchErr
         f'{host} answered "{name}"',
         "check the address" if status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE) else "",
         status=status,
-        retry_after=_parse_retry_after(headers.get("Retry-After", ""), headers.get("Date", "")),
+        retry_after=retry_after,
     )
 
 
@@ -64,7 +68,9 @@ def connection_error(host: str, error: Exception) -> FetchError:
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return FetchError(ErrorCode.UNREACHABLE, f"the name {host} was not found", "check the address")
     if isinstance(error, aiohttp.ClientHttpProxyError):
-        return status_error(f"the proxy for {host}", error.status, {})
+        return status_error(f"the proxy for {host}", error.status)
+    if isinstance(error, SocksFailed):
+        return FetchError(ErrorCode.UNREACHABLE, f"the proxy for {host} {error}", "check the setting proxy")
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
         error = error.certificate_error
     if isinstance(error, ssl.CertificateError):
@@ -82,15 +88,25 @@ def connection_error(host: str, error: Exception) -> FetchError:
     return FetchError(ErrorCode.UNREACHABLE, f"{host} broke off its answer or sent a damaged one")
 
 
-def _parse_retry_after(value: str, date: str) -> int | None:
-    """Convert a `Retry-After` header to the number of seconds to wait.
+def retry_after_seconds(headers: Mapping[str, str], now_ms: int) -> int | None:
+    """Return the number of seconds that a response's `Retry-After` asks to wait, if it has that header.
 
-    If the header is a date, the wait is measured from `date`, the response's `Date` header.
+    A date is measured from the response's `Date`, since the clocks may differ, and else from `now_ms`.
     """
-    if value.strip().isascii() and value.strip().isdigit():
-        return min(int(value.strip()[:9]), _MAX_RETRY_AFTER_SECONDS)
-    try:
-        seconds = (parsedate_to_datetime(value) - parsedate_to_datetime(date)).total_seconds()
-    except (TypeError, ValueError, OverflowError):
+    value = headers.get("Retry-After", "").strip()
+    if value.isascii() and value.isdigit():
+        return min(int(value[:9]), _MAX_RETRY_AFTER_SECONDS)
+    retry_time = _parse_date(value)
+    if retry_time is None:
         return None
-    return min(max(round(seconds), 0), _MAX_RETRY_AFTER_SECONDS)
+    response_time = _parse_date(headers.get("Date", "")) or now_ms // 1000
+    return min(max(retry_time - response_time, 0), _MAX_RETRY_AFTER_SECONDS)
+
+
+def _parse_date(text: str) -> int | None:
+    """Parse an HTTP date into seconds since 1970. Return None if it is invalid."""
+    try:
+        parts = parsedate_tz(text)
+        return None if parts is None else mktime_tz(parts)
+    except (ValueError, OverflowError):
+        return None

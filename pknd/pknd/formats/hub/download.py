@@ -57,13 +57,9 @@ class ModelDownload:
         self.received_bytes = 0
         # Xet is a second HTTP client, with its own rules for proxies and certificates.
         overrides = {"HF_HUB_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_XET": "1"}
-        if proxy == "off":
-            overrides["no_proxy"] = "*"
-        elif proxy != "system":
-            overrides |= dict.fromkeys(("http_proxy", "https_proxy", "all_proxy"), proxy)
-        inherited = {name: value for name, value in os.environ.items() if name.lower() not in overrides}
+        self._proxy = proxy
         self.worker = Worker(
-            "pknd.formats.hub.process", seconds=_DOWNLOAD_TIMEOUT_SECONDS, environment=inherited | overrides
+            "pknd.formats.hub.process", seconds=_DOWNLOAD_TIMEOUT_SECONDS, environment=os.environ | overrides
         )
 
     def fetch_model(self, model: PublishedModel) -> Path:
@@ -71,8 +67,9 @@ class ModelDownload:
 
         Raise `ModelError` on failure.
         """
+        request = json.dumps({"model": asdict(model), "proxy": self._proxy})
         try:
-            return Path(os.fsdecode(self.worker.ask(json.dumps(asdict(model)).encode(), self._on_message)))
+            return Path(os.fsdecode(self.worker.ask(request.encode(), self._on_message)))
         except WorkerFailed as error:
             raise ModelError(f"the download of the model broke off ({error})") from error
         finally:

@@ -2,46 +2,52 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 from contextlib import suppress
 from pathlib import Path
 
-from huggingface_hub import constants, hf_hub_download
+import httpx2
+from huggingface_hub import constants, hf_hub_download, set_client_factory
 from huggingface_hub.errors import HfHubHTTPError, LocalEntryNotFoundError
 from tqdm import tqdm
 from yarl import URL
 
 from pknd.base.worker import Pipes
-from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.proxies import bypasses_proxy, system_proxy
+from pknd.formats.http_client.routes import (
+    UNUSABLE_PROXY_HINT,
+    RouteChoice,
+    RouteChooser,
+    RouteSettings,
+    Traffic,
+)
 from pknd.formats.hub.download import CONFIG_FILE, FAILED, PROGRESS, ModelError, PublishedModel, digest_of
 
 
-def _choose_proxies() -> str | None:
-    """Remove all proxies except HTTP proxies from the environment variables.
+class _RoutedTransport(httpx2.BaseTransport):
+    """Transport that sends each request, also a redirected one, by the route that pkn chooses."""
 
-    Hugging Face's library refuses to start if any variable names a SOCKS proxy, even a proxy that it would
-    not use.
+    def __init__(self, proxy: str) -> None:
+        self._routes = RouteChooser(lambda: RouteSettings(proxy))
+        self._transports: dict[URL | None, httpx2.HTTPTransport] = {}
 
-    Return an error message if the download would need a proxy that pkn cannot use, or else None.
-    """
-    endpoint = URL(constants.ENDPOINT)
-    proxies = {}
-    problem = None
-    for scheme in ("http", "https"):
-        try:
-            proxies[scheme] = system_proxy(scheme)
-        except FetchError as error:
-            if scheme == endpoint.scheme and not bypasses_proxy(endpoint):
-                problem = f"the model cannot be downloaded, because {error.message}; {error.hint}"
-    for name in list(os.environ):
-        if name.lower() in ("http_proxy", "https_proxy", "all_proxy"):
-            del os.environ[name]
-    for scheme, proxy in proxies.items():
-        if proxy is not None:
-            os.environ[f"{scheme}_proxy"] = str(proxy)
-    return problem
+    def route_to(self, address: str) -> RouteChoice:
+        url = URL(address)
+        return asyncio.run(self._routes.choose(Traffic.MODEL, url.raw_host or "", url.port or 0, url.scheme))
+
+    def handle_request(self, request: httpx2.Request) -> httpx2.Response:
+        route = self.route_to(str(request.url))
+        if route.problem:
+            raise _unusable_proxy_error(route)
+        if route.proxy not in self._transports:
+            proxy = None if route.proxy is None else str(route.proxy)
+            self._transports[route.proxy] = httpx2.HTTPTransport(proxy=proxy)
+        return self._transports[route.proxy].handle_request(request)
+
+
+def _unusable_proxy_error(route: RouteChoice) -> ModelError:
+    return ModelError(f"the model cannot be downloaded, because {route.problem}; {UNUSABLE_PROXY_HINT}")
 
 
 def _download(model: PublishedModel, pipes: Pipes, *, is_offline: bool) -> Path:
@@ -99,16 +105,27 @@ def _failure_reason(error: BaseException) -> str:
     return f"the download of the model broke off ({type(error).__name__})"
 
 
-def serve(pipes: Pipes) -> None:
-    proxy_problem = _choose_proxies()
+def _download_by_proxy(model: PublishedModel, proxy: str, pipes: Pipes) -> Path:
+    """Download a model. With a proxy that cannot be used, only the cache can supply it."""
+    transport = _RoutedTransport(proxy)
+    set_client_factory(lambda: httpx2.Client(transport=transport, follow_redirects=True, timeout=None))
+    route = transport.route_to(constants.ENDPOINT)
+    if not route.problem:
+        return _download(model, pipes, is_offline=constants.is_offline_mode())
+    try:
+        return _download(model, pipes, is_offline=True)
+    except (OSError, ValueError) as error:
+        raise _unusable_proxy_error(route) from error
 
+
+def serve(pipes: Pipes) -> None:
     def answer(request: bytes) -> bytes:
         try:
-            model = PublishedModel(**json.loads(request))
-            return os.fsencode(_download(model, pipes, is_offline=proxy_problem is not None))
+            fields = json.loads(request)
+            return os.fsencode(_download_by_proxy(PublishedModel(**fields["model"]), fields["proxy"], pipes))
         # The client passes on the errors of the libraries below it.
         except Exception as error:
-            pipes.send(FAILED, (proxy_problem or _failure_reason(error)).encode())
+            pipes.send(FAILED, _failure_reason(error).encode())
             return b""
 
     pipes.serve(answer)

@@ -23,12 +23,13 @@ from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.formats.http_client.routes import Direct, RouteChoice, RouteChooser, Traffic
 from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.handshake_io import close_failed_handshake, run_client_handshake
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import CHANNEL_PATH
 from pknd.network.channel.tls import certificate_key, client_context
-from pknd.network.channel.tunnels import ProxyFailed, Tunnel
+from pknd.network.channel.tunnels import Tunnel
 
 _RESET_NOTICE = Notice("connection reset by peer", code=NoticeCode.CROWDED)
 _CLOSED_NOTICE = Notice("it closed the connection during the handshake", code=NoticeCode.CROWDED)
@@ -42,7 +43,7 @@ _PROXY_RACE_SECONDS = 6.5
 The limit is shorter than the timeout of `pkn join` and `pkn connect`, so that these commands can report the
 proxy's failure instead of a bare timeout.
 """
-FindTunnel = Callable[[str, int], Awaitable[Tunnel | None]]
+_Attempt = asyncio.Task[aiohttp.ClientWebSocketResponse]
 AwaitTurn = Callable[[], Awaitable[None]]
 """Callback that waits until a dial attempt may begin its handshake.
 
@@ -132,10 +133,8 @@ class DialClient:
     It sends nothing but the WebSocket request until it knows the key in the listener's certificate.
     """
 
-    def __init__(
-        self, limits: Limits, *, random_bytes: Callable[[int], bytes], find_tunnel: FindTunnel | None = None
-    ) -> None:
-        self._find_tunnel = find_tunnel
+    def __init__(self, limits: Limits, *, random_bytes: Callable[[int], bytes], routes: RouteChooser) -> None:
+        self._routes = routes
         self._limits = limits
         self._random_bytes = random_bytes
         self._context = client_context()
@@ -223,54 +222,47 @@ class DialClient:
     async def _open_direct_or_proxied(
         self, host: str, port: int
     ) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
-        try:
-            tunnel = await self._find_tunnel(host, port) if self._find_tunnel else None
-        except ProxyFailed:
-            with contextlib.suppress(OSError):
-                async with asyncio.timeout(_PROXY_RACE_SECONDS):
-                    return await self._open_websocket(host, port), None
-            raise
-        return (
-            await self._race_proxy_and_direct(tunnel)
-            if tunnel
-            else (await self._open_websocket(host, port), None)
-        )
+        route = await self._routes.choose(Traffic.PEER, host, port)
+        if route.direct is Direct.ONLY:
+            return await self._open_websocket(host, port), None
+        return await self._race_proxy_and_direct(route)
 
     async def _race_proxy_and_direct(
-        self, tunnel: Tunnel
+        self, route: RouteChoice
     ) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
-        """Try the proxy, and also a direct connection if the proxy fails or is slow.
+        """Try the proxy. If it fails or is slow, also try a direct connection, where the route allows one."""
 
-        A laptop may have left the office whose proxy it is set to use.
-        """
+        async def open_via_proxy() -> aiohttp.ClientWebSocketResponse:
+            return await self._open_via_proxy(Tunnel.of(route))
 
         async def open_directly() -> aiohttp.ClientWebSocketResponse:
             await asyncio.wait([proxy_task], timeout=_PROXY_HEAD_START_SECONDS)
             if proxy_task.done() and proxy_task.exception() is None:
                 raise ConnectionAbortedError
-            return await self._open_websocket(tunnel.host, tunnel.port)
+            return await self._open_websocket(route.host, route.port)
 
-        def abort_loser(loser: asyncio.Task[aiohttp.ClientWebSocketResponse]) -> None:
-            if not loser.cancelled() and loser.exception() is None:
-                _abort(loser.result())
+        def proxy_failure() -> BaseException:
+            error = proxy_task.exception() if proxy_task.done() else None
+            return error or Tunnel.of(route).make_error("gave no answer in time")
 
-        proxy_task = asyncio.create_task(self._open_via_proxy(tunnel))
-        attempts = {proxy_task: tunnel, asyncio.create_task(open_directly()): None}
-        pending = set(attempts)
+        proxy_task = asyncio.create_task(open_via_proxy())
+        attempts = [proxy_task]
+        if route.direct is Direct.FALLBACK:
+            attempts.append(asyncio.create_task(open_directly()))
         try:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(_PROXY_RACE_SECONDS):
-                    while pending:
-                        done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-                        if winner := next((attempt for attempt in done if attempt.exception() is None), None):
-                            return winner.result(), attempts.pop(winner)
-            raise (proxy_task.exception() if proxy_task.done() else None) or tunnel.make_error(
-                "gave no answer in time"
-            )
+            winner = await _first_success(attempts, _PROXY_RACE_SECONDS)
+            if winner is None:
+                raise proxy_failure()
+            attempts.remove(winner)
+            if winner is proxy_task:
+                self._routes.note_proxy_used(route)
+                return winner.result(), Tunnel.of(route)
+            self._routes.note_bypass(route, str(proxy_failure()))
+            return winner.result(), None
         finally:
             for attempt in attempts:
                 attempt.cancel()
-                attempt.add_done_callback(abort_loser)
+                attempt.add_done_callback(_abort_loser)
 
     async def _open_via_proxy(self, tunnel: Tunnel) -> aiohttp.ClientWebSocketResponse:
         connection = await tunnel.open()
@@ -309,6 +301,24 @@ class DialClient:
             raise ConnectionError("not an address") from error
         except (aiohttp.ClientError, OSError, ValueError) as error:
             raise ConnectionError("another program answers there") from error
+
+
+async def _first_success(attempts: list[_Attempt], seconds: float) -> _Attempt | None:
+    """Return the first attempt that succeeds within `seconds`. The earlier in the list wins a tie."""
+    pending = set(attempts)
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            while pending:
+                done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+                for attempt in attempts:
+                    if attempt in done and attempt.exception() is None:
+                        return attempt
+    return None
+
+
+def _abort_loser(attempt: _Attempt) -> None:
+    if not attempt.cancelled() and attempt.exception() is None:
+        _abort(attempt.result())
 
 
 @contextlib.asynccontextmanager

@@ -29,12 +29,13 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.tasks import Tasks
+from pknd.formats.http_client.routes import Direct, RouteChooser, Traffic
 from pknd.network.channel.block_sink import BlockSink
 from pknd.network.channel.blocks import BlockServer
 from pknd.network.channel.budgets import TokenBucket, TrafficMeter
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.connection import Connection, ConnectionEnd
-from pknd.network.channel.dial import DENIED_NOTICE, NONCE_BYTES, AwaitTurn, DialClient, FindTunnel
+from pknd.network.channel.dial import DENIED_NOTICE, NONCE_BYTES, AwaitTurn, DialClient
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.handshake_io import close_failed_handshake, run_server_handshake
@@ -119,9 +120,10 @@ class Network:
         versions: tuple[int, int] = (MIN_VERSION, GREATEST_VERSION),
         handshake_seconds: float | None = None,
         limits: Limits | None = None,
-        find_tunnel: FindTunnel | None = None,
+        routes: RouteChooser | None = None,
     ) -> None:
-        self.find_tunnel = find_tunnel
+        self.routes = routes or RouteChooser()
+        self._enforced_settings = self.routes.settings()
         base_limits = limits if limits is not None else Limits()
         self._limits = replace(
             base_limits, handshake_seconds=handshake_seconds or base_limits.handshake_seconds
@@ -203,7 +205,7 @@ class Network:
             self.pending_address = listen
             self.port = listen.port
             self._local = replace(self._local, port=self.port)
-        dial_client = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
+        dial_client = DialClient(self._limits, random_bytes=self._random_bytes, routes=self.routes)
         self._clients = _Clients(dial_client, BulkClient(self._limits))
 
     async def listen(self, listen: ListenAddress) -> None:
@@ -316,6 +318,22 @@ class Network:
         connection = self.connections.get(device)
         if connection is not None:
             await connection.close(CloseCode.TOO_MANY, reason)
+
+    async def close_forbidden_connections(self) -> None:
+        """After a change of the proxy's settings, close the connections that may no longer go around it."""
+        settings = self.routes.settings()
+        if settings == self._enforced_settings:
+            return
+        self._enforced_settings = settings
+        if not settings.proxy_only:
+            return
+        for connection in list(self.connections.values()):
+            was_accepted = connection.route.kind is RouteKind.DIALLED and not connection.outbound
+            if was_accepted or connection.route.tunnel is not None:
+                continue
+            route = await self.routes.choose(Traffic.PEER, *connection.remote)
+            if route.direct is Direct.NEVER:
+                await connection.close(CloseCode.GOING_AWAY, "it connects only through its proxy now")
 
     def check_connection(self, device: DeviceId) -> None:
         """Check soon whether the connection to a device still lives."""

@@ -1,11 +1,11 @@
-"""Connections to peers through an HTTP proxy, by CONNECT (RFC 9110, 9.3.6)."""
+"""Connections to peers through a proxy: by HTTP's CONNECT (RFC 9110, 9.3.6), or by SOCKS5."""
 
 from __future__ import annotations
 
 import asyncio
 import socket
 from base64 import b64encode
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import field
 from http import HTTPStatus
@@ -13,18 +13,10 @@ from http import HTTPStatus
 from yarl import URL
 
 from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead
-from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.values import value_class
-from pknd.base.network_scopes import NetworkScope, scope_of_host
-from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.proxies import proxy_for
-from pknd.storage.config.settings import Config
+from pknd.formats.http_client.failures import SocksFailed
+from pknd.formats.http_client.routes import SOCKS_SCHEMES, Direct, RouteChoice, RouteChooser, Traffic
 
-_DNS_TIMEOUT_SECONDS = 1.0
-"""Time limit for resolving a peer's host name.
-
-Behind a proxy, the local DNS server may never answer for public names.
-"""
 _OPEN_TIMEOUT_SECONDS = 6.0
 _MAX_HEAD_BYTES = 16 * 1024
 
@@ -42,11 +34,20 @@ class Tunnel:
     port: int
     address: str
 
+    @classmethod
+    def of(cls, route: RouteChoice) -> Tunnel:
+        """Return the tunnel of a route to which a proxy applies. Raise ProxyFailed if it is unusable."""
+        if route.proxy is None:
+            raise ProxyFailed(route.problem)
+        return cls(route.proxy, route.host, route.port, route.address or route.host)
+
     def make_error(self, problem: str) -> ProxyFailed:
         return ProxyFailed(f"the proxy {_format_authority(self.proxy.host or '', self.proxy.port)} {problem}")
 
     async def open(self) -> socket.socket:
         """Return a socket that is connected to the listener through the proxy. Raises ProxyFailed."""
+        if self.proxy.scheme in SOCKS_SCHEMES:
+            return await self._open_by_socks()
         if self.proxy.scheme != "http":
             raise self.make_error("needs an address with http:// to reach peers")
         try:
@@ -61,6 +62,15 @@ class Tunnel:
         except (OSError, UnicodeError):
             raise self.make_error("is not reachable") from None
         raise self.error_for_status(status)
+
+    async def _open_by_socks(self) -> socket.socket:
+        # Few daemons need these libraries.
+        from pknd.formats.http_client.socks import open_socks_socket
+
+        try:
+            return await open_socks_socket(self.proxy, self.host, self.port, seconds=_OPEN_TIMEOUT_SECONDS)
+        except SocksFailed as error:
+            raise self.make_error(str(error)) from None
 
     def error_for_status(self, status: int) -> ProxyFailed:
         if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
@@ -88,39 +98,21 @@ class Tunnel:
         return ReplyHead(head.partition(HEAD_END)[0]).status
 
 
-async def find_tunnel(
-    config: Callable[[], Config], host: str, port: int, scheme: str = "https"
-) -> Tunnel | None:
-    """Return the proxy tunnel through which to reach a peer's listener.
-
-    Return None if no proxy is set, or if the address is a local one.
-
-    Raises:
-        ProxyFailed: the proxy that the environment names is not an HTTP proxy.
-    """
-    settings = config()
-    if not is_public(host) and scope_of_host(host, settings.intranet or ()) is not NetworkScope.INTERNET:
-        return None
+async def open_by_route(
+    routes: RouteChooser, target: tuple[str, int], open_directly: Callable[[], Awaitable[socket.socket]]
+) -> socket.socket:
+    """Open a socket to a peer's listener by the chosen route. Raises OSError."""
+    route = await routes.choose(Traffic.PEER, *target)
+    if route.direct is Direct.ONLY:
+        return await open_directly()
     try:
-        # This also refuses the line breaks that a name in an invitation could have.
-        url = URL.build(scheme=scheme, host=host, port=port)
-        name = url.raw_host or ""
-        proxy = await asyncio.to_thread(proxy_for, url, settings.proxy)
-    except ValueError:
-        return None
-    except FetchError as error:
-        raise ProxyFailed(error.message) from None
-    if proxy is None or not name.isprintable() or " " in name:
-        return None
-    addresses = [name]
-    with suppress(OSError, UnicodeError):  # Only the proxy knows the name.
-        async with asyncio.timeout(_DNS_TIMEOUT_SECONDS):
-            address_infos = await asyncio.get_running_loop().getaddrinfo(name, port, type=socket.SOCK_STREAM)
-        if not (
-            addresses := [str(sockaddr[0]) for *_, sockaddr in address_infos if is_public(str(sockaddr[0]))]
-        ):
-            return None
-    return Tunnel(proxy, name, port, addresses[0])
+        connection = await Tunnel.of(route).open()
+    except ProxyFailed as error:
+        if route.direct is Direct.NEVER:
+            raise
+        connection = await open_directly()
+        routes.note_bypass(route, str(error))
+    return connection
 
 
 async def _connect(host: str | None, port: int | None) -> socket.socket:

@@ -22,10 +22,10 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.version import VERSION
+from pknd.formats.http_client.routes import RouteChooser
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.invitations.introducers import dial_through
 from pknd.network.invitations.joining import ANSWER_TIMEOUT_SECONDS, CLOCK_TOLERANCE_MS, EXPIRED_MESSAGE
@@ -209,7 +209,7 @@ class DeviceJoin:
             agent=f"{GUEST_AGENT}{VERSION}",
             random_bytes=self.random_bytes,
             clock=self.monotonic,
-            find_tunnel=partial(find_tunnel, lambda: config),
+            routes=RouteChooser(lambda: config.route_settings),
         )
 
 

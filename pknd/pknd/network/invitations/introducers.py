@@ -16,6 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, RouteKind, contact_of
+from pknd.network.channel.tunnels import open_by_route
 from pknd.network.invitations.addresses import is_too_long
 from pknd.network.reach.public_address import public_address_of
 from pknd.network.reach.requests import Declined, request_or_raise
@@ -128,6 +129,9 @@ async def dial_through(network: Network, address: Address, invitation: Invitatio
     if ticket is None:
         raise ConnectionError("the inviter is offline, or the invitation is no longer open")
     listener = (friend.address, address.port) if friend.remote == remote else remote
-    tunnel = friend.route.tunnel
-    relayed_socket = await send_ticket(await (tunnel.open() if tunnel else connect(listener)), ticket)
+    if friend.route.tunnel is not None:
+        extra_socket = await friend.route.tunnel.open()
+    else:
+        extra_socket = await open_by_route(network.routes, listener, partial(connect, listener))
+    relayed_socket = await send_ticket(extra_socket, ticket)
     return await network.dial_over(relayed_socket, Route(RouteKind.RELAYED, relay=contact_of(friend.peer)))

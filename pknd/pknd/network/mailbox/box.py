@@ -636,7 +636,7 @@ class Mailbox:
             saved = self.saved
             if self._place is None:
                 login = await asyncio.to_thread(read_login, self._deps.keys_folder, saved.address)
-                self._place = open_place(saved.address, login, env, self._deps.config)
+                self._place = open_place(saved.address, login, env, self._deps.routes)
             entries = await env.store.read(lambda db: read_entries(db, saved.number))
             record = await env.store.read(lambda db: device_block(db, env.keys.device))
             storage = MailboxStorage(env, self._place, Catalogue(entries), record or b"")

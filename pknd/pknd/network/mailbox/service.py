@@ -330,7 +330,7 @@ class MailboxService:
         address, address_login = await asyncio.to_thread(check_address, saved.address, self._env.home)
         login = login or address_login or await asyncio.to_thread(read_login, keys_folder, address)
         async with self._change_lock:
-            place = open_place(address, login, self._env, self._deps.config)
+            place = open_place(address, login, self._env, self._deps.routes)
             box = Mailbox(self._deps, replace(saved, address=address), self.boxes, place)
             box.login = login
             try:
@@ -372,7 +372,7 @@ class MailboxService:
 
         A server may have a different password for each folder.
         """
-        place = open_place(address, login, self._env, self._deps.config)
+        place = open_place(address, login, self._env, self._deps.routes)
         try:
             await place.list()
         except PlaceError:

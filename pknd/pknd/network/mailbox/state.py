@@ -5,7 +5,6 @@ Every daemon loads this module.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from pathlib import Path
 
 from pkn_protocol.control.mailboxes import LateGuest
@@ -13,6 +12,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.values import value_class
+from pknd.formats.http_client.routes import RouteChooser
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
 from pknd.network.invitations.accepting import JoinService
@@ -24,7 +24,6 @@ from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 
 
@@ -81,7 +80,7 @@ class MailboxState:
 class MailboxDependencies:
     env: Environment
     keys_folder: Path
-    config: Callable[[], Config]
+    routes: RouteChooser
     people: People
     sync: Sync
     changes: ChangeExchange

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import socket
+from functools import partial
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import is_public
@@ -16,6 +17,7 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, RouteKind, contact_of
+from pknd.network.channel.tunnels import open_by_route
 from pknd.network.reach.direct import DirectConnector
 from pknd.network.reach.friends import Friends
 from pknd.network.reach.requests import Declined, RequestLimiter
@@ -115,6 +117,7 @@ class SocketOpener:
         if connection.route.tunnel is not None:
             return await connection.route.tunnel.open()
         if connection.outbound:
+            # The connection went directly, and `proxy_only` would have closed it.
             return await connect((connection.address, connection.remote[1]))
         listener = (connection.address, connection.peer.port)
         if not is_public(connection.address):
@@ -124,4 +127,4 @@ class SocketOpener:
         with contextlib.suppress(Declined), self._network.tickets.issue() as (ticket, socket_future):
             await self._requests.ask(connection, m.Come(ticket))
             return (await socket_future).dup()
-        return await connect(listener)
+        return await open_by_route(self._network.routes, listener, partial(connect, listener))

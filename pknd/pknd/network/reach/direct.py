@@ -19,6 +19,7 @@ from pkn_protocol.reach.addresses import as_observed, dial_targets, is_ipv6, is_
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
 from pknd.base.tasks import Tasks
+from pknd.formats.http_client.routes import Direct, Traffic
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, RouteKind, contact_of
@@ -112,7 +113,7 @@ class DirectConnector:
             peer_offer = (await self._requests.ask(connection, request)).offer
             targets = punch_targets(own_offer, peer_offer)
             punches = [
-                (RouteKind.PUNCHED, partial(_punch, own_offer, target, CALLER_PUNCH_SCHEDULE))
+                (RouteKind.PUNCHED, partial(self._punch, own_offer, target, CALLER_PUNCH_SCHEDULE))
                 for target in targets
             ]
             timer = asyncio.get_running_loop().call_later(RELAY_FALLBACK_SECONDS, on_slow)
@@ -133,7 +134,7 @@ class DirectConnector:
         with reserve_port() as reserved_socket:
             own_offer = self._addresses.make_offer(reserved_socket.getsockname()[1], include_local=False)
             peer_offer = (await self._requests.ask(connection, m.Meet(own_offer))).offer
-            return await _punch(
+            return await self._punch(
                 own_offer, self._extra_punch_target(connection, own_offer, peer_offer), CALLER_PUNCH_SCHEDULE
             )
 
@@ -196,12 +197,12 @@ class DirectConnector:
         async def dial(target: m.Endpoint) -> socket.socket:
             if has_local_target and is_public(target[0]):
                 await asyncio.sleep(_ROUTE_HEAD_START_SECONDS)
-            try:
+            route = await self._network.routes.choose(Traffic.PEER, *target)
+            if route.direct is Direct.ONLY:
                 return await connect(target)
-            except OSError:
-                if self._network.find_tunnel and await self._network.find_tunnel(*target):
-                    await self._network.dial(*target, expected=contact.device, person=contact.author)
-                raise
+            # Only a dial of the network's own keeps the tunnel for further sockets.
+            await self._network.dial(*target, expected=contact.device, person=contact.author)
+            raise ConnectionAbortedError("the device is connected already")
 
         return [(RouteKind.DIALLED, partial(dial, target)) for target in targets]
 
@@ -215,7 +216,7 @@ class DirectConnector:
     ) -> None:
         async def serve(target: m.Endpoint) -> None:
             with contextlib.suppress(OSError):
-                connection = await _punch(own_offer, target, CALLEE_PUNCH_SCHEDULE)
+                connection = await self._punch(own_offer, target, CALLEE_PUNCH_SCHEDULE)
                 await self._network.adopt(connection, Route(RouteKind.PUNCHED, contact))
 
         await asyncio.sleep(delay)
@@ -248,9 +249,17 @@ class DirectConnector:
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(attempt(*opening)) for opening in openings]
 
-
-async def _punch(own_offer: m.Offer, target: m.Endpoint, schedule: tuple[float, ...]) -> socket.socket:
-    # A machine has several IPv6 addresses, and the other side's firewall opens for the one that was named.
-    source = next(filter(is_ipv6, own_offer.hosts)) if is_ipv6(target[0]) else ""
-    log.event("reach.punch", LogLevel.DEBUG, address=target[0], port=target[1])
-    return await punch((source, own_offer.port), target, schedule)
+    async def _punch(
+        self, own_offer: m.Offer, target: m.Endpoint, schedule: tuple[float, ...]
+    ) -> socket.socket:
+        routes = self._network.routes
+        route = await routes.choose(Traffic.PEER, *target)
+        if route.direct is Direct.NEVER:
+            raise ConnectionRefusedError("the setting proxy_only forbids hole punching")
+        # A machine has several IPv6 addresses, and the other side's firewall opens for the named one.
+        source = next(filter(is_ipv6, own_offer.hosts)) if is_ipv6(target[0]) else ""
+        log.event("reach.punch", LogLevel.DEBUG, address=target[0], port=target[1])
+        connection = await punch((source, own_offer.port), target, schedule)
+        if route.direct is Direct.FALLBACK:
+            routes.note_bypass(route, "the routers allowed a direct connection")
+        return connection

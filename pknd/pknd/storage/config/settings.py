@@ -28,6 +28,7 @@ from pknd.base.errors import DomainError
 from pknd.base.sizes import format_size, parse_size
 from pknd.base.version import release_numbers
 from pknd.formats.capture.fields.language import LANGUAGE_HINT, normalise_language_tag
+from pknd.formats.http_client.routes import HTTP_SCHEMES, SOCKS_SCHEMES, RouteSettings
 from pknd.storage.config.rank import RANK_SETTINGS
 from pknd.storage.config.rule import SettingRule, number_parser
 
@@ -124,9 +125,14 @@ class Config:
     scan_languages: tuple[str, ...] | None
     speech_model: str
     proxy: str
+    proxy_only: bool
     intranet: tuple[str, ...] | None
     skip_releases: tuple[str, ...] | None
     log_level: LogLevel
+
+    @property
+    def route_settings(self) -> RouteSettings:
+        return RouteSettings(self.proxy, self.proxy_only, self.intranet or ())
 
     @property
     def rank_weights(self) -> Weights:
@@ -243,7 +249,8 @@ def _parse_proxy(text: str) -> str:
     parts = urlsplit(address)
     # A word without a port, such as "none", is a mistake and no host.
     has_port = parts.port or "://" in text
-    if parts.scheme not in ("http", "https") or not parts.hostname or not has_port or " " in text:
+    is_known_kind = parts.scheme in (*HTTP_SCHEMES, *SOCKS_SCHEMES)
+    if not is_known_kind or not parts.hostname or not has_port or " " in text:
         raise ValueError
     return address
 
@@ -505,11 +512,19 @@ SETTINGS: dict[str, SettingRule] = {
     "proxy": SettingRule(
         _parse_proxy,
         "system",
-        "system, off, or the address of an HTTP proxy",
+        "system, off, or the address of an HTTP or SOCKS5 proxy",
         'proxy = "http://proxy.example:3128"',
         "Proxy for peers, mailboxes, feeds, bookmarks and models. "
         "With system, the daemon uses http_proxy, https_proxy and all_proxy, "
         "or the system's settings. A daemon that starts at login lacks your shell's variables.",
+    ),
+    "proxy_only": SettingRule(
+        _parse_bool,
+        "false",
+        "true or false",
+        "proxy_only = true",
+        "Never go around the proxy. Otherwise this computer reaches peers and mailboxes directly "
+        "when the proxy fails or is slow.",
     ),
     "intranet": SettingRule(
         _parse_domains,

@@ -15,6 +15,7 @@ from pkn_protocol.text.encodings import decode_html
 from pknd.base.network_scopes import NetworkScope, scope_of_host, scope_of_ip
 from pknd.formats.http_client.client import FetchLimits, HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.routes import RouteChooser
 from tests.support.site import Loopback, Site, redirect, serving, told
 
 
@@ -23,8 +24,12 @@ def as_if_public(address: str) -> NetworkScope:
     return NetworkScope.INTERNET if address == "127.0.0.1" else scope_of_ip(address)
 
 
-CLIENT = HttpClient("pkn/test", resolver=Loopback)
-PUBLIC = HttpClient("pkn/test", resolver=Loopback, place_of=as_if_public)
+def now() -> int:
+    return 1_797_589_800_000  # 18 December 2026, 10:30 UTC
+
+
+CLIENT = HttpClient("pkn/test", RouteChooser(), now, resolver=Loopback)
+PUBLIC = HttpClient("pkn/test", RouteChooser(scope_of=as_if_public), now, resolver=Loopback)
 
 
 @pytest.fixture
@@ -72,12 +77,16 @@ async def test_a_server_says_when_to_come_again(site: Site) -> None:
             "Retry-After: Fri, 18 Dec 2026 11:00:00 GMT",
             status="503 x",
         ),
+        "/undated": told(b"", "Retry-After: Fri, 18 Dec 2026 11:00:00 GMT", status="503 x"),
         "/odd": told(b"", "Retry-After: soon", status="503 x"),
     }
-    found = [await failure(CLIENT, site.url(path)) for path in ("/soon", "/late", "/odd", "/none")]
+    found = [
+        await failure(CLIENT, site.url(path)) for path in ("/soon", "/late", "/undated", "/odd", "/none")
+    ]
     assert [(error.status, error.retry_after) for error in found] == [
         (429, 120),
         (503, 3600),
+        (503, 1800),
         (503, None),
         (404, None),
     ]

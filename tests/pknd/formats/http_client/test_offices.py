@@ -17,7 +17,9 @@ from pknd.base.network_scopes import NetworkScope
 from pknd.formats.http_client.authorities import verifying_tls_context
 from pknd.formats.http_client.client import HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.routes import RouteChooser, RouteSettings
 from tests.support.harness import Node, running
+from tests.support.proxy import running_proxy
 from tests.support.site import Loopback, Site, certificate, redirect, serving, told
 
 
@@ -33,13 +35,15 @@ class OfficeDns(Loopback):
 
 
 def office(proxy: str = "off", *intranet: str) -> HttpClient:
-    return HttpClient(
-        "pkn/test",
-        proxy=lambda: proxy,
-        intranet=lambda: intranet,
-        resolver=OfficeDns,
-        place_of=lambda address: NetworkScope.PRIVATE_NETWORK,
+    async def resolve(host: str) -> list[str]:
+        return [result["host"] for result in await OfficeDns().resolve(host)]
+
+    routes = RouteChooser(
+        lambda: RouteSettings(proxy, intranet=intranet),
+        resolve=resolve,
+        scope_of=lambda address: NetworkScope.PRIVATE_NETWORK,
     )
+    return HttpClient("pkn/test", routes, lambda: 0, resolver=OfficeDns)
 
 
 @pytest.fixture
@@ -86,8 +90,8 @@ async def test_no_fetch_goes_around_all_proxy(
     proxy: Site, site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     address = f"127.0.0.1:{proxy.port}"
-    monkeypatch.setenv("all_proxy", f"socks5://{address}")
-    with pytest.raises(FetchError, match=r"all_proxy .* cannot use SOCKS"):
+    monkeypatch.setenv("all_proxy", f"socks4://{address}")
+    with pytest.raises(FetchError, match=r"all_proxy names neither an HTTP nor a SOCKS5 proxy"):
         await office("system").fetch("http://news.example/")
     assert (await office("system").fetch(site.url("/page", "wiki.corp"))).data == b"page"
     assert not proxy.requests
@@ -95,6 +99,31 @@ async def test_no_fetch_goes_around_all_proxy(
         with monkeypatch.context() as patch:
             patch.setenv(name, f"http://{address}")
             assert (await office("system").fetch("http://news.example/")).data == b"news"
+
+
+async def test_socks_carries_fetches_and_nothing_goes_around_it(
+    site: Site, tls: ssl.SSLContext, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running_proxy() as socks, serving(tls) as secure_site:
+        secure_site.answers["/page"] = told(b"secure")
+        socks.port_for = {80: site.port, 443: secure_site.port}.get
+        monkeypatch.setenv("all_proxy", socks.url("socks5"))
+        assert (await office("system").fetch("http://news.example/page")).data == b"page"
+        assert (await office(socks.url("socks5h")).fetch("https://news.example/page")).data == b"secure"
+        assert socks.names == ["news.example"] * 2
+        with pytest.raises(FetchError, match=r"the certificate of \S+ is not valid"):
+            await office("system").fetch("https://other.onion/page")
+        socks.is_down = True
+        with pytest.raises(FetchError, match=r"the proxy for news\.example refuses the user name"):
+            await office("system").fetch("http://news.example/page")
+    with pytest.raises(FetchError, match=r"the proxy for news\.example is not reachable"):
+        await office("system").fetch("http://news.example/page")
+
+
+async def test_an_http_proxy_wins_among_variables(proxy: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("all_proxy", "socks5://127.0.0.1:1")
+    monkeypatch.setenv("https_proxy", proxy.url(""))
+    assert (await office("system").fetch("http://news.example/")).data == b"news"
 
 
 async def test_https_goes_through_a_tunnel(proxy: Site, tls: ssl.SSLContext) -> None:

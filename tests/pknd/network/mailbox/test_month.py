@@ -19,10 +19,10 @@ from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.mailbox.catalogue import DAY_MS
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
+from pknd.formats.http_client.routes import RouteChooser
 from pknd.network.mailbox.places.addresses import check_address, open_place
 from pknd.network.mailbox.places.place import Place
 from pknd.network.mailbox.places.server import Reply, ServerClient
-from pknd.storage.config.settings import build_config
 from tests.support.apart import alerts, awake, publish_file
 from tests.support.authoring import refused, text_of
 from tests.support.disk import files_with
@@ -79,9 +79,7 @@ class Month:
     async def storage(self, person: Inside) -> AsyncIterator[Place]:
         """Reach the files as a person can without pkn."""
         address = self.addresses[person.name]
-        place = open_place(
-            *check_address(address, person.folder), person.env, lambda: build_config({"proxy": "off"})
-        )
+        place = open_place(*check_address(address, person.folder), person.env, RouteChooser())
         try:
             yield place
         finally:

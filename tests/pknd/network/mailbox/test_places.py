@@ -7,7 +7,7 @@ import os
 import shutil
 import socket
 import time
-from contextlib import asynccontextmanager, nullcontext
+from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
 from hashlib import sha256
 from types import SimpleNamespace
 from typing import Any
@@ -17,21 +17,25 @@ from aiohttp import ThreadedResolver, test_utils, web
 from yarl import URL
 
 from pknd.base.errors import DomainError
+from pknd.formats.http_client.routes import RouteChooser, RouteSettings
 from pknd.network.mailbox.places.addresses import check_address, open_place
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.places.s3 import sign_request
+from pknd.network.mailbox.places.server import ServerClient
+from pknd.network.mailbox.places.webdav import WebDavPlace
 from pknd.storage.keys.logins import Login, read_login, save_login
 from tests.support.disk import small_volume
+from tests.support.proxy import running_proxy
 from tests.support.settling import settle
 from tests.support.storages import PASSWORD, free_ports, rclone_webdav, seaweed_s3
 
 
 @asynccontextmanager
 async def opened(text, tmp_path, *, hours_off=0, proxy="off", intranet=()):
-    config: Any = SimpleNamespace(proxy=proxy, intranet=intranet)
+    routes = RouteChooser(lambda: RouteSettings(proxy, intranet=intranet))
     now = int((time.time() + hours_off * 3600) * 1000)
     env: Any = SimpleNamespace(now=lambda: now, random_bytes=os.urandom, random=lambda: 0.5)
-    place = open_place(*check_address(str(text), tmp_path / "home"), env, lambda: config)
+    place = open_place(*check_address(str(text), tmp_path / "home"), env, routes)
     try:
         yield place
     finally:
@@ -215,6 +219,28 @@ async def test_a_laptop_away_from_its_proxy_reaches_the_storage_directly(tmp_pat
                 await place.read("a", 9)
             name_server += [None, "127.0.0.1"]
             assert [await place.read("a", 9) for _ in range(2)] == [b"a", b"a"]
+
+
+@pytest.mark.parametrize("proxy_only", [False, True])
+async def test_each_round_returns_to_the_proxy(tmp_path, name_server, proxy_only):
+    async with answering((207, {}, listing("a"))) as (host, requests), running_proxy() as proxy:
+        routes = RouteChooser(lambda: RouteSettings(proxy.url("socks5"), proxy_only))
+        url = URL(f"http://{host.replace('127.0.0.1', 'storage.example')}/team")
+        place = WebDavPlace(url, None, ServerClient(str(url), routes, lambda: 0.5, lambda: 0))
+        async with AsyncExitStack() as stack:
+            stack.push_async_callback(place.close)
+            proxy.is_down = True
+            name_server += [None, "127.0.0.1"]
+            if proxy_only:
+                assert await failure_of(place.list()) is PlaceFailure.UNREACHABLE and not requests
+            else:
+                assert await place.list() == {"a": 7}
+                (alert,) = await routes.alerts()
+                assert "went around the proxy" in alert.text and "cret" not in alert.text
+            name_server.clear()
+            proxy.is_down = False
+            assert await place.list() == {"a": 7}
+            assert proxy.names == ["storage.example"] and await routes.alerts() == []
 
 
 async def test_s3_learns_its_region_through_the_proxy(tmp_path, name_server):

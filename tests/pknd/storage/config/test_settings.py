@@ -63,6 +63,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         scan_languages=("en", "de"),
         speech_model="small",
         proxy="http://proxy.example:3128",
+        proxy_only=True,
         intranet=("firm.example", "lab.example"),
         rank_distance_2=0.9,
         rank_distance_3=0.8,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from pathlib import Path
 
 from yarl import URL
@@ -12,9 +11,9 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_system import system
 from pknd.base import network_scopes as networks
 from pknd.base.errors import DomainError
+from pknd.formats.http_client.routes import RouteChooser
 from pknd.network.mailbox.places.folder import FolderPlace
 from pknd.network.mailbox.places.place import ROOT_FOLDER, Place
-from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
 from pknd.storage.keys.logins import Login
 
@@ -92,7 +91,7 @@ def _check_server(text: str) -> tuple[str, Login | None]:
     return str(url_without_login), Login(url.user, url.password or "") if url.user else None
 
 
-def open_place(address: str, login: Login | None, env: Environment, config: Callable[[], Config]) -> Place:
+def open_place(address: str, login: Login | None, env: Environment, routes: RouteChooser) -> Place:
     """Open a checked address without touching the storage."""
     if not is_server(address):
         return FolderPlace(Path(address), env.now, env.random_bytes)
@@ -102,5 +101,5 @@ def open_place(address: str, login: Login | None, env: Environment, config: Call
     from pknd.network.mailbox.places.webdav import WebDavPlace
 
     url = URL(address)
-    server = ServerClient(address, config, env.random)
+    server = ServerClient(address, routes, env.random, env.now)
     return S3(url, login, server, env.now) if url.scheme.startswith("s3") else WebDavPlace(url, login, server)

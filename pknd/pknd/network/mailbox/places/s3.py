@@ -82,6 +82,7 @@ class S3:
         await self.write(IGNORE_FILE, IGNORE_FILE_TEXT)
 
     async def list(self) -> dict[str, int]:
+        self._server.forget_route()
         sizes: dict[str, int] = {}
         query = {"list-type": "2", "prefix": self._prefix, "delimiter": "/", "encoding-type": "url"}
         for _ in range(MAX_PAGES):

@@ -16,11 +16,12 @@ from yarl import URL
 from pkn_protocol.values import value_class
 from pknd.formats.http_client.authorities import verifying_tls_context
 from pknd.formats.http_client.body import ACCEPTED_ENCODING, BadBody, TooLong, read_body
-from pknd.formats.http_client.failures import connection_error, status_error
-from pknd.network.channel.tunnels import ProxyFailed, find_tunnel
+from pknd.formats.http_client.connectors import create_connector
+from pknd.formats.http_client.failures import SocksFailed, connection_error, retry_after_seconds, status_error
+from pknd.formats.http_client.routes import Direct, RouteChooser, Traffic
+from pknd.network.channel.tunnels import ProxyFailed, Tunnel
 from pknd.network.mailbox.places import place
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
-from pknd.storage.config.settings import Config
 
 MAX_LISTING_BYTES = 64 * 1024 * 1024
 MAX_PAGES = 2000
@@ -37,7 +38,12 @@ _MAX_BACKOFF_SECONDS = 3600
 _CONNECT_TIMEOUT_SECONDS = 15
 _READ_TIMEOUT_SECONDS = 60
 _MIN_BYTES_PER_SECOND = 20_000
-_CONNECT_ERRORS = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.ClientHttpProxyError)
+_CONNECT_ERRORS = (
+    aiohttp.ClientConnectorError,
+    aiohttp.ConnectionTimeoutError,
+    aiohttp.ClientHttpProxyError,
+    SocksFailed,
+)
 
 
 @value_class
@@ -60,26 +66,40 @@ class Reply:
 class ServerClient:
     """HTTP client for one storage server, which retries with backoff.
 
-    `address` names the storage in messages. `random` returns a number below 1.
+    `address` names the storage in messages. `random` returns a number below 1, and `now` the ms since 1970.
     """
 
-    def __init__(self, address: str, config: Callable[[], Config], random: Callable[[], float]) -> None:
+    def __init__(
+        self, address: str, routes: RouteChooser, random: Callable[[], float], now: Callable[[], int]
+    ) -> None:
         self.address = address
-        self._config = config
+        self._routes = routes
         self._last_proxy: dict[object, URL | None] = {}
         """The proxy through which the last reply came, or None if the reply came directly.
 
         Reusing that route saves each request a proxy lookup, or the wait for a dead proxy.
         """
         self._random = random
-        self._session: aiohttp.ClientSession | None = None
+        self._now = now
+        self._sessions: dict[URL | None, aiohttp.ClientSession] = {}
+        """One session for each proxy, and under None the one for direct requests."""
         self._paused_until = 0.0
 
     async def close(self) -> None:
-        session = self._session
-        self._session = None
-        if session is not None:
+        while self._sessions:
+            _, session = self._sessions.popitem()
             await session.close()
+
+    def forget_route(self) -> None:
+        """Let the next request try the proxy again. Each round begins with a listing, which calls this."""
+        self._last_proxy = {}
+
+    def _session_for(self, proxy: URL | None) -> aiohttp.ClientSession:
+        if proxy not in self._sessions:
+            connector, http_proxy = create_connector(proxy)
+            session = aiohttp.ClientSession(connector=connector, proxy=http_proxy, auto_decompress=False)
+            self._sessions[proxy] = session
+        return self._sessions[proxy]
 
     async def request(
         self,
@@ -101,14 +121,15 @@ class ServerClient:
                 reply = await self._send(method, url, headers, data, max_bytes, middlewares)
             except (aiohttp.ClientError, TimeoutError, BadBody, ValueError) as error:
                 # Back in the office, a firewall may accept a direct connection and then cut it.
-                self._last_proxy = {}
+                self.forget_route()
                 failure = connection_error(url.host or "", error)
                 if isinstance(error, aiohttp.ClientConnectorError | TimeoutError):
                     break
             else:
                 if reply.status not in _TRANSIENT_STATUSES:
                     return reply
-                failure = status_error(url.host or "", reply.status, reply.headers)
+                retry_after = retry_after_seconds(reply.headers, self._now())
+                failure = status_error(url.host or "", reply.status, retry_after)
             backoff = min(failure.retry_after or 2**attempt * (1 + self._random()) / 2, _MAX_BACKOFF_SECONDS)
             self._paused_until = max(self._paused_until, loop.time() + backoff)
         raise PlaceError(PlaceFailure.UNREACHABLE, failure.message, failure.hint)
@@ -123,16 +144,14 @@ class ServerClient:
         middlewares: tuple[aiohttp.ClientMiddlewareType, ...],
     ) -> Reply:
         tls = await asyncio.to_thread(verifying_tls_context)
-        self._session = session = self._session or aiohttp.ClientSession(auto_decompress=False)
         total_timeout = 2 * _READ_TIMEOUT_SECONDS + (len(data) + max_bytes) / _MIN_BYTES_PER_SECOND
 
         async def send(proxy: URL | None) -> Reply:
-            async with session.request(
+            async with self._session_for(proxy).request(
                 method,
                 url,
                 headers={"Accept-Encoding": ACCEPTED_ENCODING, **headers},
                 data=io.BytesIO(data) if data else None,
-                proxy=proxy,
                 ssl=tls,
                 allow_redirects=False,
                 middlewares=middlewares,
@@ -148,40 +167,34 @@ class ServerClient:
                 link = response.links.get("next")
                 return Reply(response.status, response.headers, body, URL(link["url"]) if link else None)
 
-        key = url.origin(), self._config().proxy, self._config().intranet
+        key = url.origin(), self._routes.settings()
         if key in self._last_proxy:
             with suppress(*_CONNECT_ERRORS):
                 return await send(self._last_proxy[key])
-        self._last_proxy = {}
+        self.forget_route()
         reply, self._last_proxy[key] = await self._send_by_proxy_or_directly(url, send)
         return reply
 
     async def _send_by_proxy_or_directly(
         self, url: URL, send: Callable[[URL | None], Awaitable[Reply]]
     ) -> tuple[Reply, URL | None]:
-        """Send a request through the proxy, or directly if the proxy fails.
-
-        Return the reply and the proxy used. The fallback is for a laptop that has left its office.
-        Connections to peers have the same fallback.
-        """
-        try:
-            tunnel = await find_tunnel(self._config, url.host or "", url.port or 0, url.scheme)
-        except ProxyFailed as error:
-            failure = error
-        else:
-            if tunnel is None:
-                return await send(None), None
-            try:
-                return await send(tunnel.proxy), tunnel.proxy
-            except aiohttp.ClientSSLError:
-                raise
-            except aiohttp.ClientHttpProxyError as error:
-                failure = tunnel.error_for_status(error.status)
-            except _CONNECT_ERRORS:
-                failure = tunnel.make_error("is not reachable")
-        with suppress(*_CONNECT_ERRORS):
+        """Send a request by the chosen route. Return the reply, and the proxy if it came through one."""
+        route = await self._routes.choose(Traffic.PEER, url.host or "", url.port or 0, url.scheme)
+        if route.direct is Direct.ONLY:
             return await send(None), None
-        raise PlaceError(PlaceFailure.UNREACHABLE, str(failure), "check the setting proxy")
+        try:
+            reply = await _send_through(Tunnel.of(route), send)
+        except ProxyFailed as error:
+            problem = str(error)
+        else:
+            self._routes.note_proxy_used(route)
+            return reply, route.proxy
+        if route.direct is Direct.FALLBACK:
+            with suppress(*_CONNECT_ERRORS):
+                reply = await send(None)
+                self._routes.note_bypass(route, problem)
+                return reply, None
+        raise PlaceError(PlaceFailure.UNREACHABLE, problem, "check the setting proxy")
 
     def raise_for_status(self, reply: Reply, *, is_listing: bool = False) -> None:
         """Raise the matching `PlaceError` unless the reply is a success."""
@@ -196,7 +209,7 @@ class ServerClient:
         if reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
             raise PlaceError(PlaceFailure.TOO_LARGE, f'the storage "{self.address}" refuses a large file')
         if not reply.is_ok:
-            failure = status_error(f'"{self.address}"', reply.status, reply.headers)
+            failure = status_error(f'"{self.address}"', reply.status)
             raise PlaceError(PlaceFailure.UNREACHABLE, failure.message, failure.hint or "check the address")
 
     def parse_listing(self, reply: Reply, root: str) -> Iterator[Any]:
@@ -222,6 +235,20 @@ class ServerClient:
     def bad_listing_error(self) -> PlaceError:
         message = f'"{self.address}" did not answer with a whole list of files'
         return PlaceError(PlaceFailure.UNREACHABLE, message, "check the address")
+
+
+async def _send_through(tunnel: Tunnel, send: Callable[[URL | None], Awaitable[Reply]]) -> Reply:
+    """Send a request through the tunnel's proxy. Raise ProxyFailed if the proxy does not connect."""
+    try:
+        return await send(tunnel.proxy)
+    except aiohttp.ClientSSLError:
+        raise
+    except aiohttp.ClientHttpProxyError as error:
+        raise tunnel.error_for_status(error.status) from None
+    except SocksFailed as error:
+        raise tunnel.make_error(str(error)) from None
+    except _CONNECT_ERRORS:
+        raise tunnel.make_error("is not reachable") from None
 
 
 def parse_size(text: str | None) -> int | None:

@@ -43,6 +43,7 @@ class WebDavPlace:
         await self.write(IGNORE_FILE, IGNORE_FILE_TEXT)
 
     async def list(self) -> dict[str, int]:
+        self._server.forget_route()
         sizes: dict[str, int] = {}
         url = self._root / ""
         for _ in range(MAX_PAGES):

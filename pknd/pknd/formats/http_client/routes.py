@@ -1,0 +1,229 @@
+"""The choice between a proxy and a direct connection, for all that the daemon dials."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import field, replace
+from enum import Enum, auto
+from urllib.request import getproxies, proxy_bypass
+
+from cachetools import LRUCache
+from yarl import URL
+
+from pkn_protocol.control.status import Alert
+from pkn_protocol.reach.addresses import is_public
+from pkn_protocol.reach.onions import is_onion
+from pkn_protocol.values import value_class
+from pknd.base.network_scopes import NetworkScope, scope_of_host, scope_of_ip
+
+HTTP_SCHEMES = ("http", "https")
+SOCKS_SCHEMES = ("socks5", "socks5h")
+"""Both spellings send the proxy the host's name, since the local DNS may not know it."""
+UNUSABLE_PROXY_HINT = "give the setting proxy an address like http://proxy.example:3128, or off"
+_DEFAULT_SOCKS_PORT = 1080
+_PEER_DNS_SECONDS = 1.0
+_WEB_DNS_SECONDS = 2.0
+"""Time limits of a lookup. Behind a proxy, the local DNS server may never answer for public names."""
+_MAX_REMEMBERED_BYPASSES = 64
+
+Resolve = Callable[[str], Awaitable[list[str]]]
+"""Function that returns the IP addresses of a host. It raises OSError."""
+
+
+@value_class
+class RouteSettings:
+    """The user's settings of these names. `proxy` is "off", "system" or the URL of a proxy."""
+
+    proxy: str = field(default="off", repr=False)
+    proxy_only: bool = False
+    intranet: tuple[str, ...] = ()
+
+
+class Traffic(Enum):
+    PEER = auto()
+    """A peer's channel, blocks and hole punching, or a mailbox."""
+    WEB = auto()
+    """A feed or a bookmark's page."""
+    MODEL = auto()
+
+
+class Direct(Enum):
+    """The part that a direct connection has in a route."""
+
+    ONLY = auto()
+    """No proxy applies."""
+    FIRST = auto()
+    """The server is a private one. Some offices reach even these only through the proxy."""
+    FALLBACK = auto()
+    """The proxy comes first. A laptop may have left the office whose proxy it is set to use."""
+    NEVER = auto()
+
+
+@value_class
+class RouteChoice:
+    """The way to one host. Unless `direct` is ONLY, it has either a `proxy` or a `problem`."""
+
+    host: str
+    port: int
+    direct: Direct = Direct.ONLY
+    proxy: URL | None = field(default=None, repr=False)
+    problem: str = ""
+    """The reason why the proxy that applies cannot be used."""
+    address: str = ""
+    """A peer's public IP address, if the local DNS knows it."""
+    scope: NetworkScope = NetworkScope.INTERNET
+    """A web server's kind of network, as far as its name and the local DNS tell. The proxy does not tell."""
+
+
+class _UnusableProxy(Exception):
+    pass
+
+
+async def _resolve_by_system(host: str) -> list[str]:
+    infos = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
+    return [str(socket_address[0]) for *_, socket_address in infos]
+
+
+class RouteChooser:
+    """Chooser of every route, which also remembers where a proxy was bypassed.
+
+    `scope_of` tells which kind of network an IP address is in. Tests replace it and `resolve`, since they can
+    connect only to their own machine.
+    """
+
+    def __init__(
+        self,
+        settings: Callable[[], RouteSettings] = RouteSettings,
+        *,
+        resolve: Resolve = _resolve_by_system,
+        scope_of: Callable[[str], NetworkScope] = scope_of_ip,
+    ) -> None:
+        self.settings = settings
+        self.scope_of = scope_of
+        self._resolve = resolve
+        self._bypasses: LRUCache[str, tuple[RouteSettings, str]] = LRUCache(_MAX_REMEMBERED_BYPASSES)
+
+    async def choose(self, traffic: Traffic, host: str, port: int, scheme: str = "https") -> RouteChoice:
+        """Decide whether a host is reached through a proxy, directly, or by both in turn."""
+        settings = self.settings()
+        direct_route = RouteChoice(host, port)
+        is_local = scope_of_host(host, settings.intranet) is not NetworkScope.INTERNET and not is_public(host)
+        if traffic is Traffic.PEER and is_local:
+            return direct_route
+        route = await _route_through_proxy(host, port, scheme, settings.proxy)
+        if is_onion(host):
+            # A direct connection would send the name to DNS (RFC 7686).
+            return route or replace(direct_route, direct=Direct.NEVER, problem="an onion name needs Tor")
+        if route is None:
+            return direct_route
+        if traffic is Traffic.PEER:
+            return await self._route_to_peer(route, settings) or direct_route
+        if traffic is Traffic.WEB:
+            return await self._route_to_web_server(route, settings) or direct_route
+        return route
+
+    async def _route_to_peer(self, route: RouteChoice, settings: RouteSettings) -> RouteChoice | None:
+        """Complete the route through the proxy. Return None if the host's name leads to local addresses."""
+        addresses = await self._look_up(route.host, _PEER_DNS_SECONDS)
+        public_addresses = [address for address in addresses if is_public(address)]
+        if addresses and not public_addresses:
+            return None
+        direct = Direct.NEVER if settings.proxy_only else Direct.FALLBACK
+        return replace(route, direct=direct, address=next(iter(public_addresses), ""))
+
+    async def _route_to_web_server(self, route: RouteChoice, settings: RouteSettings) -> RouteChoice | None:
+        """Complete the route through the proxy. Return None for a private server and an unusable proxy."""
+        addresses = await self._look_up(route.host, _WEB_DNS_SECONDS)
+        scope = max([scope_of_host(route.host, settings.intranet), *map(self.scope_of, addresses)])
+        if scope is NetworkScope.INTERNET:
+            return route
+        if route.proxy is None:
+            return None
+        return replace(route, direct=Direct.FIRST, scope=scope)
+
+    async def _look_up(self, host: str, seconds: float) -> list[str]:
+        if is_public(host):
+            return [host]
+        with suppress(OSError, UnicodeError):  # Only the proxy knows the name.
+            async with asyncio.timeout(seconds):
+                return await self._resolve(host)
+        return []
+
+    def note_bypass(self, route: RouteChoice, reason: str) -> None:
+        """Remember that a host was reached directly, although a proxy applies. `reason` has no password."""
+        self._bypasses[route.host] = (self.settings(), reason)
+
+    def note_proxy_used(self, route: RouteChoice) -> None:
+        self._bypasses.pop(route.host, None)
+
+    async def alerts(self) -> list[Alert]:
+        """Name the hosts whose last connection went around the proxy, under today's settings."""
+        current_settings = self.settings()
+        reasons = {
+            host: reason
+            for host, (settings, reason) in self._bypasses.items()
+            if settings == current_settings
+        }
+        if not reasons:
+            return []
+        host, reason = reasons.popitem()
+        others = f" and {len(reasons)} more" if reasons else ""
+        text = f"pkn went around the proxy to reach {host}{others}, because {reason}"
+        return [Alert("proxy-bypassed", text, hint="to forbid that, turn on the setting proxy_only")]
+
+
+async def _route_through_proxy(host: str, port: int, scheme: str, setting: str) -> RouteChoice | None:
+    """Return a route that uses only the proxy, or None if the user has no proxy for this host."""
+    if setting == "off":
+        return None
+    try:
+        # This also refuses the line breaks that a name in an invitation could have.
+        url = URL.build(scheme=scheme, host=host, port=port)
+        name = url.raw_host or ""
+        proxy = await asyncio.to_thread(_proxy_for, url, setting)
+    except ValueError:
+        return None
+    except _UnusableProxy as error:
+        return RouteChoice(name, port, Direct.NEVER, problem=str(error))
+    if proxy is None or not name.isprintable() or " " in name:
+        return None
+    return RouteChoice(name, port, Direct.NEVER, proxy)
+
+
+def _proxy_for(url: URL, setting: str) -> URL | None:
+    """Return the proxy of the setting or the system, unless `no_proxy` exempts the URL. The call blocks."""
+    if proxy_bypass(url.host_port_subcomponent or ""):
+        return None
+    return _system_proxy(url.scheme) if setting == "system" else _parse_proxy(setting)
+
+
+def _system_proxy(scheme: str) -> URL | None:
+    """Return the system's proxy for a URL scheme, or None if there is none.
+
+    If that is no HTTP proxy, an HTTP proxy that the system has for another scheme wins.
+    """
+    addresses = getproxies()
+    kind = scheme if addresses.get(scheme) else "all"
+    if not addresses.get(kind):
+        return None
+    proxies = [_parse_proxy(addresses.get(candidate, "")) for candidate in (kind, "all", "https", "http")]
+    for schemes in (HTTP_SCHEMES, SOCKS_SCHEMES):
+        for proxy in proxies:
+            if proxy is not None and proxy.scheme in schemes:
+                return proxy
+    raise _UnusableProxy(f"{kind}_proxy names neither an HTTP nor a SOCKS5 proxy")
+
+
+def _parse_proxy(address: str) -> URL | None:
+    try:
+        proxy = URL(address if "://" in address else f"http://{address}")
+    except ValueError:
+        return None
+    if not proxy.host:
+        return None
+    if proxy.scheme in SOCKS_SCHEMES and proxy.port is None:
+        return proxy.with_port(_DEFAULT_SOCKS_PORT)
+    return proxy
