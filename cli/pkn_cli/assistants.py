@@ -221,7 +221,17 @@ class _Tools:
                     "examples": [item.title for item in expert.items if self._may_see_item(item)],
                     "sources": self._visible_summaries(expert.items, MAX_RESULTS),
                 }
-                for expert in experts.people
+                for expert in experts.nearer_people
+            ],
+            "friends_friends": [
+                {
+                    "name": expert.author_name,
+                    "through": expert.through_name,
+                    "notes": expert.matching,
+                    "sources": sources,
+                }
+                for expert in experts.friends_friends
+                if (sources := self._visible_summaries(expert.items, MAX_RESULTS))
             ],
             "hint": _KEYWORD_SEARCH_ONLY_HINT if experts.meaning_problem else "",
         }

@@ -18,14 +18,15 @@ from pkn_cli.output.references import author_name, key_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim, is_terminal
-from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MAX_EXPERTS, WHO, Expert, WhoRequest
+from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MAX_EXPERTS, WHO, Expert, FarExpert, WhoRequest
 from pkn_protocol.control.people import Trust
 
 
 @command(
     "who",
     prints="people, best first: name, reference, distance, how many of their items match, and the best "
-    "of these.",
+    "of these. Friends' friends follow in a group of their own, each with the person who can pass a "
+    "question on to them.",
     examples=["pkn who boundary layer", "pkn who '\"ring laser\"' --limit 3"],
 )
 @click.argument("words", nargs=-1, required=True)
@@ -43,16 +44,24 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
     summaries on this machine and asks no peer, so nobody learns your question.
     """
     result = app.call_for_result(WHO, WhoRequest(" ".join(words), limit))
-    numbered = remember_people(app.home, [expert.author for expert in result.people])
-    for number, expert in enumerate(result.people, 1):
+    people = result.nearer_people
+    numbered = remember_people(app.home, [expert.author for expert in people])
+    for number, expert in enumerate(people, 1):
         if number > 1:
             app.say()
-        _print_expert(app, expert, dim(line_number(number, len(result.people))) if numbered else "")
+        _print_expert(app, expert, dim(line_number(number, len(people))) if numbered else "")
+    if result.friends_friends:
+        if people:
+            app.say()
+        app.say("Friends' friends")
+    for far_expert in result.friends_friends:
+        _print_far_expert(app, far_expert)
     for correction in result.corrected:
         app.note(describe_correction(correction))
-    if not result.people:
+    is_empty = not (people or result.friends_friends)
+    if is_empty:
         app.note(f"no item on this machine is about {result.query!r}")
-    if not result.people or is_terminal(sys.stdout):
+    if is_empty or is_terminal(sys.stdout):
         app.note(f"no other computer was asked; {typed('query')} asks them")
     if result.meaning_problem:
         app.note(sanitized(result.meaning_problem))
@@ -65,3 +74,15 @@ def _print_expert(app: App, expert: Expert, prefix: str) -> None:
     app.say(f"{prefix}{name}{details}, {count(expert.matching, 'item')}")
     for item in expert.items:
         app.say(f"    {ref_of(item)}  {title_of(item.title)}")
+
+
+def _print_far_expert(app: App, expert: FarExpert) -> None:
+    go_between = author_name(expert.through, expert.through_name, claimed=expert.through_claimed, own=False)
+    name = f"{sanitized(expert.author_name)}, through {go_between}"
+    key = f"{key_ref(expert.author)}, " if expert.author else ""
+    app.say(f"{name}  {key}{count(expert.matching, 'item')}")
+    for item in expert.items:
+        app.say(f"    {ref_of(item)}  {title_of(item.title)}")
+    audience = expert.through if expert.through_claimed else expert.through_name
+    ask_command = typed("ask QUESTION --to {} --onward", audience)
+    app.say(dim(f"    to ask through {go_between}: {ask_command}"))

@@ -57,6 +57,25 @@ class Expert:
 
 
 @dataclass(frozen=True, slots=True)
+class FarExpert:
+    """A friend's friend who has written on a subject, and the known person who can pass a question on to her.
+
+    `author` is null if only that person's word says who wrote the items. Nobody has confirmed `author_name`.
+    `through` is the id of the known person. The other fields are as in `Expert`, and `score` is comparable
+    only among friends' friends.
+    """
+
+    author: str | None
+    author_name: str
+    through: str
+    through_name: str
+    through_claimed: bool
+    score: float
+    matching: int
+    items: tuple[ItemSummary, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Experts:
     """The people who have published on a subject, the best first.
 
@@ -68,6 +87,17 @@ class Experts:
     people: tuple[Expert, ...]
     corrected: tuple[Suggestion, ...] = ()
     meaning_problem: str = ""
+    friends_friends: tuple[FarExpert, ...] = ()
+    """The friends' friends who wrote on the subject, at most three through one person.
+
+    One whose item the user has opened, or whom the user has met, may be in `people` too.
+    """
+
+    @property
+    def nearer_people(self) -> tuple[Expert, ...]:
+        """The `people` who are not among `friends_friends`."""
+        far_authors = {expert.author for expert in self.friends_friends}
+        return tuple(expert for expert in self.people if expert.author not in far_authors)
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,8 +19,8 @@ FADING = 0.7
 The score is thus at most 3.3 times that of the person's best item. So many weak matches cannot outweigh a few
 good ones.
 """
-
-
+MAX_ITEMS_PER_EXPERT = 3
+"""Number of a person's best items that are shown beside her name."""
 ASKED = 10
 """Number of top experts who see a question in their news."""
 MIN_SHARE_OF_BEST = 0.25
@@ -77,6 +77,11 @@ class RankedExpert:
     items: tuple[Cid, ...]
 
 
+def expert_score(item_scores: Iterable[float]) -> float:
+    """Add up the scores of one person's items, which come best first."""
+    return sum(score * FADING**position for position, score in enumerate(item_scores))
+
+
 def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
     """Rank people by their items. `hits` are (author, item, final rank), best first."""
     items_by_author: dict[AuthorId, list[tuple[Cid, float]]] = defaultdict(list)
@@ -85,7 +90,7 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
     ranked_experts = [
         RankedExpert(
             author,
-            sum(score * FADING**position for position, (_, score) in enumerate(items)),
+            expert_score(score for _, score in items),
             tuple(item for item, _ in items),
         )
         for author, items in items_by_author.items()

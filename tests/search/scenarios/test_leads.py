@@ -109,7 +109,6 @@ def test_only_a_query_shows_a_lead_until_it_is_opened(chain):
     for command in (
         ("list",),
         ("tags",),
-        ("who", "autoclave"),
         ("related", own),
         ("people",),
         ("news",),
@@ -121,6 +120,29 @@ def test_only_a_query_shows_a_lead_until_it_is_opened(chain):
     assert "Autoclave" in listed(anna) and listed(carla).count("Autoclave") == 1
     assert "Autoclave" in found(anna, '"descale it as"')
     assert bea.id in anna.run("people", "--json").stdout
+
+
+@slow
+def test_who_names_three_friends_friends_through_one_partner_below_the_known_people(chain):
+    anna, carla, bea, _ = chain
+    publish(carla, "# Kilns\n\nAn autoclave is no kiln.\n")
+    publish(bea)
+    publish(bea, "# Autoclave seals\n\nGrease them.\n")
+    crowd = [Person(f"invented {number}") for number in range(5)]
+    notes = [person.note("Yet more on the autoclave", time=anna.inside.now()) for person in crowd]
+    invent(carla, [person.device_record() for person in crowd] + notes)
+    reply = anna.pkn("who", "autoclave")
+    assert [expert["author"] for expert in reply["people"]] == [carla.id]
+    best, *others = reply["friends_friends"]
+    assert (best["author"], best["through"], best["matching"], len(others)) == (bea.id, carla.id, 2, 2)
+    assert listed(anna) == ["Kilns"]
+    anna.pkn("show", best["items"][0]["item"])
+    printed = anna.run("who", "autoclave").stdout
+    assert printed.count("Bea") == 1 and printed.index("Kilns") < printed.index("Bea, through Carla")
+    advice = printed.split("to ask through Carla: pkn ")[1].splitlines()[0]
+    anna.pkn(*advice.split())
+    settle()
+    assert "QUESTION" in listed(carla)
 
 
 @slow

@@ -17,15 +17,16 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
-from pkn_protocol.search.experts import RankedExpert, experts, may_know
+from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, RankedExpert, experts, may_know
 from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pkn_protocol.text.languages import guess_language
+from pknd.finding.search.far_experts import FarMatch, describe_far_experts, lead_matches
 from pknd.finding.search.matching.answer_candidates import find_answering_notes, find_similar_solved
 from pknd.finding.search.matching.answering import shows_knowledge
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory
-from pknd.finding.search.matching.query_filters import parse_request
+from pknd.finding.search.matching.query_filters import may_find_leads, parse_request
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
 from pknd.finding.search.meaning.service import MeaningSearch
@@ -48,7 +49,6 @@ if TYPE_CHECKING:
 
 MAX_RANKED_MATCHES = 200
 """Number of top matches on a subject whose authors are ranked as experts."""
-MAX_ITEMS_PER_EXPERT = 3
 _MAX_INDIRECT_QUESTIONS_PER_DAY = 10
 """Daily limit on the questions from indirect contacts that may appear in the user's news.
 
@@ -140,9 +140,29 @@ class ExpertSearch:
                 _describe_expert(db, person.author, person.score, person.items, versions, view, holders)
                 for person in ranked[: request.limit]
             )
-            return Experts(request.query, people, spelling_corrections if ranked else (), problem)
+            far_matches = self._match_leads(db, request, view)
+            far_people = describe_far_experts(db, far_matches, view, holders, request.limit)
+            return Experts(request.query, people, spelling_corrections if ranked else (), problem, far_people)
 
         return await self._env.store.read(rank_experts)
+
+    def _match_leads(self, db: sqlite3.Connection, request: WhoRequest, view: PeopleView) -> list[FarMatch]:
+        """Match the items of leads on their own, so that they change no rank of a known person."""
+        if request.question or request.audience:
+            return []
+        # Leads could otherwise choose the correction.
+        query_request = QueryRequest(request.query, limit=MAX_RANKED_MATCHES, as_typed=True)
+        now = self._env.now()
+        names = self._recent_hits.claimed_names
+        if not may_find_leads(db, view, query_request, now, names):
+            return []
+        documents = self._matchers.catalogue.readable_subset(
+            db, lambda group: group.author in view.leads and not group.scope
+        )
+        text_of = cached_text_loader(self._texts.read_text)
+        matcher = self._matchers.for_subset(db, documents, text_of, leads=True)
+        parsed_query, item_filter = parse_request(matcher, view, query_request, now, names)
+        return lead_matches(matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES).hits, view)
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:
         """Find the solved questions that resemble a new question."""
