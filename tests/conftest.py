@@ -64,6 +64,11 @@ def pytest_configure(config: pytest.Config) -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # No daemon of a test may notify on the real desktop.
     os.environ["DBUS_SESSION_BUS_ADDRESS"] = f"unix:path={os.devnull}"
+    # Imports honour git's global ignore file, so switch off that of the user who runs the tests.
+    setting_count = int(os.environ.get("GIT_CONFIG_COUNT") or 0)
+    os.environ[f"GIT_CONFIG_KEY_{setting_count}"] = "core.excludesFile"
+    os.environ[f"GIT_CONFIG_VALUE_{setting_count}"] = str(REPOSITORY / "tests" / "no-such-file")
+    os.environ["GIT_CONFIG_COUNT"] = str(setting_count + 1)
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
     settling.install()

@@ -28,6 +28,7 @@ ON_DEMAND = {
         "tinytag",
         "chardet",
         "pathspec",
+        "wcmatch",
         "watchfiles",
         "async_upnp_client",
         "rich",

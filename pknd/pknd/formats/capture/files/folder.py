@@ -59,8 +59,8 @@ class FoundFile:
     problem: CaptureError | None = None
     skip_reason: str | None = None  # The reason to skip it.
     is_secret: bool = False  # It is skipped because it contains keys or passwords.
-    is_newly_skipped: bool = False  # Releases up to 0.6 took it.
-    """True if the path is skipped now, although releases up to 0.6 imported it."""
+    is_newly_skipped: bool = False
+    """True if the path is skipped now, although an earlier release imported it."""
     cause: OSError | None = None  # The failed read behind the problem.
     remember_as: ExclusionScope | None = None
     """How to remember the skipped path so that it stays unpublished. None if the path is not remembered."""
@@ -337,7 +337,7 @@ class _FolderWalker:
             return None
         ignore_file = rules.excluding_file(path, is_folder=True)
         if ignore_file:
-            is_newly_skipped = not rules.excluding_file(path, is_folder=True, exact_only=True)
+            is_newly_skipped = rules.is_new_exclusion(path, is_folder=True)
             remember_as = (
                 ExclusionScope.TREE if folder_clutter_reason(name, sibling_names) else ExclusionScope.FOLDER
             )
@@ -391,7 +391,7 @@ def _skip_reason_by_rules(
     entry: os.DirEntry[str], rules: IgnoreRules, *, is_hidden: bool
 ) -> _SkipReason | None:
     if ignore_file := rules.excluding_file(entry.path, is_folder=False):
-        is_newly_skipped = not rules.excluding_file(entry.path, is_folder=False, exact_only=True)
+        is_newly_skipped = rules.is_new_exclusion(entry.path, is_folder=False)
         return _SkipReason(
             f"by {ignore_file}", is_newly_skipped=is_newly_skipped, remember_as=ExclusionScope.FILE
         )

@@ -1,4 +1,4 @@
-"""Rules of `.gitignore` and `.pknignore` files.
+"""Rules of `.gitignore` and `.pknignore` files, and of other programs' settings.
 
 Operating systems differ in how they spell a path: in Unicode form, letter case and separators. So each rule
 is matched in several spelling variants, and a file is excluded if any variant excludes it.
@@ -9,10 +9,9 @@ counts as an explicit inclusion only in that variant.
 
 from __future__ import annotations
 
-import codecs
 import os
 import re
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, lru_cache
@@ -21,13 +20,14 @@ from unicodedata import normalize
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
-from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import file_exists, read_error, suppress_missing
+from pknd.formats.capture.files.git_settings import outer_ignore_files
+from pknd.formats.capture.files.program_rules import SETTINGS_ENTRIES, read_program_rules
+from pknd.formats.capture.files.rule_files import read_rule_file
+from pknd.formats.capture.files.unreadable import file_exists, read_error
 
-_MAX_IGNORE_FILE_BYTES = 1024 * 1024
-"""Limit on an ignore file, far more than people write."""
 _PKNIGNORE = ".pknignore"
 _GITIGNORE = ".gitignore"
+_GLOBAL_GITIGNORE = "git's settings"
 _IGNORE_FILE_NAME_VARIANTS = {
     name: (name, *cloud_placeholder_names(name)) for name in (_PKNIGNORE, _GITIGNORE)
 }
@@ -49,43 +49,58 @@ class _IgnoreFile:
 
 @value_class
 class IgnoreRules:
-    """Rules of all `.gitignore` and `.pknignore` files that apply in a folder, the innermost first."""
+    """Rules of all ignore files that apply in a folder, the innermost first."""
 
     git_files: tuple[_IgnoreFile, ...] = ()
     pkn_files: tuple[_IgnoreFile, ...] = ()
+    program_files: tuple[_IgnoreFile, ...] = ()
+    """The settings of note programs. Only `.pknignore` overrides them."""
+    outer_git_files: tuple[_IgnoreFile, ...] = ()
+    """The ignore files that git keeps outside the repository's folder. All other rules override them."""
+
+    @property
+    def _files(self) -> tuple[_IgnoreFile, ...]:
+        """All files, in the order of their precedence."""
+        return self.pkn_files + self.program_files + self.git_files + self.outer_git_files
 
     def for_subfolder(self, folder: str, names: Container[str]) -> IgnoreRules:
         """Return these rules plus those of the subfolder `folder`, which has the entries `names`."""
         git_files = self.git_files
         pkn_files = self.pkn_files
+        outer_git_files = self.outer_git_files
         if ".git" in names:
             # A nested repository does not inherit the outer one's git rules.
             git_files = _read_ignore_file(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
+            outer_git_files = _read_outer_git_files(folder)
         if any(name in names for name in _IGNORE_FILE_NAME_VARIANTS[_GITIGNORE]):
             git_files = _read_ignore_file(folder, _GITIGNORE) + git_files
         if any(name in names for name in _IGNORE_FILE_NAME_VARIANTS[_PKNIGNORE]):
             pkn_files = _read_ignore_file(folder, _PKNIGNORE) + pkn_files
-        return IgnoreRules(git_files, pkn_files)
+        program_files = _read_program_files(folder, names) + self.program_files
+        return IgnoreRules(git_files, pkn_files, program_files, outer_git_files)
 
     @property
     def read_error(self) -> OSError | None:
         """The error of the first ignore file that could not be read, or None if all rules are known."""
-        return next(
-            (ignore_file.error for ignore_file in self.pkn_files + self.git_files if ignore_file.error), None
-        )
+        return next((ignore_file.error for ignore_file in self._files if ignore_file.error), None)
 
-    def excluding_file(self, path: str, *, is_folder: bool, exact_only: bool = False) -> str | None:
+    def excluding_file(self, path: str, *, is_folder: bool) -> str | None:
         """Return the name of the ignore file, such as ".gitignore", that excludes a path.
 
         Return "" if a `!` rule explicitly includes the path, and None if no rule matches.
-
-        With `exact_only`, a rule must match the path's exact spelling. Without it, differences in Unicode
-        form, letter case and separators are tolerated.
         """
-        if not (self.pkn_files or self.git_files):
+        if not self._files:
             return None
         exact_verdict = next(verdicts := self._match_spelling_variants(path + "/" * is_folder))
-        return exact_verdict if exact_verdict or exact_only else next(filter(None, verdicts), exact_verdict)
+        return exact_verdict or next(filter(None, verdicts), exact_verdict)
+
+    def is_new_exclusion(self, path: str, *, is_folder: bool) -> bool:
+        """Tell whether an earlier release may have imported an excluded path.
+
+        The first releases read only the ignore files among the notes, and only in their exact spelling.
+        """
+        first_rules = IgnoreRules(self.git_files, self.pkn_files)
+        return not next(first_rules._match_spelling_variants(path + "/" * is_folder))
 
     def for_named_folder(self, folder: str) -> IgnoreRules:
         """Return the rules to use inside a folder that the user has explicitly asked to import.
@@ -93,17 +108,18 @@ class IgnoreRules:
         Rules are matched in several spelling variants. Each variant that excludes the folder itself is
         dropped, since it would exclude every file in the folder too.
         """
-        verdicts = list(self._match_spelling_variants(folder + "/"))
 
-        def drop_excluding_variants(ignore_file: _IgnoreFile) -> _IgnoreFile:
-            matchers = {
-                variant: matcher for variant, matcher in ignore_file.matchers.items() if not verdicts[variant]
-            }
-            return replace(ignore_file, matchers=matchers)
+        def drop_variants(files: tuple[_IgnoreFile, ...], judges: IgnoreRules) -> tuple[_IgnoreFile, ...]:
+            verdicts = list(judges._match_spelling_variants(folder + "/"))
+            return tuple(_without_variants(ignore_file, verdicts) for ignore_file in files)
 
+        # A rule in other settings that excludes the folder must not switch the ignore files off.
+        ignore_files = IgnoreRules(self.git_files, self.pkn_files)
         return IgnoreRules(
-            tuple(map(drop_excluding_variants, self.git_files)),
-            tuple(map(drop_excluding_variants, self.pkn_files)),
+            drop_variants(self.git_files, ignore_files),
+            drop_variants(self.pkn_files, ignore_files),
+            drop_variants(self.program_files, IgnoreRules(self.program_files)),
+            drop_variants(self.outer_git_files, IgnoreRules(self.outer_git_files)),
         )
 
     def _match_spelling_variants(self, path: str) -> Iterator[str | None]:
@@ -113,8 +129,7 @@ class IgnoreRules:
         or None if no rule matches.
         """
         files = [
-            (ignore_file, _spelling_variants(path[len(ignore_file.base) :]))
-            for ignore_file in self.pkn_files + self.git_files
+            (ignore_file, _spelling_variants(path[len(ignore_file.base) :])) for ignore_file in self._files
         ]
         for variant in range(_SPELLING_VARIANT_COUNT):
             for ignore_file, paths in files:
@@ -139,6 +154,7 @@ def read_parent_rules(folder: str) -> IgnoreRules:
                     ".git",
                     *_IGNORE_FILE_NAME_VARIANTS[_GITIGNORE],
                     *_IGNORE_FILE_NAME_VARIANTS[_PKNIGNORE],
+                    *SETTINGS_ENTRIES,
                 )
                 if file_exists(parent / name)
             ]
@@ -156,20 +172,74 @@ def rules_from_settings(folder: Path, text: str) -> IgnoreRules:
 def _read_ignore_file(folder: str, name: str) -> tuple[_IgnoreFile, ...]:
     path = Path(folder, name)
     try:
-        with suppress_missing(path), open_regular(path) as file:
-            if len(data := file.read(_MAX_IGNORE_FILE_BYTES + 1)) > _MAX_IGNORE_FILE_BYTES:
-                raise read_error(path, "it is too large")
-            # PowerShell's `>` writes UTF-16.
-            is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-            text = (
-                data.decode("utf-16", "replace") if is_utf16 else data.decode("utf-8-sig", "surrogateescape")
-            )
+        if (text := read_rule_file(path)) is not None:
             return (_parse_ignore_file(folder, name, text),)
         if name in _IGNORE_FILE_NAME_VARIANTS and not path.exists():
             raise read_error(path, "it is only in the cloud, or a broken link")
     except OSError as error:
         return (_IgnoreFile("", name, {}, error),)
     return ()
+
+
+def _read_outer_git_files(repository: str) -> tuple[_IgnoreFile, ...]:
+    files = []
+    try:
+        for path in outer_ignore_files(Path(repository)):
+            # git skips an ignore file that is closed to the user.
+            with suppress(PermissionError):
+                if text := read_rule_file(path):
+                    files.append(_excluding_only(_parse_ignore_file(repository, _GLOBAL_GITIGNORE, text)))
+    except OSError as error:
+        return (_IgnoreFile("", _GLOBAL_GITIGNORE, {}, error),)
+    return tuple(files)
+
+
+def _excluding_only(ignore_file: _IgnoreFile) -> _IgnoreFile:
+    """Let a `!` rule undo only the rules of its own file. It then includes no generated or hidden file."""
+
+    def wrap(matcher: _PathMatcher) -> _PathMatcher:
+        return lambda path: matcher(path) or None
+
+    return replace(
+        ignore_file, matchers={variant: wrap(matcher) for variant, matcher in ignore_file.matchers.items()}
+    )
+
+
+def _without_variants(ignore_file: _IgnoreFile, verdicts: Sequence[str | None]) -> _IgnoreFile:
+    matchers = {
+        variant: matcher for variant, matcher in ignore_file.matchers.items() if not verdicts[variant]
+    }
+    return replace(ignore_file, matchers=matchers)
+
+
+def _read_program_files(folder: str, names: Container[str]) -> tuple[_IgnoreFile, ...]:
+    try:
+        return tuple(
+            _parse_globs(folder, program.settings_file, rules.hidden)
+            for program, rules in read_program_rules(folder, names)
+            if rules.hidden
+        )
+    except OSError as error:
+        return (_IgnoreFile("", "", {}, error),)
+
+
+def _parse_globs(folder: str, name: str, patterns: Sequence[str]) -> _IgnoreFile:
+    """Compile a program's glob patterns. Raises OSError if they are too many."""
+    variants = _spelling_variants("\n".join(patterns))
+    try:
+        matchers = dict(enumerate(map(cache(_compile_globs), variants)))
+    except Exception as error:
+        # The library has no public class for its limit on patterns.
+        raise read_error(Path(folder, name), f"its patterns are not valid: {error}") from error
+    return _IgnoreFile(folder.removesuffix(os.sep) + os.sep, name, matchers)
+
+
+def _compile_globs(lines: str) -> _PathMatcher:
+    from wcmatch import glob
+
+    flags = glob.GLOBSTAR | glob.EXTGLOB | glob.BRACE | glob.DOTGLOB | glob.FORCEUNIX
+    matcher = glob.compile(lines.split("\n"), flags=flags)
+    return lambda path: matcher.match(path.replace(os.sep, "/")) or None
 
 
 def _parse_ignore_file(folder: str, name: str, text: str) -> _IgnoreFile:
