@@ -14,7 +14,7 @@ from importlib.resources import files
 import nh3
 from markupsafe import Markup
 
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.html.anchors import anchor_of_link, normalise_anchor
 from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
 
@@ -137,7 +137,9 @@ def _without_web_pictures(rendered: str) -> str:
             is_in_link = not tag[1].startswith("/")
             return tag[0]
         pairs = _SRC_OR_ALT.findall(tag[0])
-        attributes = {name.lower(): html.escape(unescape(value.strip("\"'"))) for name, value in pairs}
+        attributes = {
+            name.lower(): html.escape(unescape_whole_entities(value.strip("\"'"))) for name, value in pairs
+        }
         if not EXTERNAL_URL.match(source := attributes.get("src", "")):
             return tag[0]
         label = attributes.get("alt") or source

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.media.feed_facts import MAX_LISTED_FEEDS, MAX_TAGS, ListedFeed, encode_feed_list
 from pknd.formats.media.feed_texts import MAX_URL_CHARS, strip_markup, to_single_line
 
@@ -17,8 +17,6 @@ _COMMENT = re.compile(r"(?<=>)\s*<!--.*?-->", re.DOTALL)
 _OUTLINE_TAG_BOUNDARY = re.compile(r"(?=</?outline[\s/>]|</body>)", re.IGNORECASE)
 # A value ends at the quote that another attribute, or the end of the tag, follows.
 _ATTRIBUTE_VALUE = r"""\s*=\s*(["'])(.*?)\1(?=\s*[\w:.-]+\s*=|\s*/?>)"""
-# Only whole references: `&copy=1` is a part of an address.
-_ENTITY = re.compile(r"&#?\w{1,32};")
 _FEED_SCHEME = re.compile(r"^(?:feed|itpc|pcast|podcast):(?://)?(https?://)?", re.IGNORECASE)
 
 
@@ -51,4 +49,4 @@ def parse_opml(data: bytes) -> bytes:
 
 def _read_attribute(tag: str, name: str) -> str:
     match = re.search(rf"""(?<=[\s"']){name}{_ATTRIBUTE_VALUE}""", tag, re.IGNORECASE | re.DOTALL)
-    return "" if match is None else _ENTITY.sub(lambda entity: unescape(entity[0]), match[2]).strip()
+    return "" if match is None else unescape_whole_entities(match[2]).strip()

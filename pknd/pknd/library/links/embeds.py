@@ -11,7 +11,7 @@ from dataclasses import replace
 from markupsafe import Markup
 
 from pkn_protocol.values import value_class
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.html.anchors import anchor_of_link, extract_section, normalise_anchor
 from pknd.library.links.resolved import IMG_TAG, Links
 
@@ -76,7 +76,9 @@ class EmbedLoader:
                     f'<div id="embedded-note-{len(embedded_notes)}"></div>',
                 ]
                 offset = image_tag.end()
-                embedded_notes.append(await self._embed_section(note, unescape(image_tag[1]), enclosing))
+                embedded_notes.append(
+                    await self._embed_section(note, unescape_whole_entities(image_tag[1]), enclosing)
+                )
         return replace(text, html="".join([*parts, text.html[offset:]]), embedded=tuple(embedded_notes))
 
     async def _embed_section(
@@ -117,12 +119,17 @@ def assemble_html(text: RenderedText, sanitize: Callable[[str, Links], str]) -> 
 
 def _without_anchors(markup: str, item: str) -> str:
     """Remove an embedded note's HTML ids, and point its `#` links at the note itself."""
-    markup = _ANCHOR_LINK.sub(lambda link: f'href="pkn:{item}#{anchor_of_link(unescape(link[1]))}"', markup)
+    markup = _ANCHOR_LINK.sub(
+        lambda link: f'href="pkn:{item}#{anchor_of_link(unescape_whole_entities(link[1]))}"', markup
+    )
     return _ID_ATTRIBUTE.sub(r"\1", markup)
 
 
 def _find_embedded_notes(text: RenderedText) -> list[tuple[re.Match[str], str]]:
-    images = ((match, text.links.find_item_id(unescape(match[1]))) for match in IMG_TAG.finditer(text.html))
+    images = (
+        (match, text.links.find_item_id(unescape_whole_entities(match[1])))
+        for match in IMG_TAG.finditer(text.html)
+    )
     return [
         (match, item) for match, item in images if item and (item == text.item or text.links.is_note(item))
     ]

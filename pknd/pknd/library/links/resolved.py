@@ -13,7 +13,7 @@ from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import link_key
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.library.links.tables import current_items, is_trashed, targets_in
 from pknd.library.links.titles import is_file_link, name_in_link
 from pknd.storage.store.records.links import linked_ids
@@ -87,7 +87,7 @@ class Links:
     def _rewrite_link(self, link: re.Match[str]) -> str:
         """Rewrite one HTML link for display. A broken link gets a tooltip that explains the problem."""
         href, attributes, label = link.groups()
-        unescaped = unescape(href)
+        unescaped = unescape_whole_entities(href)
         if address := ITEM_LINK.fullmatch(href):
             if address[1] in label and (target := self._linked_items_by_id.get(address[1])):
                 label = self._quote_title(target)
@@ -111,9 +111,9 @@ class Links:
 
     def _rewrite_embed(self, img_tag: re.Match[str]) -> str:
         source, label = img_tag.groups()
-        item = self.find_item_id(unescape(source))
+        item = self.find_item_id(unescape_whole_entities(source))
         target = self._linked_items_by_id.get(item or "")
-        if item is None and source.startswith("[[") and not is_file_link(unescape(source)):
+        if item is None and source.startswith("[[") and not is_file_link(unescape_whole_entities(source)):
             return f'<a href="{source}">{label}</a>'
         if target is None:
             # A note may embed a part of itself.

@@ -111,6 +111,9 @@ class ExportConverter:
                 former_addresses=former_addresses,
                 is_force_included=partial(_overrides_ignore_rules, request),
             )
+            for earlier_export in converted.exports:
+                if earlier_export.format.slug == export_format.slug:
+                    output.bookmarks = earlier_export.output.bookmarks
             converted.exports.append(ConvertedExport(path, export_format, output, unpacked is not None))
             for file, audience in earlier_files.items():
                 if audience not in (None, PRIVATE):

@@ -19,7 +19,7 @@ from pknd.faces.web.common.words import summarise_names
 from pknd.faces.web.face import FACE, Face, form_field
 from pknd.faces.web.pages.linked_texts import clean_html, load_embeds, new_page_addresses
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
 from pknd.formats.html.sanitizer import LinkResolver
 from pknd.library.links.embeds import RenderedText, assemble_html
@@ -94,7 +94,9 @@ async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[
 
 def _warn_of_missing_pictures(markup: str, links: Links, resolve_link: LinkResolver) -> list[str]:
     """Warn of pictures that the text refers to, but that are neither attached nor in the folder tree."""
-    picture_sources = (unescape(match[1]) for match in IMG_TAG.finditer(links.rewrite_html(markup)))
+    picture_sources = (
+        unescape_whole_entities(match[1]) for match in IMG_TAG.finditer(links.rewrite_html(markup))
+    )
     missing = (
         source
         for source in picture_sources

@@ -18,7 +18,7 @@ from pkn_protocol.records.paths import path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.syntax.code import without_code
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.html.renderer import FallbackHtml
 from pknd.formats.html.sanitizer import LinkResolver, sanitize_html
 from pknd.library.links.embeds import EmbedLoader, RenderedText
@@ -117,7 +117,7 @@ def clean_html(markup: str, links: Links, resolve_link: LinkResolver | None = No
 
 def _picture_placeholder(picture: re.Match[str]) -> str:
     alt_match = _ALT_ATTRIBUTE.search(picture[1])
-    alt_text = html.escape(unescape(alt_match[1])) if alt_match else ""
+    alt_text = html.escape(unescape_whole_entities(alt_match[1])) if alt_match else ""
     return f'<span class="missing-picture">Picture not available{alt_text and ": "}{alt_text}</span>'
 
 
@@ -228,7 +228,7 @@ class CommentLinks:
                 label = wiki_link.partition("|")[2] or wiki_link
             elif match["id"]:
                 href = match["id"]
-                label = unescape(re.sub(r"\\(.)", r"\1", match["words"]))
+                label = unescape_whole_entities(re.sub(r"\\(.)", r"\1", match["words"]))
             elif match["address"]:
                 href = label = match["address"]
             else:

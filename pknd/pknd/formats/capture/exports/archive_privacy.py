@@ -142,7 +142,9 @@ def _describe_archive(path: Path, head: bytes) -> tuple[str, str] | None:
         json_text := decode_head(read_head(path.with_suffix(".json")))
     ):
         text = json_text
-    program, export_format = (None, detect_export_format(path)) if is_archive else detect_text_export(text)
+    program, export_format = (
+        (None, detect_export_format(path)) if is_archive else detect_text_export(text, name)
+    )
     if export_format is not None:
         return (
             f"an export that was not unpacked ({export_format.name})",

@@ -7,6 +7,7 @@ import io
 import re
 import zipfile
 from collections.abc import Generator, Iterator, Mapping
+from itertools import islice
 from pathlib import Path
 
 from pknd.formats.capture.exports.bookmarks import TO_READ_TAG, Bookmark, write_bookmarks
@@ -18,6 +19,26 @@ from pknd.formats.capture.parsed_content import CaptureError
 
 _TO_READ_FOLDER_NAMES = frozenset({"unread", "new", "later"})
 _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
+_MAX_LINES_ABOVE_TABLE = 10
+_LINE_END = re.compile(r"\r\n?|\n")
+
+
+def csv_header_regex(*names: str) -> str:
+    """Build a regex for a CSV text whose first row has these names."""
+    return r"(?i)\A" + "".join(rf'(?=(?:[^\r\n]*[,;\t])?[ "]*{name}[ "]*(?![^,;\t\r\n]))' for name in names)
+
+
+_HEADER_ROW = re.compile(csv_header_regex("title", "url"))
+
+
+def table_candidates(text: str) -> Iterator[str]:
+    """Yield a text, and then the text without its first line, its first two lines, and a few more.
+
+    Spreadsheet programs and people put lines above a table, such as `sep=,` or a title.
+    """
+    yield text
+    for line_end in islice(_LINE_END.finditer(text), _MAX_LINES_ABOVE_TABLE):
+        yield text[line_end.end() :]
 
 
 def convert_csv_bookmarks(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
@@ -40,6 +61,8 @@ def _read_bookmarks(path: Path, out: ConversionOutput) -> Iterator[Bookmark]:
 
 
 def _parse_csv(text: str) -> Iterator[Bookmark]:
+    tables = (table for table in table_candidates(text) if _HEADER_ROW.match(table))
+    text = next(tables, text)
     separator = max(",;\t", key=re.split(r"[\r\n]", text, maxsplit=1)[0].count)
     rows = csv.reader(io.StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
     columns = [name.strip().lower() for name in next(rows, ())]

@@ -7,12 +7,19 @@ from collections.abc import Generator, Iterable, Sequence
 from pkn_protocol import amounts
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import dataclass
-from pknd.formats.capture.exports.conversion import ConversionOutput, Note, make_import_key
+from pknd.formats.capture.exports.conversion import ConversionOutput, Note, format_note, make_import_key
+from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.secrets.addresses import private_url_reason
 
 _WEB_SCHEMES = ("http://", "https://")
 _MAX_TIMESTAMP_S = 100_000_000_000
 TO_READ_TAG = "to-read"
+PRIVATE_TAG_PREFIX = "."
+"""Pinboard and Shaarli show a tag that begins with a dot only to its owner."""
+_PRIVATE_TAG_OMISSION = OmissionKind(
+    "private tag", "private tags", "left out, since a bookmark's readers see all its tags"
+)
+_NO_BOOKMARKS_NOTICE = "it has no bookmarks; if it was cut short, export it again"
 
 
 @dataclass(slots=True)
@@ -28,8 +35,13 @@ class Bookmark:
     privacy_field: tuple[str, str] | None = None
 
 
-def write_bookmarks(bookmarks: Iterable[Bookmark], out: ConversionOutput) -> Generator[int, None, None]:
-    """Write bookmarks as note files, merging those with the same URL. Yield the count so far."""
+def write_bookmarks(
+    bookmarks: Iterable[Bookmark], out: ConversionOutput, *, has_private_tags: bool = False
+) -> Generator[int, None, None]:
+    """Write bookmarks as note files, merging those with the same URL. Yield the count so far.
+
+    `has_private_tags` says that the exporting program hides the tags that begin with a dot.
+    """
     notes_by_url: dict[str, Note] = {}
     skipped = 0
     for bookmark in bookmarks:
@@ -47,6 +59,8 @@ def write_bookmarks(bookmarks: Iterable[Bookmark], out: ConversionOutput) -> Gen
             privacy_field=bookmark.privacy_field,
         )
         notes_by_url[url] = note if url not in notes_by_url else _merge_notes(notes_by_url[url], note)
+    if not (notes_by_url or skipped):
+        out.notices.append(_NO_BOOKMARKS_NOTICE)
     out.report_skipped(skipped, "no web address (scripts, or pages of the browser itself)")
     sensitive_notes = [
         note for url, note in notes_by_url.items() if note.privacy_field is None and private_url_reason(url)
@@ -58,10 +72,37 @@ def write_bookmarks(bookmarks: Iterable[Bookmark], out: ConversionOutput) -> Gen
             f"{amounts.count(len(sensitive_notes), 'bookmark stays', 'bookmarks stay')} private:"
             " the address is in a private network, or has a password or token in it"
         )
-    for url, note in notes_by_url.items():
-        out.write_note(out.reserve_path((), note.title, ".md"), make_import_key(url), note)
-        if out.note_count % 500 == 0:
+    for number, (url, note) in enumerate(notes_by_url.items(), 1):
+        if has_private_tags:
+            _remove_private_tags(note, out)
+        _write_bookmark(url, note, out)
+        if number % 500 == 0:
             yield out.note_count
+
+
+def _remove_private_tags(note: Note, out: ConversionOutput) -> None:
+    """Remove the private tags even of a private bookmark, since the user may share that bookmark later."""
+    tags = []
+    for tag in note.tags:
+        # Older releases of Shaarli separate tags with spaces.
+        private_words = [word for word in tag.split() if word.startswith(PRIVATE_TAG_PREFIX)]
+        for word in private_words:
+            out.omissions.add(_PRIVATE_TAG_OMISSION, word)
+        if other_words := [word for word in tag.split() if word not in private_words]:
+            tags.append(" ".join(other_words))
+    note.tags = tags
+
+
+def _write_bookmark(url: str, note: Note, out: ConversionOutput) -> None:
+    """Write a bookmark, or merge it with the one that another browser's export in this import has."""
+    if url in out.bookmarks:
+        file, first_note = out.bookmarks[url]
+        file.write_bytes(format_note(_merge_notes(first_note, note)).encode("utf-8", "replace"))
+        out.note_count += 1
+        return
+    path = out.reserve_path((), note.title, ".md")
+    out.write_note(path, make_import_key(url), note)
+    out.bookmarks[url] = out.folder / path, note
 
 
 def _merge_notes(note: Note, duplicate: Note) -> Note:

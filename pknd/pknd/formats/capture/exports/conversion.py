@@ -100,6 +100,8 @@ class ConversionOutput:
     manifest: dict[str, ManifestEntry] = field(default_factory=dict)  # The version and digest that it wrote.
     ignored: list[IgnoredFile] = field(default_factory=list)  # By ignore files in an unpacked export.
     is_force_included: Callable[[Path], bool] = lambda path: False  # The user wants it in spite of these.
+    bookmarks: dict[str, tuple[Path, Note]] = field(default_factory=dict)
+    """The file and note of each written bookmark, by URL. An import's exports of one format share it."""
     _path_counts: dict[str, int] = field(default_factory=dict)
     _unchecked_bytes: int = _BYTES_BETWEEN_DISK_CHECKS
 

@@ -8,6 +8,8 @@ from itertools import accumulate
 from pathlib import Path
 from zipfile import ZipFile
 
+from pkn_protocol.file_formats import note_suffixes
+from pknd.formats.capture.exports.bookmark_tables import table_candidates
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.layouts import find_unpacked_export, zip_tree
 from pknd.formats.capture.exports.programs import CONFLUENCE_HTML, NOTES_ARCHIVE, XML_PROLOG, signs_of
@@ -45,6 +47,7 @@ _TRUNCATED_EXPORT_ZIP_PATTERN = re.compile(
 _OPML_START_PATTERN = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
 _MARKDOWN_NOTE_PATTERN = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)
 _TEXT_PATTERNS = signs_of(TextPattern)
+_TABLE_PATTERNS = [(program, sign) for program, sign in _TEXT_PATTERNS if sign.is_table]
 _ARCHIVE_PATTERNS = signs_of(ArchivePattern)
 
 
@@ -71,18 +74,29 @@ def detect_export_format(path: Path) -> ExportFormat | None:
     for _, format_signature in _ARCHIVE_PATTERNS:
         if re.match(format_signature.start, head, re.DOTALL):
             return format_signature.format if format_signature.test(path) else None
-    return detect_text_export(decode_head(head))[1]
+    return detect_text_export(decode_head(head), path.name)[1]
 
 
-def detect_text_export(text: str) -> tuple[SourceProgram | None, ExportFormat | None]:
+def detect_text_export(text: str, name: str) -> tuple[SourceProgram | None, ExportFormat | None]:
     """Detect from the start of a file's text which program exported the file.
 
     Return (program, format). The format is None if pkn cannot import it. Both are None if no program matches.
     """
-    matches = (
-        (program, sign.format) for program, sign in _TEXT_PATTERNS if re.match(sign.start, text, re.DOTALL)
-    )
-    return next(matches, (None, None))
+    for program, sign in _TEXT_PATTERNS:
+        if re.match(sign.start, text, re.DOTALL):
+            return program, sign.format
+    if name.lower().endswith(note_suffixes("markdown")):
+        return None, None  # Below its first line, a note may quote an export.
+    for table in table_candidates(text):
+        for program, sign in _TABLE_PATTERNS:
+            if re.match(sign.start, table, re.DOTALL):
+                return program, sign.format
+    # The converters do not expect an extra first line, so such a file only stays private.
+    below_first_line = text.lstrip().partition("\n")[2]
+    for program, sign in _TEXT_PATTERNS:
+        if re.match(sign.start, below_first_line, re.DOTALL):
+            return program, None
+    return None, None
 
 
 def is_feed_list(path: Path) -> bool:
@@ -146,6 +160,8 @@ def _detect_by_layout(archive: ZipFile) -> ExportFormat | None:
 def _detect_by_content(archive: ZipFile) -> ExportFormat | None:
     files = visible_files(archive)
     if tables := [entry for entry in files if entry.filename.lower().endswith(".csv")]:
-        return detect_text_export(read_entry_head(archive, tables[0]))[1]
-    export_format = detect_text_export(read_entry_head(archive, files[0]))[1] if len(files) == 1 else None
+        return detect_text_export(read_entry_head(archive, tables[0]), tables[0].filename)[1]
+    if len(files) != 1:
+        return None
+    export_format = detect_text_export(read_entry_head(archive, files[0]), files[0].filename)[1]
     return export_format if export_format and export_format.is_wiki else None

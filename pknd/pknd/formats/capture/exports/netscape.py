@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Generator, Iterator
+from itertools import zip_longest
 from pathlib import Path
 
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.exports.bookmarks import TO_READ_TAG, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.parsed_content import CaptureError
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 
 MAX_BOOKMARK_FILE_BYTES = 256 * 1024 * 1024
 """Maximum size of a bookmark file, enough for about 500,000 bookmarks with their icons."""
@@ -34,9 +35,12 @@ _BUILT_IN_ATTRIBUTES = ("personal_toolbar_folder", "unfiled_bookmarks_folder")
 _READING_LIST_ID = "com.apple.readinglist"
 
 
-def convert_html_bookmarks(path: Path, out: ConversionOutput) -> Generator[int, None, None]:
+def convert_html_bookmarks(
+    path: Path, out: ConversionOutput, *, has_private_tags: bool = False
+) -> Generator[int, None, None]:
     """Write the bookmarks of an HTML export as note files. Yield the count so far."""
-    yield from write_bookmarks(_parse_bookmarks(read_export_text(path, out.name)), out)
+    bookmarks = _parse_bookmarks(read_export_text(path, out.name))
+    yield from write_bookmarks(bookmarks, out, has_private_tags=has_private_tags)
 
 
 def read_export_text(path: Path, name: str) -> str:
@@ -56,7 +60,7 @@ def _parse_bookmarks(source: str) -> Iterator[Bookmark]:
     is_unread = False
     bookmark: Bookmark | None = None
     tags = list(_STRUCTURE_TAG_PATTERN.finditer(source))
-    for tag, next_tag in zip(tags, [*tags[1:], None], strict=True):
+    for tag, next_tag in zip_longest(tags, tags[1:]):
         if tag[1]:
             if tag[2].lower() == "dl" and folders:
                 folders.pop()
@@ -124,7 +128,7 @@ def _folder_to_tag(attributes: dict[str, str], name: str) -> str:
 
 def _parse_attributes(text: str) -> dict[str, str]:
     return {
-        name.lower(): unescape(double or single or bare)
+        name.lower(): unescape_whole_entities(double or single or bare)
         for name, double, single, bare in _HTML_ATTRIBUTE_PATTERN.findall(text)
         if name.lower() != "icon"
     }
@@ -134,9 +138,11 @@ def _parse_description(text: str) -> str:
     linkding_notes = _LINKDING_NOTES_PATTERN.findall(text)
     parts = [_LINKDING_NOTES_PATTERN.sub("", text), *linkding_notes]
     return "\n\n".join(
-        part for fragment in parts if (part := unescape(_ANY_HTML_TAG_PATTERN.sub("", fragment)).strip())
+        part
+        for fragment in parts
+        if (part := unescape_whole_entities(_ANY_HTML_TAG_PATTERN.sub("", fragment)).strip())
     )
 
 
 def _plain_text(text: str) -> str:
-    return " ".join(unescape(_ANY_HTML_TAG_PATTERN.sub("", text)).split())
+    return " ".join(unescape_whole_entities(_ANY_HTML_TAG_PATTERN.sub("", text)).split())

@@ -20,7 +20,7 @@ def convert_pinboard(path: Path, out: ConversionOutput) -> Generator[int, None, 
     """Write the bookmarks of a Pinboard export as note files. Yield the count so far."""
     text = read_export_text(path, out.name).strip()
     posts = _parse_xml(text, out.name) if text.startswith("<") else _parse_json(text, out.name)
-    yield from write_bookmarks(map(_build_bookmark, posts), out)
+    yield from write_bookmarks(map(_build_bookmark, posts), out, has_private_tags=True)
 
 
 def _parse_json(text: str, name: str) -> Iterator[Mapping[str, str]]:

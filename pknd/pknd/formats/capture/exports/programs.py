@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
-from pknd.formats.capture.exports.bookmark_tables import convert_csv_bookmarks
+from pknd.formats.capture.exports.bookmark_tables import convert_csv_bookmarks, csv_header_regex
 from pknd.formats.capture.exports.confluence.dump_export import convert_confluence_csv, convert_confluence_xml
 from pknd.formats.capture.exports.confluence.html_export import convert_confluence_html
 from pknd.formats.capture.exports.evernote import convert_evernote
@@ -66,20 +66,21 @@ def _json_regex(*strings: str) -> str:
     )
 
 
-def _csv_header_regex(*names: str) -> str:
-    """Build a regex for a CSV text whose first row has these names."""
-    return r"(?i)\A" + "".join(rf'(?=(?:[^\r\n]*[,;\t])?[ "]*{name}[ "]*(?![^,;\t\r\n]))' for name in names)
-
-
 def _csv_bookmarks_pattern(program: str, *columns: str) -> TextPattern:
     export_format = ExportFormat(f"{program} export", program.lower(), "bookmark", convert_csv_bookmarks)
-    return TextPattern(_csv_header_regex("title", "url", *columns), export_format)
+    return TextPattern(csv_header_regex("title", "url", *columns), export_format, is_table=True)
 
 
 def _html_bookmarks_pattern(
-    program: str, pattern: str, noun: str = "export", start: str = _NETSCAPE_START
+    program: str,
+    pattern: str,
+    noun: str = "export",
+    start: str = _NETSCAPE_START,
+    *,
+    has_private_tags: bool = False,
 ) -> TextPattern:
-    export_format = ExportFormat(f"{program} {noun}", program.lower(), "bookmark", convert_html_bookmarks)
+    convert = partial(convert_html_bookmarks, has_private_tags=has_private_tags)
+    export_format = ExportFormat(f"{program} {noun}", program.lower(), "bookmark", convert)
     return TextPattern(f"(?i)(?={start}).*?(?:{pattern})", export_format)
 
 
@@ -159,6 +160,8 @@ _CONFLUENCE_ASSET_PATHS = (
 _MEDIA_FILE = r".*\.(?:png|jpe?g|gif|webp|heic|3gp|m4a|aac|amr|opus|mp[34])"
 _SLACK_DAY_FILE = r"\d{4}-\d\d-\d\d\.json"
 _MATTERMOST_LINE_TYPES = r"version|team|channel|user|post|emoji|role|scheme|direct_\w+"
+_ADDRESS_FIELD = "(?:url|href|link)"
+_PRIVACY_FIELD = "(?:(?:is_?)?(?:[Pp]rivate|[Pp]ublic|[Ss]hared))"
 _TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 
 _PROGRAMS = (
@@ -178,7 +181,7 @@ _PROGRAMS = (
             _CONFLUENCE_CSV,
             (
                 r"(?:body)?content\.csv(?:\.gz)?",
-                _content_csv := _csv_header_regex("contentid", "(?:bodytypeid|prevver)"),
+                _content_csv := csv_header_regex("contentid", "(?:bodytypeid|prevver)"),
             ),
         ),
         _confluence_dump_layout(
@@ -197,9 +200,9 @@ _PROGRAMS = (
         ),
         TextPattern(_entities_xml, _CONFLUENCE_XML),
         TextPattern(_content_csv),
-        TextPattern(_csv_header_regex("task_status", "assignee_user_key")),
-        TextPattern(_csv_header_regex("user_key", "lower_username")),
-        TextPattern(_csv_header_regex("spaceid", "spacekey", "homepage")),
+        TextPattern(csv_header_regex("task_status", "assignee_user_key")),
+        TextPattern(csv_header_regex("user_key", "lower_username")),
+        TextPattern(csv_header_regex("spaceid", "spacekey", "homepage")),
         TruncatedZipPattern(
             rf"{_CONFLUENCE_DESCRIPTOR_NAME}|entities\.xml|AO_[0-9A-F]{{6}}_|content_perm|(?:content|spaces)\.csv"
         ),
@@ -208,16 +211,23 @@ _PROGRAMS = (
     ),
     SourceProgram("MediaWiki", TextPattern(XML_PROLOG + r"<mediawiki[\s>]", _MEDIAWIKI_FORMAT)),
     SourceProgram("Evernote", TextPattern(rf"(?i){XML_PROLOG}<en-export[\s>]", _EVERNOTE_FORMAT)),
-    SourceProgram("Shaarli", _html_bookmarks_pattern("Shaarli", "<H1>Shaarli export|<TITLE>[^<]*Shaarli")),
+    SourceProgram(
+        "Shaarli",
+        _html_bookmarks_pattern("Shaarli", "<H1>Shaarli export|<TITLE>[^<]*Shaarli", has_private_tags=True),
+    ),
     SourceProgram(
         "Pinboard",
-        _html_bookmarks_pattern("Pinboard", "<TITLE>Pinboard Bookmarks"),
+        _html_bookmarks_pattern("Pinboard", "<TITLE>Pinboard Bookmarks", has_private_tags=True),
         TextPattern(XML_PROLOG + r"<posts\b[^>]*>\s*<post\s[^>]*\bhref=", _PINBOARD_FORMAT),
         TextPattern(
             r'\s*\[\s*\{(?=.*?"href"\s*:)(?=.*?"description"\s*:).*?"extended"\s*:', _PINBOARD_FORMAT
         ),
     ),
-    SourceProgram("linkding", _html_bookmarks_pattern("linkding", 'PRIVATE="[01]" TOREAD="[01]" TAGS=')),
+    SourceProgram(
+        "linkding",
+        _html_bookmarks_pattern("linkding", 'PRIVATE="[01]" TOREAD="[01]" TAGS='),
+        TextPattern(_json_regex("url", "tag_names")),
+    ),
     SourceProgram("a browser", _html_bookmarks_pattern("Browser", "", "bookmarks")),
     SourceProgram(
         "Pocket",
@@ -447,6 +457,14 @@ _PROGRAMS = (
     SourceProgram("Firefox", TextPattern(_json_regex(r"text/x-moz-place[\w-]*"))),
     SourceProgram("Chrome", TextPattern(_json_regex("roots", "bookmark_bar"))),
     SourceProgram("wallabag", TextPattern(_json_regex("is_archived", "is_starred"))),
+    SourceProgram("Karakeep", TextPattern(_json_regex("bookmarks", "createdAt", "tags"))),
+    SourceProgram("Linkwarden", TextPattern(_json_regex("collections", "isPublic", "links"))),
+    # Any other list of addresses that marks entries as private.
+    SourceProgram(
+        "a bookmark service",
+        TextPattern(_json_regex(_ADDRESS_FIELD, "title", "tags", _PRIVACY_FIELD)),
+        TextPattern(csv_header_regex(_ADDRESS_FIELD, "title", _PRIVACY_FIELD), is_table=True),
+    ),
 )
 
 

@@ -32,6 +32,7 @@ class TextPattern:
 
     start: str
     format: ExportFormat | None = None
+    is_table: bool = False  # The regex is for a header row, which may have a few other lines above it.
 
 
 @value_class

@@ -19,7 +19,7 @@ from pknd.formats.capture.sites.source_page import (
     format_code_block,
 )
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.capture.syntax.extensions import COLON_CALLOUT
 
 _MKDOCS_BLOCK_START = re.compile(
@@ -213,7 +213,7 @@ def _convert_sized_picture(match: re.Match[str]) -> str:
 
 
 def _convert_figure(match: re.Match[str]) -> str:
-    source, alt_text, width, caption = (unescape(group or "") for group in match.groups())
+    source, alt_text, width, caption = (unescape_whole_entities(group or "") for group in match.groups())
     title = caption and ' "' + re.sub(r'(["\\])', r"\\\1", caption) + '"'
     return f"\n{_format_picture(escape_markdown(alt_text), escape_link_target(source) + title, width)}\n"
 

@@ -22,7 +22,7 @@ from pknd.formats.capture.sites.source_page import (
     format_code_block,
     replace_between,
 )
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 
 _IMPORT_STATEMENT = re.compile(
     r"""^import\s+(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""", re.MULTILINE
@@ -136,7 +136,7 @@ def _attribute_value(raw_value: str, imports: Mapping[str, str]) -> str:
     `imports` maps the page's imported names to their paths, for values such as `{logo}`.
     """
     if not raw_value.startswith("{"):
-        return unescape(raw_value[1:-1])
+        return unescape_whole_entities(raw_value[1:-1])
     inner = raw_value[1:-1].strip()
     if inner.startswith(("[", "{")) or inner.isdigit():
         return inner

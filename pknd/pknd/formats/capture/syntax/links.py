@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.code import (
     find_non_prose,
     without_code,
 )
-from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.capture.syntax.extensions import LINK_DESTINATION
 
 _MAX_TARGET_CHARS = 1000
@@ -269,4 +269,4 @@ def _unescape_target(target: str) -> str:
     """Undo Markdown and HTML escapes in a link's target, so that `&amp;` becomes `&`, for example."""
     if "\\" in target:
         target = re.sub(r"\\([!-/:-@\[-`{-~])", r"\1", target)
-    return unescape(target).strip() if "&" in target else target.strip()
+    return unescape_whole_entities(target).strip()
