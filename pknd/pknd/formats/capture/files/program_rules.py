@@ -61,9 +61,14 @@ def _parse_logseq(text: str, _: Path) -> PublishingRules:
         key in (":publishing/all-pages-public?", ":all-pages-public?") and value == "true"
         for key, value in pairwise(tokens)
     )
-    # Logseq hides each path that begins so: "/diary" hides "diary-2020.md" too.
-    hidden = [_GLOB_CHAR.sub(r"\\\g<0>", prefix) + "*" for prefix in prefixes if prefix]
+    hidden = [_prefix_to_glob(prefix) for prefix in prefixes if prefix]
     return PublishingRules(hidden, needs_mark=not is_all_public)
+
+
+def _prefix_to_glob(prefix: str) -> str:
+    """Match each path that begins so, as Logseq does: "diary" hides "diary-2020.md" too."""
+    escaped = _GLOB_CHAR.sub(r"\\\g<0>", prefix)
+    return escaped if prefix.endswith("/") else f"{escaped}*"
 
 
 def _bracketed(tokens: Sequence[str], start: int) -> Iterator[str]:
