@@ -6,6 +6,7 @@ import sqlite3
 from pathlib import Path
 
 from pknd.storage.store.records.audience_changes import redirect_notice_of
+from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.source_files import source_paths_below
 
 
@@ -27,11 +28,12 @@ def withdrawn_items_outside(db: sqlite3.Connection, audience: str) -> set[tuple[
 def file_names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
     """Return the file names of the items that have this audience. None selects every audience.
 
-    Public items are never included. The file name is all that remains of an uploaded file's path.
+    Of the public items only the user's count. The file name is all that remains of an uploaded file's path.
     """
     rows = db.execute(
-        "SELECT item_state.name FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
-        " WHERE audience = coalesce(?, audience) AND live AND item_state.name NOT NULL",
+        "SELECT item_state.name FROM item_state CROSS JOIN record ON record.rowid = item_state.record"  # noqa: S608
+        " WHERE (?1 IS NULL OR coalesce(audience, 'public') = ?1) AND live AND item_state.name NOT NULL"
+        f" AND (audience NOT NULL OR author = {OWNER_SQL})",
         (audience,),
     )
     return {name for (name,) in rows}
