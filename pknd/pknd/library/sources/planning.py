@@ -72,6 +72,7 @@ class AudienceRules:
     )
     keeps_existing: bool = False  # an existing item ignores `requested`
     saved_from: str | None = None  # upper limit: the audience of the items that pkn wrote the file from
+    saved_reason: str = SAVED_FILE_NOTICE  # explains `saved_from` to the user
     may_widen: bool = False  # the user has agreed to add readers
     people: PeopleView | None = field(default=None, compare=False)
 
@@ -115,7 +116,7 @@ class AudienceRules:
         if self.saved_from is not None and widens_audience(self.saved_from, audience, self.people):
             return PRIVATE if widens_audience(
                 audience, self.saved_from, self.people
-            ) else self.saved_from, SAVED_FILE_NOTICE
+            ) else self.saved_from, self.saved_reason
         return audience, reason
 
 
@@ -139,7 +140,8 @@ class FilePlan:
     is_erased: bool = False  # the file may have words that an admin erased
     caution: str | None = None  # tells the user of an item in the trash, or one that they cannot edit
     preconditions: tuple[Precondition, ...] = ()
-    is_exported: bool = False  # pkn wrote the file from `source`, without hidden comments
+    is_exported: bool = False  # pkn wrote the file from `source`
+    lacks_hidden_comments: bool = False  # as a file of a team's export does
     is_relocated: bool = False  # the source gets its new path before anything is written
 
     @property
@@ -370,9 +372,12 @@ def draft_file_version(
     elif parsed.text is not None and (
         plan.as_page or plan.is_exported or not is_own(state, people.me) or merges_edits(db, item)
     ):
-        if plan.is_exported and parsed.data is not None:
+        if plan.is_exported and title == body_of(file_version).title:
+            # An export states every title, so only a changed one is the user's choice.
+            parsed = replace(parsed, title=body_of(newest_version).title, is_title_given=None)
+        if plan.lacks_hidden_comments and parsed.data is not None:
             text = with_earlier_comments(
-                db, files, [get_record(db, file_version.id) or current], parsed.text, people.me
+                db, files, [get_record(db, file_version.id) or current], parsed.text or "", people.me
             )
             if text != parsed.text:
                 parsed = replace(parsed, text=text, data=(data := text.encode()), size=len(data))

@@ -26,14 +26,17 @@ from pknd.base.disk import (
     set_aside,
 )
 from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import check_downloaded, suppress_missing, unreadable_error
 from pknd.formats.capture.notes.export_manifest import (
     MANIFEST_NAME,
     MAX_MANIFEST_BYTES,
+    UNFINISHED_MARK,
     ExportedFields,
     ExportManifest,
     ManifestEntry,
+    is_safe_subfolder,
     parse_manifest,
     serialise_manifest,
 )
@@ -69,7 +72,7 @@ class ExportFolder:
             raise _write_error(root, error) from error
         root_manifest = _read_manifest(root)
         self._previous_files: dict[str, ManifestEntry] = {}
-        for folder in ("", *(name for name in root_manifest.folders if _is_safe_subfolder(name))):
+        for folder in ("", *(name for name in root_manifest.folders if is_safe_subfolder(name))):
             for name, manifest_entry in _read_manifest(root / folder).files.items():
                 if "/" not in name:
                     path = f"{folder}/{name}" if folder else name
@@ -141,6 +144,17 @@ class ExportFolder:
         with self._write_lock:
             if not self._is_aborted:
                 self._write(path, item, content, time, fields, version)
+
+    def begin(self) -> None:
+        """Mark the export as unfinished, so that no import reads its files before their manifests.
+
+        Raises:
+            DomainError: the folder cannot be written.
+        """
+        try:
+            (self.root / UNFINISHED_MARK).touch()
+        except OSError as error:
+            raise _write_error(self.root, error) from error
 
     def abort(self) -> None:
         """Stop writing, and save the manifests.
@@ -309,9 +323,11 @@ class ExportFolder:
         folders = tuple(sorted(folder for folder in by_folder if folder))
         for folder, files in by_folder.items():
             manifest_path = self.root / folder / MANIFEST_NAME
-            data = serialise_manifest(ExportManifest(files, () if folder else folders)).encode()
+            manifest = ExportManifest(files, () if folder else folders, self._last_copy_checker.exporter)
+            data = serialise_manifest(manifest).encode()
             if not manifest_path.exists() or manifest_path.read_bytes() != data:
                 replace_file(manifest_path, data, part=self.root / _TEMP_FILE_NAME, sync=False)
+        (self.root / UNFINISHED_MARK).unlink(missing_ok=True)
 
     def _prune_empty_folders(self, folder: str) -> None:
         """Remove a folder and those above it, as far as they are empty."""
@@ -344,6 +360,7 @@ class ExportFolder:
 async def finish_or_abort(folder: ExportFolder) -> AsyncIterator[None]:
     """Finish the folder when the block ends, or abort the export if the block raises."""
     try:
+        await asyncio.to_thread(folder.begin)
         yield
     except BaseException:
         await asyncio.to_thread(folder.abort)
@@ -354,8 +371,8 @@ async def finish_or_abort(folder: ExportFolder) -> AsyncIterator[None]:
 def _read_manifest(folder: Path) -> ExportManifest:
     """Read a folder's manifest, or return an empty manifest if there is none.
 
-    An unreadable manifest stops the export. If the export went on without the manifest, the files of
-    retracted items would stay for ever.
+    An unreadable or damaged manifest stops the export. If the export went on without the manifest, the files
+    of retracted items would stay for ever.
 
     Raises:
         DomainError: the manifest cannot be read.
@@ -363,7 +380,14 @@ def _read_manifest(folder: Path) -> ExportManifest:
     path = folder / MANIFEST_NAME
     try:
         with suppress_missing(path), open_regular(path) as file:
-            return parse_manifest(file.read(min(path.stat().st_size, MAX_MANIFEST_BYTES)))
+            manifest = parse_manifest(file.read(min(path.stat().st_size, MAX_MANIFEST_BYTES)))
+            if manifest is None:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"{format_path(path)} is damaged, so pkn cannot remove the files of deleted items",
+                    "export into a new folder, and use that in place of this one",
+                )
+            return manifest
         check_downloaded(path)
     except OSError as error:
         raise DomainError(
@@ -382,12 +406,6 @@ def _write_and_hash(path: Path, chunks: Iterable[bytes]) -> str:
     return digest.hexdigest()
 
 
-def _is_safe_subfolder(folder: str) -> bool:
-    """Tell whether a folder name from a manifest stays below the root. Manifests are not trusted."""
-    parts = folder.split("/")
-    return bool(folder) and "\0" not in folder and not {"", ".", ".."}.intersection(parts)
-
-
 def _hash_file(path: Path) -> str | None:
     """Return a file's SHA-256 in hex, None if it is missing, or "" if it is not a regular file."""
     try:
@@ -403,7 +421,8 @@ def _hash_file(path: Path) -> str | None:
 
 
 def _write_error(path: Path, error: OSError) -> DomainError:
-    path_text = os.fsencode(path).decode("utf-8", "replace")
     return DomainError(
-        ErrorCode.CONFLICT, f"{path_text} cannot be written: {error.strerror}", "choose another folder"
+        ErrorCode.CONFLICT,
+        f"{format_path(path)} cannot be written: {error.strerror}",
+        "choose another folder",
     )

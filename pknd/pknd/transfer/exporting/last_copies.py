@@ -15,21 +15,23 @@ from pkn_protocol.records.car import ArchiveReader, BadArchive
 from pkn_protocol.records.circles import CannotOpen, open_sealed
 from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, is_record_cid, parse_cid
-from pkn_protocol.records.model import Record, Sealed
+from pkn_protocol.records.model import Sealed
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_manifest import ManifestEntry
-from pknd.library.contents.hidden_comments import insertions_of
+from pknd.library.sources.exported_files import (
+    has_private_part,
+    is_gone_on_purpose,
+    is_stored_or_retracted,
+    lacks_exported_version,
+)
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original_error
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.lookup import get_record, time_of
-from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.sources.source_files import source_at
-from pknd.storage.store.sources.web_pages import web_page_text
 
 _FEED_ENTRY_ID_PATTERN = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[^>]*>(?:pkn:)?([^<]*)</")
 _PKN_FEED_MARKER = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
@@ -47,6 +49,8 @@ class LastCopyChecker:
         self._is_site_export = public
         self._env = env
         self._view = view
+        self.exporter = did_key(view.me)
+        """The user's key, as manifests name it."""
 
     def with_origin(self, manifest_entry: ManifestEntry) -> ManifestEntry:
         """Return a manifest entry with the facts added that later exports need in order to check the file.
@@ -59,7 +63,7 @@ class LastCopyChecker:
             if (stored_version := current_version(db, parse_cid(manifest_entry.item))) is None:
                 return manifest_entry
             record = stored_version.record
-            private = not self._is_site_export and _has_private_part(db, record)
+            private = not self._is_site_export and has_private_part(db, record)
             version = cid_text(record.id)
             author = did_key(record.author)
             return replace(
@@ -101,35 +105,12 @@ class LastCopyChecker:
         item = parse_cid(manifest_entry.item)
         current = current_version(db, item)
         if current is None:
-            return not self._is_gone_on_purpose(db, item, manifest_entry)
-        if manifest_entry.version is not None:
-            if not _is_stored_or_retracted(db, parse_cid(manifest_entry.version)):
-                return True
-            exported = get_record(db, parse_cid(manifest_entry.version)) if manifest_entry.private else None
-            if exported is not None and last_rollback(db) and not _has_private_part(db, exported.record):
-                return True
-        elif last_rollback(db) is not None and path.lstat().st_mtime_ns // 1_000_000 > current.record.time:
-            # Earlier releases noted no version, but gave the file its time.
+            return not is_gone_on_purpose(db, item, manifest_entry, self._view, now=self._env.now())
+        if lacks_exported_version(db, path, manifest_entry, current.record):
             return True
         if rewritten or getattr(current.record.body, "payload", None) is None:
             return False
         return not is_complete(db, current.rowid) or lost_original_error(db, current.rowid) is not None
-
-    def _is_gone_on_purpose(self, db: sqlite3.Connection, item: Cid, manifest_entry: ManifestEntry) -> bool:
-        """Tell whether an item was retracted, has expired, or is by a blocked person."""
-        # Anybody can sign a retraction for any item.
-        rows = db.execute("SELECT author, owner FROM retracted WHERE item = ?", (item,))
-        writer = manifest_entry.author or did_key(self._view.me)
-        return (
-            any(owner or did_key(author) == writer for author, owner in rows)
-            or (manifest_entry.expires is not None and manifest_entry.expires <= self._env.now())
-            or writer in map(did_key, self._view.blocked)
-        )
-
-
-def _has_private_part(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a version has hidden comments or a saved web page, which no peer can restore."""
-    return bool(insertions_of(db, record)) or web_page_text(db, record) is not None
 
 
 def is_last_copy_bundle(db: sqlite3.Connection, path: Path, *, now: int) -> bool:
@@ -149,7 +130,7 @@ def is_last_copy_bundle(db: sqlite3.Connection, path: Path, *, now: int) -> bool
 def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now: int) -> bool:
     if not is_record_cid(cid):
         return bool(cids_of_lost_originals(db, [cid]))
-    if _is_stored_or_retracted(db, cid):
+    if is_stored_or_retracted(db, cid):
         # A sealed record has its content with the record inside.
         incomplete_payload_rows = db.execute(
             "SELECT 1 FROM record JOIN payload ON payload.record = coalesce(record.inner, record.rowid)"
@@ -170,7 +151,7 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
             record = open_sealed(record, epoch.key)
         except (CannotOpen, RecordError):
             return True
-    return record.is_item and not _is_stored_or_retracted(db, record.id) and (record.expires or now + 1) > now
+    return record.is_item and not is_stored_or_retracted(db, record.id) and (record.expires or now + 1) > now
 
 
 def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
@@ -191,7 +172,7 @@ def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
         return True
     # A feed does not name the versions of its entries.
     return _was_written_in_rollback_gap(db, path) or not all(
-        _is_stored_or_retracted(db, item) or current_version(db, item) is not None for item in items
+        is_stored_or_retracted(db, item) or current_version(db, item) is not None for item in items
     )
 
 
@@ -199,7 +180,3 @@ def _was_written_in_rollback_gap(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether a file was written in the period whose data the last restore or repair has lost."""
     rollback = last_rollback(db)
     return rollback is not None and rollback.as_of < path.lstat().st_mtime * 1000 < rollback.time
-
-
-def _is_stored_or_retracted(db: sqlite3.Connection, record: Cid) -> bool:
-    return time_of(db, record) is not None or retraction_of(db, record) is not None

@@ -70,6 +70,7 @@ from pknd.transfer.importing.left_behind import describe_left_item, find_replace
 from pknd.transfer.importing.missing_files import find_missing_files
 from pknd.transfer.importing.older_sources import migrate_sources
 from pknd.transfer.importing.ordering import apply_navigations
+from pknd.transfer.importing.own_exports import DELETED_REASON
 from pknd.transfer.importing.relinking import dead_link_notes, may_lack_links, relink
 from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, describe_failure
 from pknd.transfer.importing.team_wikis import restore_wikis
@@ -255,6 +256,7 @@ class Importer:
                 request=request,
                 default_audience=default_audience,
                 converted=converted,
+                now=self._env.now(),
             )
         )
         if selection is not None:
@@ -270,11 +272,8 @@ class Importer:
             conversions.without_wiki_internals, files, set(named_paths), omissions
         )
         convertible_paths = await asyncio.to_thread(
-            lambda: [
-                path
-                for path in converted.convertible_files(files)
-                if not (scan.sites.is_unused_scaffolding(path) or path in scan.team_files.by_path)
-            ]
+            self._env.store.read_blocking,
+            lambda db: [path for path in converted.convertible_files(files) if scan.may_convert(db, path)],
         )
         conversion_steps = conversions.convert(
             self._env, self._publisher.media, convertible_paths, omissions, wants_pages=request.pages
@@ -405,6 +404,7 @@ class Importer:
             (
                 *_scan_notices(scan, imported),
                 *withheld,
+                *scan.notes,
                 *kept_back_check.shared_by_script,
                 *narrow_audience_notes(scan, {**import_plan.unchanged, **imported}, people),
                 *(note for note in written.notes if not _repeats_page_warning(note, picture_warnings)),
@@ -474,12 +474,18 @@ class Importer:
                 people,
                 keep_metadata=keep_metadata,
             )
-            if scanned.team_match and scanned.source and scanned.source.digest == scanned.file.digest:
+            if scanned.export_match and scanned.source and scanned.source.digest == scanned.file.digest:
                 plan = replace(plan, is_same=True, is_fixed=True)
-            elif scanned.team_match:
-                preconditions = plan.preconditions + scanned.team_match.preconditions
-                is_erased = plan.is_erased and not scanned.team_match.preconditions
-                plan = replace(plan, preconditions=preconditions, is_erased=is_erased, is_exported=True)
+            elif scanned.export_match:
+                preconditions = plan.preconditions + scanned.export_match.preconditions
+                is_erased = plan.is_erased and not scanned.export_match.preconditions
+                plan = replace(
+                    plan,
+                    preconditions=preconditions,
+                    is_erased=is_erased,
+                    is_exported=True,
+                    lacks_hidden_comments=not scanned.is_own_export,
+                )
             # A followed folder does not turn an existing note into a page, since the user may have closed it
             # to edits.
             elif request.pages and not (scan.keeps_audience and plan.current_id is not None):
@@ -494,12 +500,12 @@ class Importer:
 
         def plan_all(db: sqlite3.Connection) -> None:
             for scanned in scan.files.values():
-                if scanned.team_match and scanned.team_match.skip_reason:
+                if scanned.export_match and scanned.export_match.skip_reason:
                     import_plan.skipped.append(
-                        FileNote(format_path(scanned.file.path), scanned.team_match.skip_reason)
+                        FileNote(format_path(scanned.file.path), scanned.export_match.skip_reason)
                     )
                 elif scanned.is_retracted or scanned.is_doubted:
-                    reason = "it was deleted in pkn" if scanned.is_retracted else DOUBTED_REASON
+                    reason = DELETED_REASON if scanned.is_retracted else DOUBTED_REASON
                     reason = _WITHDRAWN_REASON if scanned.is_withdrawn else reason
                     import_plan.skipped.append(FileNote(format_path(scanned.file.path), reason))
                 elif not scanned.is_kept_back:
@@ -510,7 +516,7 @@ class Importer:
                 {
                     number: plan
                     for number, plan in (import_plan.to_write | import_plan.unchanged).items()
-                    if not scan.files[number].team_match
+                    if not scan.files[number].export_match
                 }
             )
             matches = match_existing_items(

@@ -1,4 +1,4 @@
-"""Files of a team's export that are imported into that team again, as new versions of its pages."""
+"""Exported files that are imported again, as new versions of the items that they were written from."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from hashlib import file_digest, sha256
 from pathlib import Path
 
 from pkn_protocol.pages.history import VersionHistory, body_of
-from pkn_protocol.records.ids import cid_text
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import AuthorId, cid_text
+from pkn_protocol.records.model import Record
 from pkn_protocol.text.merge import merge_cleanly
 from pkn_protocol.values import value_class
 from pknd.formats.capture.notes.export_manifest import ManifestEntry
@@ -30,12 +32,13 @@ from pknd.storage.store.sources.source_files import Source, SourceFile
 _PAGE_MISSING_REASON = "its page was deleted or moved, or has not arrived here"
 _NO_BASE_VERSION_REASON = "the export lacks its file .pkn-export.json, which says what you changed"
 _NEWER_TEAM_VERSION_REASON = "the team has a newer version, and two files cannot be merged"
+_NEWER_VERSION_REASON = "its item has a newer version, and two files cannot be merged"
 _NOT_EDITABLE_REASON = "you may not edit its page"
 
 
 @value_class
-class TeamPageMatch:
-    """The team's page that a reimported file belongs to, and the reason if the file is skipped."""
+class ExportMatch:
+    """The item that a reimported file belongs to, and the reason if the file is skipped."""
 
     source: Source | None = None
     skip_reason: str = ""
@@ -66,7 +69,7 @@ class ReimportedFile:
         parsed: ParsedContent,
         stored_source: Source | None,
         people: PeopleView,
-    ) -> TeamPageMatch | None:
+    ) -> ExportMatch | None:
         """Find the team's page that the file belongs to, and the version that the file is an edit of.
 
         Return None if the file is a separate item already, or is to become one.
@@ -78,20 +81,18 @@ class ReimportedFile:
             return (
                 None
                 if is_separate_item
-                else TeamPageMatch(
-                    skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING_REASON
-                )
+                else ExportMatch(skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING_REASON)
             )
         stored_source = stored_source if stored_source and stored_source.item == item else None
         matched_source = link_to_existing_item(db, state, file, parsed)
         if is_unchanged_since_export(self.path, self.origin, parsed) or (
             not self.origin and matched_source.digest
         ):
-            return TeamPageMatch(Source(file, state.item, state.heads[0]))
+            return ExportMatch(Source(file, state.item, state.heads[0]))
         if stored_source and stored_source.digest == file.digest:
-            return TeamPageMatch(stored_source)
+            return ExportMatch(stored_source)
         if not may_edit(state, people):
-            return TeamPageMatch(matched_source, _NOT_EDITABLE_REASON)
+            return ExportMatch(matched_source, _NOT_EDITABLE_REASON)
         records_by_id = {
             cid_text(version.record.id): version.record
             for version in stored_versions(db, state.item)
@@ -105,35 +106,60 @@ class ReimportedFile:
                 if state.max_level
                 else _PAGE_MISSING_REASON
             )
-            return TeamPageMatch(matched_source, "" if self.again else skip_reason)
-        history = VersionHistory(records_by_id.values())
-        if stored_source and base.id in (ancestor_ids := history.upto([stored_source.record])):
-            # The user's earlier imports of this file are replaced. That must not cost an edit between them.
-            later_records = [
-                records_by_id.get(cid_text(cid)) for cid in set(ancestor_ids) - set(history.upto([base.id]))
-            ]
-            if later_records and all(
-                record and record.author == people.me and body_of(record).source for record in later_records
-            ):
-                last_import = records_by_id[cid_text(stored_source.record)]
-                texts = (
-                    parse_stored_text(db, files, base),
-                    parse_stored_text(db, files, last_import),
-                    parsed,
-                )
-                base = (
-                    last_import
-                    if _is_further_edit_of_import(*((content and content.text) or "" for content in texts))
-                    else base
-                )
-        text = parse_stored_text(db, files, base)
-        base_file = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
-        has_newer_version = parsed.text is None and base.id not in state.heads and not self.again
-        return TeamPageMatch(
-            Source(base_file, state.item, base.id),
-            _NEWER_TEAM_VERSION_REASON * has_newer_version,
-            (not_ended_or_erased(state, base.id),),
-        )
+            return ExportMatch(matched_source, "" if self.again else skip_reason)
+        return match_edit(db, files, state, base, file, parsed, stored_source, people.me, again=self.again)
+
+
+def match_edit(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    state: ItemState,
+    base: Record,
+    file: SourceFile,
+    parsed: ParsedContent,
+    stored_source: Source | None,
+    me: AuthorId,
+    *,
+    again: bool,
+) -> ExportMatch:
+    """Match an edited file to the exported version `base`, or to its own last import, `stored_source`."""
+    last_import = None if stored_source is None else _find_last_import(db, state, base, stored_source, me)
+    if last_import is not None:
+        texts = (parse_stored_text(db, files, base), parse_stored_text(db, files, last_import), parsed)
+        if _is_further_edit_of_import(*((content and content.text) or "" for content in texts)):
+            base = last_import
+    text = parse_stored_text(db, files, base)
+    base_file = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
+    has_newer_version = parsed.text is None and base.id not in state.heads and not again
+    newer_version_reason = _NEWER_TEAM_VERSION_REASON if state.circle else _NEWER_VERSION_REASON
+    return ExportMatch(
+        Source(base_file, state.item, base.id),
+        newer_version_reason if has_newer_version else "",
+        (not_ended_or_erased(state, base.id),),
+    )
+
+
+def _find_last_import(
+    db: sqlite3.Connection, state: ItemState, base: Record, stored_source: Source, me: AuthorId
+) -> Record | None:
+    """Return the version that a file was last imported as, if only the user's imports led there from `base`.
+
+    The file's next version replaces those imports. That must not cost an edit between them.
+    """
+    records = {
+        version.record.id: version.record for version in stored_versions(db, state.item) if version.shown
+    }
+    history = VersionHistory(records.values())
+    ancestor_ids = set(history.upto([stored_source.record]))
+    later_records = [records.get(cid) for cid in ancestor_ids - set(history.upto([base.id]))]
+    if base.id not in ancestor_ids or not later_records:
+        return None
+    # Only circles record which versions came from a file.
+    are_imports = all(
+        record and record.author == me and (body_of(record).source or state.circle is None)
+        for record in later_records
+    )
+    return records[stored_source.record] if are_imports else None
 
 
 def _is_further_edit_of_import(exported: str, imported: str, text: str) -> bool:

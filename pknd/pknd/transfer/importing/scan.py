@@ -16,7 +16,7 @@ from dataclasses import field, replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode, joined
-from pkn_protocol.control.work import FailedFile, ImportRequest
+from pkn_protocol.control.work import FailedFile, FileNote, ImportRequest
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass
@@ -49,7 +49,7 @@ from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.existing_items import ExistingItemMatcher
 from pknd.library.sources.files import digest_of_file, find_moved_source, find_source, snapshot_file
 from pknd.library.sources.planning import AudienceRules
-from pknd.social.trust.audiences import choose_audience, widens_audience
+from pknd.social.trust.audiences import choose_audience, clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -76,7 +76,8 @@ from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.known_entries import KnownBookmarks
 from pknd.transfer.importing.moved_texts import find_moves
 from pknd.transfer.importing.outside_notes import find_published_embeds, links_in_left_out_notes
-from pknd.transfer.importing.returning_files import TeamPageMatch
+from pknd.transfer.importing.own_exports import ListedFile, OwnExports, ReadFile, SeparateCopy
+from pknd.transfer.importing.returning_files import ExportMatch
 from pknd.transfer.importing.sites import SCAFFOLDING, SiteFinder
 from pknd.transfer.importing.team_files import TeamFiles
 from pknd.transfer.importing.vault_folders import VaultFolders
@@ -136,8 +137,12 @@ class ScannedFile:
     is_kept_back: bool = False
     """Whether the file waits for the user's consent, for example because it was ignored before."""
     is_blank: bool = False
-    team_match: TeamPageMatch | None = None
-    """The page that the file belongs to, if the file returns to the team that it was exported from."""
+    export_match: ExportMatch | None = None
+    """The item that the file belongs to, if the file returns to the team or home that exported it."""
+    is_own_export: bool = False
+    """Whether `export_match` comes from the user's own export, rather than from a team's."""
+    stated_audience: str | None = None
+    """The audience that the file itself stated when it was read."""
 
 
 @dataclass(slots=True)
@@ -153,6 +158,9 @@ class ImportScan:
     items: dict[int, Cid] = field(default_factory=dict)
     """Item ids by file number, for the files that have an item."""
     failed: list[FailedFile] = field(default_factory=list)
+    notes: list[FileNote] = field(default_factory=list)
+    """Messages about files that the user needs even if the files are unchanged."""
+    own_exports: OwnExports | None = None
     item_matcher: ExistingItemMatcher | None = None
     people: PeopleView | None = None
     """The people and circles that files may name as their audience."""
@@ -221,6 +229,12 @@ class ImportScan:
         """Read a batch of files, and add them to the scan. Blocking."""
         self._read_files(db, files, paths, {})
 
+    def may_convert(self, db: sqlite3.Connection, path: Path) -> bool:
+        """Tell whether a document may become a page. An exported file stays as it is. Blocking."""
+        if self.sites.is_unused_scaffolding(path) or path in self.team_files.by_path:
+            return False
+        return self.own_exports is None or not self.own_exports.is_listed(db, path)
+
     def detect_moved_texts(
         self, db: sqlite3.Connection, files: BlockFiles, known_moves: Mapping[Path, Path]
     ) -> None:
@@ -231,7 +245,11 @@ class ImportScan:
         """
         if not (known_moves or any(file.stored_source for file in self.files.values())):
             return
-        numbers = {file.file.path: number for number, file in self.files.items() if self.is_on_disk(file)}
+        numbers = {
+            file.file.path: number
+            for number, file in self.files.items()
+            if self.is_on_disk(file) and not file.export_match
+        }
         changed = {
             path: file.file.content or b""
             for path, number in numbers.items()
@@ -261,7 +279,9 @@ class ImportScan:
         """Tell whether a file is one of the user's own, and not an upload or an entry of an export."""
         path = file.file.path
         is_entry = str(path) != self.name_index.paths[file.number] or path.is_relative_to(EXPORTS_ROOT)
-        return not (is_entry or file.team_match or is_uploaded(path) or path in self.team_files.by_path)
+        is_edited = file.source is not None and file.source.digest != file.file.digest
+        is_as_exported = file.export_match is not None and not (file.is_own_export and is_edited)
+        return not (is_entry or is_as_exported or is_uploaded(path) or path in self.team_files.by_path)
 
     def _read_files(
         self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path], numbers: Mapping[Path, int]
@@ -286,6 +306,8 @@ class ImportScan:
                 file = snapshot_file(stable_path, parsed, aliases_of(parsed))
                 hrefs = hrefs_of(parsed)
                 pending_paths += self.sites.find_linked_extras(path, hrefs) if hrefs else ()
+                stored_source = source_at(db, stable_path) if has_any_source else None
+                exported = self._recognise_own_export(db, files, ReadFile(path, file, parsed, stored_source))
             except (DomainError, OSError) as error:
                 self.failed.append(
                     describe_failure(
@@ -299,7 +321,6 @@ class ImportScan:
             # file of a team's export, whose original stays with the old team.
             is_team_file = path in self.team_files.by_path
             may_have_moved = not (is_uploaded(stable_path) or is_team_file)
-            stored_source = source_at(db, stable_path) if has_any_source else None
             if (
                 self.is_followed
                 and _is_in_conflict(path, parsed)
@@ -308,11 +329,14 @@ class ImportScan:
                 self._merge_conflict_paths.add(path)
                 self.failed.append(FailedFile(format_path(path), MERGE_CONFLICT_NOTICE))
                 continue
+            if isinstance(exported, ListedFile):
+                self._add_listed_file(number, ReadFile(path, file, parsed, stored_source), hrefs, exported)
+                continue
             source = stored_source if is_team_file else None
-            team_match = None
+            export_match = None
             if (reimported_file := self.team_files.reimported.get(path)) and self.people:
-                team_match = reimported_file.match_page(db, files, file, parsed, stored_source, self.people)
-                source = team_match.source if team_match else source
+                export_match = reimported_file.match_page(db, files, file, parsed, stored_source, self.people)
+                source = export_match.source if export_match else source
             if has_any_source and may_have_moved:
                 source = self._find_source(db, file)
             if source is not None and source.digest != file.digest:
@@ -338,25 +362,29 @@ class ImportScan:
                 source = self.bookmarks.claim_match(db, file, parsed)
                 if source is not None and source.digest == file.digest and self.item_matcher is not None:
                     self.item_matcher.matched_sources.append(source)
+            if exported is not None and source is not None and source.item == exported.protected_item:
+                source = None
+            rules = self._audience_rules_for(db, parsed, source, path)
             scanned = ScannedFile(
                 number,
                 file,
                 parsed.size,
-                self._audience_rules_for(db, parsed, source, path),
+                rules if exported is None else _limit_to_copy(rules, exported),
                 source,
                 stored_source,
                 notices=content_warnings(parsed),
                 stays_file=parsed.kind == "file",
                 is_blank=parsed.text is not None and not parsed.text.strip(),
-                team_match=team_match,
+                export_match=export_match,
+                stated_audience=parsed.audience,
             )
             if source is None and self.retracted is not None:
                 scanned.is_retracted = _was_retracted(db, file, parsed) or any(
                     self.retracted.find_matches(parsed.text)
                 )
-            if team_match and not source:
+            if export_match and not source:
                 scanned.is_retracted = True
-            elif not (may_have_moved or team_match) and (parsed.name, parsed.title) in self.withdrawn:
+            elif not (may_have_moved or export_match) and (parsed.name, parsed.title) in self.withdrawn:
                 scanned.is_retracted = scanned.is_withdrawn = True
             scanned.has_location = retains_location(parsed)
             is_note = _is_note(parsed) and not self.converted.conversions.is_document(path)
@@ -379,7 +407,7 @@ class ImportScan:
                 self.items[number] = source.item
                 scanned.old_audience = old_audience
                 scanned.is_attachment = (
-                    scanned.is_attachment and not team_match and not is_standalone(db, source.item)
+                    scanned.is_attachment and not export_match and not is_standalone(db, source.item)
                 )
                 if is_kept_private(parsed) and source.digest == file.digest and scanned.old_audience:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
@@ -390,6 +418,45 @@ class ImportScan:
             if source is None or source.digest != file.digest:
                 self.content_cache.put(number, parsed)
                 self.new_chars += len(parsed.text or "")
+
+    def _recognise_own_export(
+        self, db: sqlite3.Connection, files: BlockFiles, read: ReadFile
+    ) -> ListedFile | SeparateCopy | None:
+        if self.own_exports is None or read.path in self.team_files.by_path:
+            return None
+        return self.own_exports.recognise(db, files, read)
+
+    def _add_listed_file(
+        self, number: int, read: ReadFile, hrefs: tuple[str, ...], listed: ListedFile
+    ) -> None:
+        """Add a file of the user's own export. Its item keeps its readers, whatever the request asks for."""
+        source = listed.match.source
+        rules = AudienceRules(listed.audience, people=self.people)
+        self.files[number] = ScannedFile(
+            number,
+            read.file,
+            read.parsed.size,
+            self._interned_rules.setdefault(rules, rules),
+            source,
+            read.stored_source,
+            old_audience=None if source is None else listed.audience,
+            notices=content_warnings(read.parsed),
+            stays_file=read.parsed.kind == "file",
+            has_location=retains_location(read.parsed),
+            is_retracted=source is None,
+            export_match=listed.match,
+            is_own_export=True,
+            stated_audience=read.parsed.audience,
+        )
+        if hrefs:
+            self._hrefs_by_file[number] = hrefs
+        if hidden_hrefs := private_hrefs(read.parsed, listed.audience):
+            self._hidden_hrefs[number] = hidden_hrefs
+        if listed.notice is not None:
+            self.notes.append(FileNote(format_path(read.file.path), listed.notice))
+        if source is not None:
+            self._matched_source_paths.add(source.path)
+            self.items[number] = source.item
 
     def _audience_rules_for(
         self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None, path: Path
@@ -457,6 +524,11 @@ class ImportScan:
             number = self.name_index.add(str(source.path))
             self.name_index.set_aliases(number, source.file.names)
             self.items[number] = source.item
+        if self.own_exports is not None and self.own_exports.manifests.top_folders:
+            known_paths = set(self.name_index.paths)
+            for path, item in self.own_exports.list_items(db):
+                if str(path) not in known_paths:
+                    self.items[self.name_index.add(str(path))] = item
         if has_attachments:
             for number, audience in find_published_embeds(
                 db, files, published_sources, self.name_index, self._is_attachment_of, self._read_errors
@@ -675,7 +747,7 @@ class ImportScan:
                 unreadable_error(path, error) if isinstance(error, OSError) else error
             )
             raise self._reread_errors[number] from None
-        has_other_readers = parsed.audience != scanned.rules.stated_in_file and not is_kept_private(parsed)
+        has_other_readers = parsed.audience != scanned.stated_audience and not is_kept_private(parsed)
         if has_other_readers or digest != scanned.file.digest:
             # It may be for fewer people by now.
             raise CaptureError("changed", "it changed while it was imported", "import it again")
@@ -692,6 +764,8 @@ class ImportScan:
         return None if parsed.data is None else parsed
 
     def _read_and_parse_file(self, path: Path) -> ParsedContent:
+        if self.own_exports is not None:
+            self.own_exports.manifests.check_finished(path)
         if path in self.team_files.by_path:
             parsed = self.team_files.capture(path)
         else:
@@ -711,6 +785,7 @@ def begin_scan(
     request: ImportRequest,
     default_audience: str,
     converted: ConvertedExports,
+    now: int,
 ) -> ImportScan:
     """Create the empty scan for an import of `paths`.
 
@@ -740,6 +815,7 @@ def begin_scan(
             everything=request.everything,
         ),
         team_files=team_files,
+        own_exports=OwnExports(people, again=request.again, now=now),
         item_matcher=ExistingItemMatcher(db, people.me),
         people=people,
         named_paths=frozenset(paths),
@@ -754,6 +830,11 @@ def begin_scan(
         bookmarks=KnownBookmarks(people.me) if converted.exports else None,
         converted=converted,
     )
+
+
+def _limit_to_copy(rules: AudienceRules, copy: SeparateCopy) -> AudienceRules:
+    limit = clamp_audience(copy.audience, [rules.saved_from or copy.audience])
+    return replace(rules, saved_from=limit, saved_reason=copy.reason)
 
 
 def _is_in_conflict(path: Path, parsed: ParsedContent) -> bool:

@@ -107,3 +107,17 @@ async def test_a_locked_manifest_makes_no_export_forget_its_files(tmp_path: Path
         ExportFolder(out, copies).finish()
     ExportFolder(out, copies).finish()
     assert not (out / "posts").exists()
+
+
+async def test_a_damaged_manifest_stops_the_export(tmp_path: Path, env: Environment) -> None:
+    out, copies = tmp_path / "out", LastCopyChecker(env, PeopleView(env.keys.author, {}, {}, {}, {}, {}, {}))
+    first = ExportFolder(out, copies)
+    first.write("posts/retracted.html", None, b"Oops", time=1)
+    first.finish()
+    for manifest in (out / "posts/.pkn-export.json", out / ".pkn-export.json"):
+        whole = manifest.read_bytes()
+        for damaged in (b"", whole[:-9], b"[]"):
+            manifest.write_bytes(damaged)
+            with pytest.raises(DomainError, match="json is damaged"):
+                ExportFolder(out, copies)
+        manifest.write_bytes(whole)

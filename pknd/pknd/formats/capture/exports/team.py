@@ -9,7 +9,12 @@ from pknd.formats.capture.exports.conversion import ConversionOutput, make_impor
 from pknd.formats.capture.exports.team_index import INDEX_NAME, MAX_INDEX_BYTES, decode_index
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_files
-from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, parse_manifest, read_manifest
+from pknd.formats.capture.notes.export_manifest import (
+    MANIFEST_NAME,
+    ExportManifest,
+    parse_manifest,
+    read_manifest,
+)
 from pknd.formats.capture.omissions import OmissionKind
 
 _SKIPPED_SECTION_OMISSION = OmissionKind(
@@ -45,7 +50,8 @@ def convert_team(path: Path, out: ConversionOutput) -> Generator[int, None, None
         }
         for folder in {name[: name.rfind("/") + 1] for name in index.files}:
             if entry := manifests.get(top_folder + folder + MANIFEST_NAME):
-                manifest = parse_manifest(read_entry(archive, entry, out.name, max_bytes=MAX_INDEX_BYTES))
+                data = read_entry(archive, entry, out.name, max_bytes=MAX_INDEX_BYTES)
+                manifest = parse_manifest(data) or ExportManifest()
             else:
                 manifest = read_manifest(path / top_folder / folder)
             out.manifest |= {

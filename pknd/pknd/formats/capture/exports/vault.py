@@ -16,6 +16,7 @@ from pknd.formats.capture.exports.zips import (
     open_zip,
     visible_files,
 )
+from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 
 _NOTE_SUFFIXES = note_suffixes("markdown", "org")
 _VAULT_SUFFIXES = frozenset(
@@ -38,6 +39,7 @@ _NEEDED_HIDDEN_NAMES = (
         ".order",
         ".gitbook",
         ".attachments",
+        MANIFEST_NAME,
     ),
 )
 _COUNTER_OR_DATE_SUFFIX = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")

@@ -89,7 +89,12 @@ class FrontMatter:
 
         If so, the text below the front matter is exactly the exported item's text, and is not trimmed.
         """
-        return _has_export_id(self.entries)
+        return self.exported_id is not None
+
+    @property
+    def exported_id(self) -> str | None:
+        """Return the id of the item that `pkn export` wrote the file from, without its scheme."""
+        return _find_export_id(self.entries)
 
     @property
     def readers(self) -> StatedAudience:
@@ -140,11 +145,11 @@ def has_front_matter(head: str) -> bool:
     )
 
 
-def _has_export_id(entries: Sequence[Field]) -> bool:
-    return any(
-        entry.name == ID_FIELD and isinstance(entry.value, str) and entry.value.startswith(ID_SCHEME)
-        for entry in entries
-    )
+def _find_export_id(entries: Sequence[Field]) -> str | None:
+    for entry in entries:
+        if entry.name == ID_FIELD and isinstance(entry.value, str) and entry.value.startswith(ID_SCHEME):
+            return entry.value.removeprefix(ID_SCHEME)
+    return None
 
 
 def _parse_fenced_front_matter(text: str, head: str) -> tuple[FrontMatter, int]:
@@ -179,7 +184,7 @@ def _parse_fenced_front_matter(text: str, head: str) -> tuple[FrontMatter, int]:
             return no_front_matter, 0
         parsed = recover_fields(inner_lines, opening_index + 2)
     body = text[sum(map(len, lines[: end + 1])) :]
-    if _has_export_id(parsed.entries):
+    if _find_export_id(parsed.entries) is not None:
         # Git or an editor may have given the file Windows line ends.
         remarks_start = max(
             body.rfind(REMARKS_SEPARATOR), body.rfind(REMARKS_SEPARATOR.replace("\n", "\r\n"))

@@ -20,6 +20,8 @@ from pknd.formats.capture.notes.stated_tags import validate_tags
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 
 MANIFEST_NAME = ".pkn-export.json"
+UNFINISHED_MARK = ".pkn-export.unfinished"
+"""An empty file that lies in an export's top folder until all manifests are written."""
 MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 """Limit on a manifest's size, enough for a million files."""
 
@@ -59,9 +61,8 @@ class ExportManifest:
     files: Mapping[str, ManifestEntry] = field(default_factory=dict)
     folders: tuple[str, ...] = ()  # set only for the top folder
     """Subfolders of the export. Only the manifest in the top folder lists them."""
-
-
-_DAMAGED_MANIFEST_SENTINEL = ExportManifest()
+    exporter: str | None = None
+    """The key of the person who exported. Releases up to 0.8 noted none."""
 
 
 def read_manifest(folder: Path) -> ExportManifest:
@@ -74,24 +75,28 @@ def read_manifest(folder: Path) -> ExportManifest:
 
 def _read_manifest_or_raise(path: Path) -> ExportManifest:
     file_stat = path.stat()
-    if (
-        manifest := _read_cached_manifest(path, file_stat.st_mtime_ns, file_stat.st_size)
-    ) is _DAMAGED_MANIFEST_SENTINEL:
+    if (manifest := _read_cached_manifest(path, file_stat.st_mtime_ns, file_stat.st_size)) is None:
         raise OSError(errno.EIO, "it is damaged", path)
     return manifest
 
 
 @word_cache(maxsize=4)
-def _read_cached_manifest(path: Path, mtime_ns: int, size: int) -> ExportManifest:
-    return _DAMAGED_MANIFEST_SENTINEL if size > MAX_MANIFEST_BYTES else parse_manifest(path.read_bytes())
+def _read_cached_manifest(path: Path, mtime_ns: int, size: int) -> ExportManifest | None:
+    return None if size > MAX_MANIFEST_BYTES else parse_manifest(path.read_bytes())
 
 
-def parse_manifest(data: bytes) -> ExportManifest:
-    """Parse the JSON of an export manifest. Return an empty manifest if it is damaged."""
+def parse_manifest(data: bytes) -> ExportManifest | None:
+    """Parse the JSON of an export manifest. Return None if it is damaged."""
     try:
         return from_json(ExportManifest, json.loads(data))
     except (ValueError, RecursionError, BadShape):
-        return _DAMAGED_MANIFEST_SENTINEL
+        return None
+
+
+def is_safe_subfolder(folder: str) -> bool:
+    """Tell whether a folder name from a manifest stays below the root. Manifests are not trusted."""
+    parts = folder.split("/")
+    return bool(folder) and "\0" not in folder and not {"", ".", ".."}.intersection(parts)
 
 
 def serialise_manifest(manifest: ExportManifest) -> str:
@@ -100,7 +105,8 @@ def serialise_manifest(manifest: ExportManifest) -> str:
         f" {json.dumps(name)}: {json.dumps(to_json(entry, defaults=False))}"
         for name, entry in sorted(manifest.files.items())
     )
-    return f'{{"folders": {json.dumps(sorted(manifest.folders))},\n"files": {{\n{files}\n}}}}\n'
+    head = f'"exporter": {json.dumps(manifest.exporter)}, "folders": {json.dumps(sorted(manifest.folders))}'
+    return f'{{{head},\n"files": {{\n{files}\n}}}}\n'
 
 
 def apply_manifest(parsed: ParsedContent, path: Path) -> ParsedContent:

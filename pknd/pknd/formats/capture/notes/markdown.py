@@ -73,6 +73,7 @@ def capture_markdown(
         hidden_links=tuple(sorted(hidden_links - set(links))),
         stated_title=metadata.title,
         heading=heading or None,
+        exported_id=front_matter.exported_id,
         aliases=metadata.aliases,
         audience_reason=readers.reason,
         circle=readers.circle,
