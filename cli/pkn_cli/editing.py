@@ -58,9 +58,10 @@ def fetch_editable_item(app: App, item: str, command_name: str) -> ItemDetail:
         reply: JsonObject = app.client.json(ITEM.of(item))
     detail = read(ItemDetail, reply)
     if detail.text is None or detail.text_state is not TextState.WHOLE:
+        problem = f": {detail.content_problem}" if detail.content_problem else ", and no online peer has it"
         reason = {
             TextState.CUT: "the text is too long for an editor",
-            TextState.UNREACHABLE: "the text is not on this machine, and no online peer has it",
+            TextState.UNREACHABLE: f"the text is not on this machine{problem}",
         }.get(detail.text_state, "the content is not a text")
         raise Failure(
             "no-text",

@@ -188,7 +188,9 @@ def _print_result(app: App, result: QueryResult, *, local: bool, timeout: float)
     if result.arriving and not result.hits:
         app.note("not complete: items are still arriving; ask again in a moment")
     elif not result.complete:
-        longer_timeout = min(max(2 * timeout, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
+        # On a slow line, the default has waited longer than it says.
+        waited = max(timeout, result.elapsed_ms // 1000) if timeout * 1000 == DEFAULT_TIMEOUT_MS else timeout
+        longer_timeout = min(max(2 * waited, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
         app.note(
             f"not complete: {gaps or peers_summary + ' in time'}; --timeout {longer_timeout:g} waits longer"
         )

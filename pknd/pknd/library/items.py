@@ -589,6 +589,8 @@ class Items:
                 source_file=None if path is None else shown_path(path),
             )
 
+        # Before the read, since a download that ends during it would leave neither content nor reason.
+        content_problem = self.contents.failure_reason(version)
         detail, media_facts = (
             await self._env.store.read(read_detail),
             await self._media_service.metadata(version),
@@ -600,7 +602,7 @@ class Items:
             duration_ms=media_facts.duration_ms or body_of(version.record).duration,
             pages=media_facts.pages,
             cover=media_facts.cover,
-            content_problem="" if detail.have_payload else self.contents.failure_reason(version),
+            content_problem="" if detail.have_payload else content_problem,
         )
 
     def _find_similar_items(self, db: sqlite3.Connection, version: StoredRecord) -> tuple[Reference, ...]:

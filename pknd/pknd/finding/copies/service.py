@@ -370,7 +370,8 @@ class Copies:
         for connection, through in product(self._connections_to(plan.people, copy), request_forms):
             if self._is_unresponsive(connection):
                 continue
-            reply = await self._request_records(connection, plan.version, through, steps * timeout_per_hop)
+            timeout_s = steps * (timeout_per_hop + 2 * connection.slow_rtt_seconds)
+            reply = await self._request_records(connection, plan.version, through, timeout_s)
             if not reply:
                 continue
             records = await asyncio.to_thread(decode_valid_records, reply.blocks)

@@ -33,6 +33,7 @@ from pknd.finding.search.presenting.results import DisplayedResults, Presenter
 from pknd.finding.search.query_state import QueryState
 from pknd.finding.search.unquoted_retry import query_with_retry
 from pknd.library.reading.summaries import SourceDevices
+from pknd.network.channel.connection import slowest_rtt_seconds
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
@@ -41,6 +42,12 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import is_mostly_english
 from pknd.storage.store.index.vocabulary import words_beginning_with
+
+_SLOW_LINE_ROUND_TRIPS = 6
+"""Round trips that a default search waits longer on a slow line.
+
+Each of two hops takes one for the hits and one for their records. Two more are a margin.
+"""
 
 
 @dataclass(slots=True)
@@ -143,7 +150,10 @@ class Queries:
         recipients = self.choose_recipients(request.scope, request.circle)
         state, local_results = await self._local_search.search(request, is_local_only=not recipients.peers)
         local_scores = {cid: rank.score for cid, rank in state.ranks.items()}
-        timeout_ms = ENOUGH_MS if has_default_timeout else request.timeout_ms
+        timeout_ms = request.timeout_ms
+        if has_default_timeout:
+            slack_seconds = _SLOW_LINE_ROUND_TRIPS * slowest_rtt_seconds(recipients.peers.values())
+            timeout_ms = ENOUGH_MS + round(1000 * slack_seconds)
         return _QueryRun(
             request=request,
             started_at=started_at,
@@ -200,6 +210,7 @@ class Queries:
                 seen=seen_hashes,
                 timeout_ms=run.timeout_ms,
                 limit=limit,
+                elastic=run.has_default_timeout,
             )
 
         return build_message
@@ -333,6 +344,7 @@ def _send_requests(
 
 def _max_wait_ms(run: _QueryRun) -> int:
     """Return how long to wait for peers. Without any hit so far, the default is to wait longer."""
-    if run.has_default_timeout and not run.state.ranks:
-        return DEFAULT_TIMEOUT_MS
-    return run.timeout_ms
+    if not run.has_default_timeout:
+        return run.timeout_ms
+    wait_ms = run.timeout_ms + run.fan_out.slack_ms
+    return wait_ms if run.state.ranks else wait_ms + DEFAULT_TIMEOUT_MS - ENOUGH_MS

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import FetchSummary
+from pkn_protocol.control.items import FetchSummary, ShowOptions, Wait
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
@@ -40,6 +40,11 @@ _OFFLINE_WAIT_SECONDS = 0.5
 """Seconds to wait for a text whose author is not connected. Another member may have a copy."""
 _MAX_TIMED_OUT_IDS = 1000
 """Number of timed-out downloads to remember. `download_optional` waits again for a forgotten one."""
+_DEFAULT_TIMEOUTS_SECONDS = (ShowOptions().timeout_ms / 1000, Wait().timeout_ms / 1000)
+"""The timeouts that a slow line extends. The user has chosen any other."""
+_SLOW_LINE_ROUND_TRIPS = 10
+"""Round trips that are added on a slow line. A text that a friend has to fetch first takes about eight."""
+_STILL_COMING = "the content is still coming"
 
 
 class ContentReader:
@@ -63,7 +68,7 @@ class ContentReader:
         await self._check_source_file(version, reread=False)
         await self._delete_damaged_blocks(version)
         # After a timeout, the download continues in the background.
-        return await self._fetcher.fetch(version, timeout_s)
+        return await self._fetcher.fetch(version, self._allow_for_slow_line(timeout_s))
 
     async def download_optional(self, version: StoredRecord, timeout_s: float) -> bool:
         """Download content that the caller can do without, and tell whether it has arrived.
@@ -84,7 +89,12 @@ class ContentReader:
         return has_arrived
 
     def failure_reason(self, version: StoredRecord) -> str:
-        """Return why a friend's computer could not relay an item's content, or "" if no reason is known."""
+        """Return why an item's content is missing: it is still coming, or a friend could not relay it.
+
+        Return "" if no reason is known.
+        """
+        if self._fetcher.is_coming(version):
+            return _STILL_COMING
         return self._fetcher.friend_problems.get(version.record.id, "")
 
     async def require(self, version: StoredRecord, timeout_s: float) -> None:
@@ -101,12 +111,7 @@ class ContentReader:
         last = payload.size if last is None else min(last, payload.size)
         source_error = await self._check_source_file(version)
         chunks = self._stream_range(version, payload, first, max(first, last), source_error)
-        try:
-            async with asyncio.timeout(timeout_s):
-                first_chunk = await anext(chunks, b"")
-        except TimeoutError:
-            await chunks.aclose()
-            raise _unreachable_error(source_error) from None
+        first_chunk = await self._read_first_chunk(version, chunks, timeout_s, source_error)
         # The caller may save the bytes as a file. Importing that file must not widen the audience.
         if saves and not first and last == payload.size:
             audience = widest_copy_audience(version.record, self._env.keys.author)
@@ -133,7 +138,7 @@ class ContentReader:
         version, item, payload = await self._find_payload(ref)
         await self._check_source_file(version)
         await self._delete_damaged_blocks(version)
-        deadline = self._env.monotonic() + timeout_s
+        deadline = self._env.monotonic() + self._allow_for_slow_line(timeout_s)
         async with self._fetcher.follow_download(version) as shared_download:
             if shared_download is None:
                 yield FetchSummary(True, payload.size, payload.size)
@@ -154,6 +159,34 @@ class ContentReader:
             else:
                 shared_download.keeps_running, complete = True, False  # It continues in the background.
             yield FetchSummary(complete, payload.size, payload.size if complete else download.done_bytes)
+
+    def _allow_for_slow_line(self, timeout_s: float) -> float:
+        if timeout_s not in _DEFAULT_TIMEOUTS_SECONDS:
+            return timeout_s
+        return timeout_s + _SLOW_LINE_ROUND_TRIPS * self._fetcher.slow_rtt_seconds
+
+    async def _read_first_chunk(
+        self,
+        version: StoredRecord,
+        chunks: AsyncGenerator[bytes, None],
+        timeout_s: float,
+        source_error: OriginalChanged | None,
+    ) -> bytes:
+        """Wait for the first of a content's `chunks`. Raise DomainError if it does not come in time."""
+        # A task, because cancelling the read ends the download, whose state must be looked at first.
+        reading = asyncio.ensure_future(anext(chunks, b""))
+        try:
+            await asyncio.wait([reading], timeout=self._allow_for_slow_line(timeout_s))
+            if reading.done():
+                return reading.result()
+            if not self._fetcher.is_coming(version):
+                raise _unreachable_error(source_error)
+            self._fetcher.continue_in_background(version)
+            raise _unreachable_error(None, _STILL_COMING)
+        finally:
+            if reading.cancel():
+                await asyncio.gather(reading, return_exceptions=True)
+                await chunks.aclose()
 
     async def _check_source_file(
         self, version: StoredRecord, *, reread: bool = True
@@ -289,6 +322,8 @@ def _unreachable_error(
     if source_error is not None:
         problem = f"{source_error}, and no connected computer has the original"
         return DomainError("original-changed", problem, _RESTORE_FILE_HINT)
+    if reason == _STILL_COMING:
+        return DomainError(ErrorCode.UNREACHABLE, reason, "try again in a moment; what has arrived is kept")
     return DomainError(
         ErrorCode.UNREACHABLE,
         reason or "no connected computer has the content",

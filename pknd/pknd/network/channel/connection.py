@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import deque
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from itertools import chain, repeat
 from typing import NoReturn, TypeAlias
 
@@ -40,6 +40,10 @@ _FIRST_PINGS_SECONDS = (0.5, 2.0, 8.0)
 """Intervals between the first pings. Just after connecting, both sides are busiest and slow to answer."""
 _RTT_SAMPLES = 4
 """The shortest of this many round trips is the latency. The others waited for a busy machine."""
+_MIN_SLOW_RTT_SECONDS = 0.3
+"""Round-trip time from which a line counts as slow. Fixed timeouts leave room for shorter ones."""
+_MAX_SLOW_RTT_SECONDS = 2.5
+"""Most that one round trip adds to a timeout, so that a peer cannot stall this side by late pongs."""
 _REQUEST_TYPES = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Seat, m.Introduce, m.Meet, m.Relay, m.Come)
 VIOLATION_CODES = frozenset(
     {
@@ -154,12 +158,22 @@ class Connection:
         """Whether the round-trip time to the peer is negligible."""
         return self.rtt_ms is not None and self.rtt_ms < self._limits.bulk_low_latency_ms
 
+    @property
+    def slow_rtt_seconds(self) -> float:
+        """The time that timeouts add for each round trip. It is 0 unless the line is slow."""
+        rtt_seconds = (self.rtt_ms or 0.0) / 1000
+        return min(rtt_seconds, _MAX_SLOW_RTT_SECONDS) if rtt_seconds >= _MIN_SLOW_RTT_SECONDS else 0.0
+
     async def send(self, message: m.Message) -> None:
         """Queue a message, and wait while the peer reads slowly. Raises ConnectionClosed."""
         await self._enqueue(m.Envelope(message))
 
     async def request(self, message: m.Message, *, timeout_s: float) -> m.Message:
-        """Send a request and return its first reply. Raises ConnectionClosed, TimeoutError."""
+        """Send a request and return its first reply. Raises ConnectionClosed, TimeoutError.
+
+        On a slow line, two round trips are added to `timeout_s`.
+        """
+        timeout_s += 2 * self.slow_rtt_seconds
         async with contextlib.aclosing(self._own_requests.stream(message, timeout_s)) as replies:
             async for reply in replies:
                 return reply
@@ -421,7 +435,7 @@ class Connection:
         """Ping the peer whenever `check_alive` asks for it."""
         while True:
             await self._check_requested.wait()
-            await self._ping(self._limits.check_seconds)
+            await self._ping(self._limits.check_seconds + 2 * self.slow_rtt_seconds)
 
     async def _ping(self, timeout_s: float) -> None:
         """Measure the round-trip time, or end the connection if the peer is silent."""
@@ -447,6 +461,11 @@ class Connection:
         self._own_requests.fail_all(error)
         self._outbox.close(error)
         self._inbox.close(error)
+
+
+def slowest_rtt_seconds(connections: Iterable[Connection]) -> float:
+    """Return the longest `slow_rtt_seconds` of some connections, or 0 if none is slow."""
+    return max((connection.slow_rtt_seconds for connection in connections), default=0.0)
 
 
 def _choose_end(ends: list[ConnectionEnd]) -> ConnectionEnd:

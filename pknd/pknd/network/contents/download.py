@@ -134,6 +134,7 @@ class ContentDownload:
         self._next_source_check_at = 0.0
         self._retry_sources_at = 0.0
         self._stuck_since: float | None = None
+        self._awaits_last_resort = False
         self._failure: BaseException | None = None
 
     @property
@@ -143,6 +144,11 @@ class ContentDownload:
         What remains then is to store the blocks and to mark the content as complete.
         """
         return self._missing_blocks.is_window_filled and not self._missing_blocks.window and not self._fetches
+
+    @property
+    def is_coming(self) -> bool:
+        """Whether a peer is sending the content, or fetching it for this machine, or has yet to answer."""
+        return self._awaits_last_resort or (bool(self._sources) and self._stuck_since is None)
 
     def prioritise_from(self, offset: int) -> None:
         """Fetch first the blocks from `offset` onwards, because a reader is waiting for them.
@@ -208,15 +214,24 @@ class ContentDownload:
                 for effect in self._schedule.next(now):
                     self._apply_effect(effect, tasks)
             if self._is_stuck(now):
-                last_resort = self.last_resort
-                self.last_resort = None
-                if last_resort is None or not await last_resort():
+                if not await self._try_last_resort():
                     return False
                 while self._sources:
                     self._schedule.leave(self._sources.pop())
                 self._next_source_check_at = 0.0
                 continue
             await self._wake.wait(_POLL_INTERVAL_SECONDS)
+
+    async def _try_last_resort(self) -> bool:
+        last_resort = self.last_resort
+        self.last_resort = None
+        if last_resort is None:
+            return False
+        self._awaits_last_resort = True
+        try:
+            return await last_resort()
+        finally:
+            self._awaits_last_resort = False
 
     def _is_stuck(self, now: float) -> bool:
         """Tell whether the download has waited too long for any peer to offer the missing blocks."""

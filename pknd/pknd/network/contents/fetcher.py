@@ -36,7 +36,7 @@ from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
-from pknd.network.channel.connection import Connection
+from pknd.network.channel.connection import Connection, slowest_rtt_seconds
 from pknd.network.channel.network import Network
 from pknd.network.contents.download import ContentDownload
 from pknd.network.contents.fetched_item import ItemGone
@@ -225,6 +225,22 @@ class Fetcher:
     def is_fetching_new(self) -> bool:
         """Whether the background fetch is trying some contents for the first time, or soon may be."""
         return self._has_new_work and bool(self._network.connections)
+
+    @property
+    def slow_rtt_seconds(self) -> float:
+        """The round-trip time of the slowest connection, or 0 if none is slow."""
+        return slowest_rtt_seconds(self._connections())
+
+    def is_coming(self, stored: StoredRecord) -> bool:
+        """Tell whether an item's content is being downloaded, and may still arrive."""
+        shared_download = self._downloads.get((stored.rowid, stored.record.id))
+        return shared_download is not None and shared_download.download.is_coming
+
+    def continue_in_background(self, stored: StoredRecord) -> None:
+        """Let an item's running download outlast its callers, unless the content is large."""
+        shared_download = self._downloads.get((stored.rowid, stored.record.id))
+        if shared_download is not None and _payload_size(stored.record) <= DOCUMENT_BYTES:
+            shared_download.keeps_running = True
 
     def on_records_received(self, records: Sequence[Record]) -> None:
         """Set `is_fetching_new` if newly received records may have texts for the background fetch.

@@ -89,6 +89,7 @@ class ContentFetcher:
             try:
                 if await self._contents.download(version, self._timeout_s):
                     return
+                problem = self._contents.failure_reason(version) or problem
             except DomainError as error:
                 problem = error.line()
         self.missing[item.row] = FileNote(item.title, problem)

@@ -17,7 +17,7 @@ from pknd.finding.search.matching.query_filters import find_obsolete_ids
 from pknd.finding.search.peers.peer_query import PeerHit, build_answer_hit, query_of, seen_hash
 from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
-from pknd.network.channel.connection import Connection
+from pknd.network.channel.connection import Connection, slowest_rtt_seconds
 from pknd.network.channel.network import Network
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
@@ -25,6 +25,8 @@ from pknd.storage.environment import Environment
 
 _FORWARDED_TIMEOUT_FRACTION = 0.6
 """Timeout of a forwarded query, as a share of the timeout that the original asker set."""
+_SLOW_LINE_ROUND_TRIPS = 4
+"""Round trips that a forwarder waits longer on a slow line: for hits, for their records, and two to spare."""
 
 
 class Forwarder:
@@ -51,7 +53,12 @@ class Forwarder:
         self._unresponsive = unresponsive
         self._recent_hits = recent
 
-    async def forward(self, recipients: Sequence[Connection], ask: m.Ask) -> m.Answers:
+    def slack_ms(self, recipients: Sequence[Connection], ask: m.Ask) -> int:
+        """Return the time that forwarding takes longer over slow lines, if the asker will wait for that."""
+        slack_ms = round(1000 * _SLOW_LINE_ROUND_TRIPS * slowest_rtt_seconds(recipients))
+        return min(slack_ms, m.MAX_SLACK_MS) if ask.elastic else 0
+
+    async def forward(self, recipients: Sequence[Connection], ask: m.Ask, slack_ms: int) -> m.Answers:
         """Forward a query to as many `recipients` as its budget allows, and return their best hits."""
         total_budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
         recipients, is_cut_by_budget = recipients[: total_budget.nodes], len(recipients) > total_budget.nodes
@@ -66,8 +73,9 @@ class Forwarder:
             hops=budget.hops,
             # Otherwise the answer would depend on what the user may read, and the asker may not.
             public=True,
+            elastic=False,
             seen=tuple(seen_device_hashes[: m.MAX_SEEN_DEVICES]),
-            timeout_ms=max(1, int(ask.timeout_ms * _FORWARDED_TIMEOUT_FRACTION)),
+            timeout_ms=max(1, int(ask.timeout_ms * _FORWARDED_TIMEOUT_FRACTION)) + slack_ms,
         )
         with closing(QueryFanOut(self._env, self._unresponsive, message.timeout_ms)) as fan_out:
             for recipient in recipients:

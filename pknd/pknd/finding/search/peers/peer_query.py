@@ -61,6 +61,8 @@ class AnswerPart:
     """Whether the peer forwarded the query to somebody who did not answer."""
     is_cut_by_budget: bool = False
     """Whether the query's budget was too small for the peer to forward it to all its own peers."""
+    slack_ms: int = 0
+    """The time that the second part may take longer, because the peer has asked over a slow line."""
 
 
 def build_ask_message(
@@ -74,6 +76,7 @@ def build_ask_message(
     seen: tuple[bytes, ...],
     timeout_ms: int,
     limit: int,
+    elastic: bool,
 ) -> m.Ask:
     frequencies = statistics.frequencies
     return m.Ask(
@@ -102,6 +105,7 @@ def build_ask_message(
         dated_until=filters.dated_until,
         public=filters.audience == PUBLIC,
         seen=seen[: m.MAX_SEEN_DEVICES],
+        elastic=elastic,
     )
 
 
@@ -143,9 +147,9 @@ async def ask_peer(
         if not isinstance(reply, m.Answers):
             return None
         hits = await _resolve_hits(env, connection, trim_to_budget(reply.hits, message), timeout_s)
-        return AnswerPart(
-            hits, env.now(), is_forwarded, reply.more and not is_forwarded, reply.partial, reply.cut
-        )
+        has_more = reply.more and not is_forwarded
+        slack_ms = reply.slack_ms if has_more and message.elastic else 0
+        return AnswerPart(hits, env.now(), is_forwarded, has_more, reply.partial, reply.cut, slack_ms)
 
     async def read_second_part() -> AnswerPart | None:
         return await verify_part(await anext(replies, None), is_forwarded=True)

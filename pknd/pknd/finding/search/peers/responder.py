@@ -71,11 +71,12 @@ class Responder:
             yield m.Answers(tuple(local.hits), asked=1, cut=bool(recipients))
             return
         # The others search while this machine does.
-        forwarding_task = asyncio.create_task(self._forwarder.forward(recipients, ask))
+        slack_ms = self._forwarder.slack_ms(recipients, ask)
+        forwarding_task = asyncio.create_task(self._forwarder.forward(recipients, ask, slack_ms))
         try:
             local = await self._env.store.read(answer_locally)
             first_hits = (hit for hit in local.hits if hit.id not in local.lead_summary_ids)
-            yield m.Answers(tuple(first_hits), asked=1, more=True)
+            yield m.Answers(tuple(first_hits), asked=1, more=True, slack_ms=slack_ms)
             forwarded = await forwarding_task
             yield replace(forwarded, hits=tuple(_merge_second_reply_hits(local, forwarded.hits, ask)))
         finally:

@@ -101,6 +101,11 @@ class QueryFanOut:
     def has_unread(self) -> bool:
         return not self._answer_queue.empty()
 
+    @property
+    def slack_ms(self) -> int:
+        """The longest extra time that a peer whose answer is still awaited has asked for."""
+        return max((part.slack_ms for peer, part in self.parts if peer in self.pending), default=0)
+
     def is_worth_waiting_for(self, connection: Connection) -> bool:
         return self._unresponsive.is_worth_waiting_for(connection, self._timeout_ms)
 
@@ -140,6 +145,7 @@ class QueryFanOut:
             async with aclosing(parts):
                 async for part in parts:
                     await self._answer_queue.put((connection, part))
+                    deadline += part.slack_ms / 1000
                     if not part.has_more:
                         self._unresponsive.record_answer(
                             connection, is_timely=self._env.monotonic() <= deadline
