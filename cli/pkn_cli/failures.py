@@ -42,6 +42,12 @@ class Failure(errors.Error):
         super().__init__(code, message, hint, candidates=candidates)
         self.status = self.status if status is None else status
 
+    @property
+    def is_from_older_daemon(self) -> bool:
+        """Whether the daemon lacks a route, key or parameter that this command has sent."""
+        is_unknown = self.message.startswith("unknown key ") or " is unknown here; " in self.message
+        return self.code == "no-such-route" or (self.code == "bad-request" and is_unknown)
+
     def is_unknown_key(self, key: str) -> bool:
         """Tell whether an older daemon refused the request because it does not know this key.
 

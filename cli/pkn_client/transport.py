@@ -18,6 +18,7 @@ from pkn_client.errors import Error, NotRunning, Starting, Suggestion
 from pkn_client.process import find_daemon_pid
 from pkn_client.reply import Reply
 from pkn_client.watchdog import PROBE_SECONDS, UNRESPONSIVE_SECONDS, Watchdog
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_HEADER, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.http_heads import BadReply, request_head
@@ -401,3 +402,6 @@ def _timeout_error(timeout_s: float | None) -> Error:
     # A stream without a limit still has one for connecting.
     timeout_s = _CONNECT_TIMEOUT_SECONDS if timeout_s is None else timeout_s
     return Error("timed-out", f"pknd did not answer within {timeout_s:.0f} s", "pkn log may say why")
+
+
+add_aliases(globals())

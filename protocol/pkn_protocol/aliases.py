@@ -9,6 +9,9 @@ from __future__ import annotations
 from typing import Any
 
 ALIASES: dict[str, dict[str, str]] = {
+    "pkn_client.calls": {"quoted": "quote_reference"},
+    "pkn_client.process": {"daemon_process": "find_daemon_pid"},
+    "pkn_client.transport": {"error_of": "parse_error"},
     "pkn_protocol.channel.handshake": {"LEAST_VERSION": "MIN_VERSION"},
     "pkn_protocol.channel.messages": {
         "MOST_ANNOUNCED": "MAX_ANNOUNCED_IDS",
@@ -53,7 +56,9 @@ ALIASES: dict[str, dict[str, str]] = {
         "MOST_TIMEOUT_MS": "MAX_TIMEOUT_MS",
         "MOST_VARIANTS": "MAX_VARIANTS",
     },
+    "pkn_protocol.control.steps": {"NoticeCode.marks": "matches"},
     "pkn_protocol.control.threads": {"MOST_VOUCHED": "MAX_VOUCHED"},
+    "pkn_protocol.gossip.announcements": {"Parcels.told": "lazy_recipients"},
     "pkn_protocol.gossip.neighbourhood": {"MOST_STRETCH": "MAX_STRETCH"},
     "pkn_protocol.gossip.spreading": {"MOST_CHARGED": "MAX_CHARGED"},
     "pkn_protocol.invitations.invitation": {
@@ -69,7 +74,10 @@ ALIASES: dict[str, dict[str, str]] = {
         "LEAST_FIRST_SYMBOLS": "MIN_FIRST_SYMBOLS",
         "MOST_ASKS": "MAX_REQUESTS_PER_SET",
     },
-    "pkn_protocol.reconciliation.rateless": {"MOST_PEELINGS": "MAX_PEELING_ROUNDS"},
+    "pkn_protocol.reconciliation.rateless": {
+        "MOST_PEELINGS": "MAX_PEELING_ROUNDS",
+        "Encoder.made": "symbol_counts",
+    },
     "pkn_protocol.reconciliation.rows": {"MOST_COMPARED_ROWS": "MAX_COMPARED_ROWS"},
     "pkn_protocol.reconciliation.sums": {"MOST_AHEAD_MS": "MAX_AHEAD_MS"},
     "pkn_protocol.reconciliation.symbols": {"MOST_SYMBOLS": "MAX_SYMBOLS"},
@@ -120,31 +128,46 @@ ALIASES: dict[str, dict[str, str]] = {
     "pkn_protocol.sync.agreement": {
         "MOST_INSTANTS": "MAX_CACHED_INSTANTS",
         "MOST_REFUSED": "MAX_REFUSED_RECORDS",
+        "Agreement.number": "want_number",
+        "Agreement.peer": "peer_want",
+        "Agreement.proven": "proven_scopes",
     },
     "pkn_protocol.sync.arrivals": {
         "MOST_BATCHES": "MAX_BATCHES",
         "MOST_ORPHANS": "MAX_ORPHANS",
         "MOST_STRAYS": "MAX_ORPHAN_IDS",
+        "Arrivals.count": "unstored_count",
     },
     "pkn_protocol.sync.comparisons": {
         "LEAST_INTERVAL_MS": "MIN_INTERVAL_MS",
         "MOST_AT_DISTANCE_MS": "MAX_INSTANT_SKEW_MS",
         "MOST_HELD": "MAX_QUEUED_MESSAGES",
+        "Comparisons.is_owed": "is_pending",
     },
     "pkn_protocol.sync.download": {
         "MOST_FRUITLESS": "MAX_BACKOFF_DOUBLINGS",
         "MOST_NOT_STORED_MS": "MAX_STORE_RETRY_MS",
         "MOST_UNSTORED": "MAX_UNSTORED_RECORDS",
+        "Download.records": "received_count",
     },
     "pkn_protocol.sync.facts": {"Meeting": "ConnectionInfo"},
     "pkn_protocol.sync.fetch_queue": {
         "MOST_ASKED": "MAX_GRAFTED_RECORDS",
         "MOST_COME": "MAX_RECENT_RECORDS",
         "MOST_REQUESTS": "MAX_CONCURRENT_FETCHES",
+        "FetchQueue.came": "received_since_comparison",
+        "FetchQueue.passed_over": "left_to_other_peer",
+        "FetchQueue.was_asked": "left_to_graft",
     },
     "pkn_protocol.sync.kept_root": {"MOST_LATE_CHANGES": "MAX_BUFFERED_CHANGES"},
-    "pkn_protocol.sync.session": {"MOST_ASKED": "MAX_PENDING_JOBS"},
+    "pkn_protocol.sync.session": {
+        "MOST_ASKED": "MAX_PENDING_JOBS",
+        "Session.joined": "has_joined",
+        "Session.out": "outbox",
+        "Session.pushed": "new_pushes",
+    },
     "pkn_protocol.sync.spreading": {"How": "ArrivalMode"},
+    "pkn_protocol.sync.upload": {"Upload.records": "sent_count"},
     "pkn_protocol.sync.wants": {"MOST_AUTHORS": "MAX_AUTHORS"},
     "pkn_protocol.teams.log": {
         "MOST_BROUGHT": "MAX_PLAIN_PER_SENDER",
@@ -170,10 +193,21 @@ ALIASES: dict[str, dict[str, str]] = {
     "pkn_protocol.text.vocabulary": {"LEAST_CHARS": "MIN_WORD_CHARS", "MOST_CHARS": "MAX_WORD_CHARS"},
     "pkn_protocol.trust.quotas": {"LEAST_CAP_BYTES": "MIN_CAP_BYTES"},
 }
-"""The current name of each old one, by module."""
+"""The current name of each old one, by module. `Class.name` is a method or an attribute."""
 
 
 def add_aliases(namespace: dict[str, Any]) -> None:
     """Define the old names of the module whose global variables are `namespace`."""
     for old_name, current_name in ALIASES[namespace["__name__"]].items():
-        namespace[old_name] = namespace[current_name]
+        class_name, _, member = old_name.rpartition(".")
+        if class_name:
+            setattr(namespace[class_name], member, _member_alias(namespace[class_name], current_name))
+        else:
+            namespace[old_name] = namespace[current_name]
+
+
+def _member_alias(owner: type, name: str) -> object:
+    """Return the class's method of this name, or else a property for the attribute of its instances."""
+    if hasattr(owner, name):
+        return getattr(owner, name)
+    return property(lambda self: getattr(self, name), lambda self, value: setattr(self, name, value))

@@ -3,7 +3,10 @@
 A line is a name and its parts. A part of a call is `name`, `name=` with a default, or `*name` if it is
 given by keyword alone. Plain defaults of the control API's shapes are listed, since clients leave them out.
 
-Other programs need only `control` of `pkn_protocol`. Its other names are private, unless a listing has them.
+A line `Class.@` lists the attributes that its instances get by assignment.
+
+Other programs need only `pkn_client`, and `control` of `pkn_protocol`. The other names of `pkn_protocol` are
+private, unless a listing has them.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ import inspect
 import re
 from collections.abc import Iterator
 from enum import Enum
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 from pkgutil import walk_packages
@@ -20,6 +24,7 @@ from typing import Any
 
 import click
 
+import pkn_client
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES
 from pkn_protocol import control
 from pkn_protocol.control.routes import all_routes
@@ -48,9 +53,43 @@ def members(owner: type[Enum]) -> list[str]:
     return [f"{name}={one.value}".replace(" ", "_") for name, one in owner.__members__.items()]
 
 
+def instance_attributes(owner: type) -> list[str]:
+    """Return the public attributes that the methods of a class and of its bases assign to `self`."""
+    names: set[str] = set()
+    for base in _own_bases(owner):
+        for node in _classes_in(base.__module__).get(base.__name__, ()):
+            is_assigned = isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store)
+            if is_assigned and ast.unparse(node.value) == "self":
+                names.add(node.attr)
+    return sorted(name for name in names if not name.startswith("_"))
+
+
+@cache
+def _classes_in(module: str) -> dict[str, list[Any]]:
+    """Return the syntax nodes within each class of a module."""
+    classes = (node for node in _syntax_of(import_module(module)).body if isinstance(node, ast.ClassDef))
+    return {node.name: list(ast.walk(node)) for node in classes}
+
+
+def _syntax_of(module: Any) -> ast.Module:
+    return ast.parse(Path(module.__file__).read_text(encoding="utf-8"))
+
+
+def _own_bases(owner: type) -> list[type]:
+    return [base for base in owner.__mro__ if base.__module__.startswith("pkn")]
+
+
+def _class_members(owner: type, path: str) -> Entries:
+    names = {key for base in _own_bases(owner) for key in vars(base)}
+    names -= {*getattr(owner, "__annotations__", ()), *getattr(owner, "__members__", ())}
+    yield from _python(owner, path, sorted(name for name in names if not name.startswith("_")))
+    if attributes := instance_attributes(owner):
+        yield f"{path}@", attributes
+
+
 def _defined(module: Any) -> list[str]:
     names = set(getattr(module, "__all__", ()))
-    for node in ast.parse(Path(module.__file__).read_text()).body:
+    for node in _syntax_of(module).body:
         if isinstance(node, ast.ClassDef | ast.FunctionDef):
             names.add(node.name)
         elif isinstance(node, ast.Assign | ast.AnnAssign):
@@ -65,11 +104,10 @@ def _python(owner: Any, path: str, names: list[str]) -> Entries:
         value = getattr(owner, name)
         if inspect.isclass(value) and issubclass(value, Enum):
             yield f"{path}{name}[]", members(value)
+            yield from _class_members(value, f"{path}{name}.")
         elif inspect.isclass(value) and value.__module__.startswith("pkn"):
             yield f"{path}{name}()", parameters(value)
-            own = {key for base in value.__mro__ if base.__module__.startswith("pkn") for key in vars(base)}
-            own -= set(getattr(value, "__annotations__", ()))
-            yield from _python(value, f"{path}{name}.", sorted(key for key in own if key[0] != "_"))
+            yield from _class_members(value, f"{path}{name}.")
         elif inspect.isroutine(value) and callable(value):
             yield f"{path}{name}()", parameters(value)
         else:
@@ -103,8 +141,10 @@ def program() -> Entries:
 
 def main() -> None:
     sections = {"program": program()}
-    shapes = [one.name for one in walk_packages(control.__path__, "pkn_protocol.control.")]
-    for module in map(import_module, ["pkn_client", *(name for name in shapes if "._" not in name)]):
+    names = ["pkn_client"]
+    for package in (pkn_client, control):
+        names += [found.name for found in walk_packages(package.__path__, f"{package.__name__}.")]
+    for module in (import_module(name) for name in names if "._" not in name):
         sections[module.__name__] = _python(module, "", _defined(module))
     for title, entries in sections.items():
         print(f"# {title}")

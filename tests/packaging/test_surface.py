@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.packaging.surface import main, members, parameters, program
+from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.sync.arrivals import Arrivals
+from tests.packaging.surface import instance_attributes, main, members, parameters, program
 
 RELEASES = sorted(Path(__file__).with_name("released").glob("*.txt"))
 
@@ -37,6 +39,10 @@ def losses(listing: str) -> Iterator[str]:
                 yield from (f"{name} lacks {part}" for part in parts if part not in now)
             elif name.endswith("*"):
                 attrgetter(*(name[:-1] + part for part in parts))(import_module(section))
+            elif name.endswith("@"):
+                owner = attrgetter(name[:-2])(import_module(section))
+                present = {*instance_attributes(owner), *dir(owner)}
+                yield from (f"{section}.{name} lacks {part}" for part in parts if part not in present)
             else:
                 value = attrgetter(name[:-2])(import_module(section))
                 if name.endswith("[]"):
@@ -60,6 +66,8 @@ def test_nothing_that_was_released_is_gone(release: Path) -> None:
         "# program\ngone",
         "# pkn_protocol.gone\n* NAME",
         "# pkn_protocol.control.query\nScope[] LOCAL=here",
+        "# pkn_protocol.control.steps\nNoticeCode.gone() notice",
+        "# pkn_client.errors\nError.@ code gone",
         "# pkn_cli.client\nread() reply shape",
         "# pkn_cli.client\nread() shape reply=",
         "# pkn_cli.client\nread() shape",
@@ -75,6 +83,16 @@ def test_the_next_release_promises_only_what_other_programs_need(capsys: pytest.
     listing = capsys.readouterr().out
     sections = {line[2:] for line in listing.splitlines() if line.startswith("# ")}
     shapes = {name for name in sections if name.startswith("pkn_protocol.control.")}
-    assert "pkn_protocol.control.items" in shapes
-    assert sections - shapes == {"program", "pkn_client"}
+    client = {name for name in sections if name.partition(".")[0] == "pkn_client"}
+    assert "pkn_protocol.control.items" in shapes and "pkn_client.signatures" in client
+    assert sections - shapes - client == {"program"}
+    assert "\nNoticeCode.matches() " in listing and "\nError.@ " in listing
     assert not list(losses(listing))
+
+
+def test_old_names_act_as_the_new_ones() -> None:
+    code = NoticeCode.PASSED_ON
+    assert code.marks(Notice("passed on", code=code)) and not code.marks("passed on")
+    arrivals = Arrivals()
+    arrivals.count += 2
+    assert arrivals.unstored_count == arrivals.count == 2

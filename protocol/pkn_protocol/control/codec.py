@@ -26,9 +26,7 @@ class BadShape(ValueError):
 
 
 def to_json(shape: object, *, defaults: bool = True) -> dict[str, Json]:
-    """Convert a shape to a JSON object. With `defaults` false, fields at their default are left out.
-
-    A request to an older daemon needs that short form, since a daemon refuses keys that it does not know.
+    """Convert a shape to a JSON object. With `defaults` false, its own fields at their default are left out.
 
     Raises:
         TypeError: `shape` is not a dataclass, or holds a value that has no JSON form.
@@ -38,8 +36,29 @@ def to_json(shape: object, *, defaults: bool = True) -> dict[str, Json]:
         raise TypeError(f"{type(shape).__name__} is not a shape")
     if defaults or not is_dataclass(shape):
         return value
-    at_default = {field.name for field in fields(shape) if getattr(shape, field.name) == field.default}
-    return {name: entry for name, entry in value.items() if name not in at_default}
+    return {name: value[name] for name in _changed_fields(shape)}
+
+
+def request_to_json(request: object) -> dict[str, Json]:
+    """Convert a request to a JSON object, without the fields that have their default, at any depth.
+
+    An older daemon refuses keys that it does not know.
+    """
+    return {name: _encode_request_value(getattr(request, name)) for name in _changed_fields(request)}
+
+
+def _encode_request_value(value: object) -> Json:
+    if is_dataclass(value):
+        return request_to_json(value)
+    if isinstance(value, tuple | list):
+        return [_encode_request_value(entry) for entry in value]
+    if isinstance(value, Mapping):
+        return {str(key): _encode_request_value(entry) for key, entry in value.items()}
+    return _encode_value(value)
+
+
+def _changed_fields(shape: Any) -> list[str]:
+    return [field.name for field in fields(shape) if getattr(shape, field.name) != field.default]
 
 
 def from_json(shape: type[_Shape], value: object, *, strict: bool = False) -> _Shape:

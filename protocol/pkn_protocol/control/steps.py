@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import field
 from enum import Enum, StrEnum, auto
 
+from pkn_protocol.aliases import add_aliases
 from pkn_protocol.values import dataclass
 
 
@@ -127,8 +128,6 @@ class NoticeCode(Enum):
     CROWDED = auto()  # Many guests at once cause it, and it passes within seconds.
     ANOTHER_PERSON = auto()
     """Somebody other than the inviter answered at an invitation's address."""
-    OWN_ADDRESS = auto()
-    """This computer itself answered at an invitation's address."""
     TEAM_FULL = auto()
     NOT_CAUGHT_UP = auto()
     """This computer may lack records of a device that is to be removed."""
@@ -150,6 +149,9 @@ class NoticeCode(Enum):
     NO_NETWORK = auto()
     DIAL_DENIED = auto()
     MERGE_CONFLICT = auto()
+    OWN_ADDRESS = auto()
+    """This computer itself answered at an invitation's address."""
+    # A new code goes here, since the numbers of the others are released.
 
     def matches(self, *texts: object) -> bool:
         """Tell whether any of `texts` is a `Notice` with this code."""
@@ -176,3 +178,6 @@ def joined(text: str, advice: str) -> str:
     """Join a sentence and its advice with a semicolon, and keep the advice's next step."""
     sentence = "; ".join(part for part in (text, advice) if part)
     return Notice(sentence, advice.next_step) if isinstance(advice, Notice) else sentence
+
+
+add_aliases(globals())

@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.control import errors, items, people, query, status, stream, summaries, work
-from pkn_protocol.control.codec import BadShape, from_json, to_json
+from pkn_protocol.control.codec import BadShape, from_json, request_to_json, to_json
 from tests.support.sizes import examples
 
 MODULES = (errors, items, people, query, status, summaries, work)
@@ -63,6 +63,20 @@ def test_every_field_is_written_and_read_back() -> None:
     shape = Outer("n", Colour.RED, Inner(1), (Inner(2),), {"a": 0.5}, True)
     assert to_json(shape) == WHOLE
     assert from_json(Outer, WHOLE, strict=True) == shape
+
+
+@dataclass(frozen=True, slots=True)
+class Nested:
+    first: Outer
+    listed: tuple[Outer, ...] = ()
+    named: Mapping[str, Outer] | None = None
+
+
+def test_a_request_has_no_default_at_any_depth() -> None:
+    plain, short = Outer("n", Colour.RED, None), {"name": "n", "colour": "red", "inner": None}
+    request = Nested(plain, (plain,), {"a": plain})
+    assert request_to_json(request) == {"first": short, "listed": [short], "named": {"a": short}}
+    assert from_json(Nested, request_to_json(request), strict=True) == request
 
 
 @pytest.mark.parametrize(
