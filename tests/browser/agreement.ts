@@ -43,6 +43,17 @@ const commented = Array.from({ length: 10 * count }, (_, seed) => {
   return [text, commentSpans(text).map((span) => text.slice(...span).trim())];
 });
 
+/** Pages of HTML, in which indentation makes no code, and texts that only resemble one. */
+const INDENTED = [
+  "<p>A</p>\n\n    b <!-- c --> `<!-- d -->`\n\n<p>E</p>\n",
+  "<!doctype html>\n<body>\n\n    <div>\n\n        <!-- a -->\n\n\t%%b%%\n\n```\n<!-- c -->\n```\n",
+  "---\na: b\n---\n<!-- c -->\n<ul>\n\n    <li>d<!--\n\n    e --></li>\n\n</ul>",
+  "<p>A</p>\n\n    b <!-- c -->\n\n# D\n\n<p>E</p>\n",
+  "<p>A</p>\n\n    b <!-- c -->\n\nD\n",
+];
+for (const text of INDENTED)
+  commented.push([text, commentSpans(text).map((span) => text.slice(...span).trim())]);
+
 const files = process.argv.slice(3).map((path) => readFileSync(path, "utf8"));
 const written = [PAGE, ...DIALECT, ...files].map((text) => [text, outline(parse(text))]);
 console.log(JSON.stringify({ edited: [...written, ...edited], commented }));

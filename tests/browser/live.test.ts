@@ -240,6 +240,18 @@ test("a half-typed comment stays private through undo, and when it comes back as
   assert.doesNotMatch(Host.sent.join(), /Z/);
 });
 
+test("comments in the indented lines of HTML stay private, also while they are typed", () => {
+  const page = "<p>A</p>\n\n    bolt <!-- ZZ --> nut\n\n<p>C</p>\n";
+  const [ann, ben] = pair(page, page.replace(" <!-- ZZ -->", ""));
+  assert.equal(ann.text(), page);
+  ann.at("nut").type("s <!-- ZZZ --> and washers");
+  settle(ann, ben);
+  assert.match(ben.text(), /washers/);
+  assert.doesNotMatch(Host.sent.join(), /Z/);
+  assert.match(ann.text(), /<!-- ZZZ -->/);
+  assert.match(ann.text(), /<!-- ZZ -->/);
+});
+
 test("every tab skips a bad batch, and goes on", () => {
   const insert = (node: object, at = 1) => ({
     stepType: "replace",

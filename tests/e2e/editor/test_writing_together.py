@@ -338,18 +338,22 @@ def test_colleagues_write_a_text_that_an_earlier_editor_read_otherwise(
 
 
 @pytest.mark.slow
-def test_a_comment_that_only_the_daemon_finds_enters_no_shared_draft(
-    chromium: Browser, tmp_path: Path
-) -> None:
+def test_comments_in_indented_html_enter_no_shared_draft(chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         # In a page of HTML the daemon takes no indentation for code.
-        item = team_page("<p>A</p>\n\n    b <!-- secret -->\n\nThe end.\n\n<p>C</p>\n", anna, bruno)
-        assert "secret" not in own_text(bruno, item)
+        item = team_page("<p>A</p>\n\n    bolt <!-- secret --> nut\n\nThe end.\n\n<p>C</p>\n", anna, bruno)
         path = f"items/{item}/edit"
         with tab(chromium, bruno, path) as his, tab(chromium, anna, path) as hers:
-            expect(hers.get_by_text("so you write alone")).to_be_visible()
-            expect(visual(his)).not_to_contain_text("secret")
+            expect(visual(hers).locator(".hidden-comment")).to_have_count(1)
+            caret_behind(hers, "nut")
+            hers.keyboard.type("s <!-- typed --> and washers")
+            expect(visual(his)).to_contain_text("and washers")
+            expect(visual(his)).not_to_contain_text(re.compile("secret|typed"))
+            done(hers)
+        settle()
+        assert "secret" in own_text(anna, item) and "typed" in own_text(anna, item)
+        assert "washers" in own_text(bruno, item) and not re.search("secret|typed", own_text(bruno, item))
 
 
 @pytest.mark.slow
@@ -367,9 +371,7 @@ def test_such_a_comment_typed_as_markdown_enters_no_shared_draft(chromium: Brows
             markdown(hers).fill(text.replace("b", "b <!-- secret -->"))
             hers.get_by_role("radiogroup", name="Editor").get_by_text("Visual").click()
             expect(visual(hers)).to_contain_text("secret")
-            expect(hers.get_by_text("so you write alone")).to_be_visible()
+            expect(visual(his)).to_contain_text("The end.")
             expect(visual(his)).not_to_contain_text("secret")
-            hers.get_by_role("button", name="Done").click()
-            hers.get_by_role("button", name="Publish anyway").click()
-            hers.wait_for_url(lambda url: "/edit" not in url)
+            done(hers)
         assert "secret" in own_text(anna, item)

@@ -32,7 +32,9 @@ export function spansAfter(spans: readonly Span[], tr: Transform): Span[] {
   const found: Span[] = [];
   const add = (from: number, to: number) => {
     const $from = doc.resolve(from);
-    if (from >= to || !$from.parent.isTextblock || $from.parent.type === nodes.code_block) return;
+    // Code without a language may be indented lines of HTML, in which the daemon hides comments.
+    const isSurelyCode = $from.parent.type === nodes.code_block && $from.parent.attrs.language;
+    if (from >= to || !$from.parent.isTextblock || isSurelyCode) return;
     const text = textIn(doc, [from, Math.min(to, $from.end())]);
     if (isBlank(text) || (text.search(OPENING) === 0 && !marks.code.isInSet($from.nodeAfter?.marks ?? [])))
       found.push([from, from + (CLOSED.exec(text)?.[0] ?? text).length]);

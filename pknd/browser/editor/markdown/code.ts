@@ -15,6 +15,16 @@ const FOREIGN = [
   /<pre[\s>].*?(?:(<\/pre\s*>)|$)/gis,
   /<code[\s>].*?(?:(<\/code\s*>)|$)/gis,
 ];
+const HTML_START =
+  /^\ufeff?(?:--- ?\n.{0,4000}?\n---)?\s*(?:<!--(?:(?!-->).)*-->\s*)*<(?:(!doctype|\?xml|(?:html|head|body|meta|title)[\s>])|[a-z][a-z0-9]*[\s>])/is;
+
+/** Tell whether a text is really HTML, where indentation makes no code. The daemon's rule is `_is_html`. */
+function isHtml(text: string): boolean {
+  const start = HTML_START.exec(text);
+  if (!start) return false;
+  const isMarkdown = ["](", "[[", "```", "\n# ", "\n## "].some((sign) => text.includes(sign));
+  return Boolean(start[1]) || (text.trimEnd().endsWith(">") && text.includes("</") && !isMarkdown);
+}
 
 const placesOf = (text: string, signs: RegExp) => Array.from(text.matchAll(signs), ({ index }) => index);
 
@@ -23,17 +33,20 @@ function* codeOf(text: string, matters = (_block: string) => true): Generator<[b
   const env = { closed: closedElements(text) };
   const blocks: Token[] = [];
   markdown.block.parse(text, markdown, env, blocks);
+  const hasIndentedCode = !isHtml(text);
   let at = 0;
-  for (const { type, map, content } of blocks) {
+  for (const { type: parsedType, map, content } of blocks) {
+    const type = parsedType === "code_block" && !hasIndentedCode ? "raw" : parsedType;
     const [begin, end] = map ? [starts[map[0]], starts[map[1]] - 1] : [at, at];
     at = Math.max(at, begin);
     // The editor does not read the blocks within a tab or a footnote. There the scanner's word counts.
+    const raw = type === "raw" ? text.slice(begin, end) : "";
     const hasCode =
-      type === "raw" && /^[ \t>]*(?:~~~|```)|::: *mermaid|\n\n {8}/m.test(text.slice(begin, end));
+      /^[ \t>]*(?:~~~|```)|::: *mermaid/m.test(raw) || (hasIndentedCode && /\n\n {8}/.test(raw));
     if (hasCode || ["fence", "code_block", "formula"].includes(type)) yield [begin, end];
     else if (type === "inline" || type === "raw") {
       // A paragraph's content lacks the margins, but has the text's backticks in their order.
-      const source = type === "raw" ? text.slice(begin, end) : content;
+      const source = type === "raw" ? raw : content;
       const behind = new Map<number, number>();
       for (const place of placesOf(source, ENDS)) {
         at = text.indexOf(source[place], at) + 1;
