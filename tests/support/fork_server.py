@@ -146,17 +146,21 @@ def _run_reader(requests: socket.socket, formats: str) -> None:
     """Fork the reader of foreign files as it confines itself, since it has loaded everything by then."""
     from pkn_system import system
     from pknd.base.worker import Pipes
-    from pknd.formats.media.process import serve
 
-    pipes, confine = Pipes(io.BytesIO(), io.BytesIO()), system.confine
+    pipes = Pipes(io.BytesIO(), io.BytesIO())
+    confine = system.confine
+    connect = Pipes.to_daemon
 
     def fork_and_confine(memory_bytes: int) -> None:
         _fork(requests)
-        vars(pipes).update(vars(Pipes.to_daemon()))
+        vars(pipes).update(vars(connect()))
         confine(memory_bytes)
 
     setattr(system, "confine", fork_and_confine)  # noqa: B010
-    serve(pipes, formats)
+    setattr(Pipes, "to_daemon", lambda: pipes)  # noqa: B010
+    sys.argv[1:] = [formats]
+    # Under its own name, the module would have the libraries of all formats preloaded.
+    runpy.run_module("pknd.formats.media.process", run_name="__main__", alter_sys=True)
 
 
 def _leave(status: int) -> None:

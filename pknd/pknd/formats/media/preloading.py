@@ -16,6 +16,8 @@ from types import CodeType, FunctionType
 from pkn_system import system
 
 _MODULES_IMPORTED_FROM_C = ("_strptime", "unicodedata", "copyreg")
+_OWN_PACKAGES = ("pknd", "pkn_protocol")
+"""The packages in which no lazy import is optional."""
 _STDLIB_PARSERS = frozenset({"email", "zipfile", "xml", "html", "json", "re", "encodings"})
 """Standard library packages that parse untrusted bytes, and whose lazy imports are preloaded.
 
@@ -108,7 +110,8 @@ def _find_imports_in_function(function: FunctionType) -> Iterator[str]:
         return
     for name in _imported_modules(function.__code__, function.__globals__.get("__package__")):
         top_package = name.partition(".")[0]
-        is_needed = library == "pknd" or top_package in sys.stdlib_module_names or top_package in sys.modules
+        is_loaded_package = top_package in sys.stdlib_module_names or top_package in sys.modules
+        is_needed = library in _OWN_PACKAGES or is_loaded_package
         if is_needed and not name.startswith(_NEVER_PRELOADED_MODULES):
             yield name
 
