@@ -183,7 +183,8 @@ class Posix(System):
         # As git does it. A program's path with spaces needs no quotes.
         command = [editor, str(path)]
         if not os.path.isfile(editor):  # noqa: PTH113 - this one never raises
-            command = ["/bin/sh", "-c", f'{editor} "$@"', editor, str(path)]
+            # The shell must outlive Ctrl-C to report the editor's status. The editor inherits no trap.
+            command = ["/bin/sh", "-c", f'trap : INT QUIT; {editor} "$@"', editor, str(path)]
         with ExitStack() as stack:
             # Without a terminal the editor still must not write into the command's result.
             streams: dict[str, Any] = {"stdout": 2}

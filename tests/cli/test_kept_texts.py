@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+import sys
 from pathlib import Path
 
 import pytest
 
+from pkn_system import system
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import DETAIL
@@ -36,3 +38,12 @@ def test_the_text_is_in_a_file_that_the_error_names(
     assert WRITTEN in kept.read_text()
     assert kept.stat().st_mode & 0o077 == 0
     kept.unlink()
+
+
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize("status", [0, 3])
+def test_only_the_editors_status_counts_after_ctrl_c(tmp_path: Path, status: int) -> None:
+    """A terminal sends Ctrl-C also to the shell that has started the editor."""
+    script = tmp_path / "editor.py"
+    script.write_text(f"import os, signal\nos.kill(int(os.environ['SH']), signal.SIGINT)\nexit({status})\n")
+    assert system.run_editor(f'SH=$$ "{sys.executable}" "{script}"', tmp_path / "text") == status

@@ -92,6 +92,7 @@ class WindowsDesktop(Desktop):
         return "notepad"
 
     def run_editor(self, editor: str, path: Path) -> int:
+        import signal
         import subprocess
 
         program = f'"{editor}"' if os.path.isfile(editor) else editor  # noqa: PTH113 - this one never raises
@@ -101,6 +102,9 @@ class WindowsDesktop(Desktop):
                 for name, device in (("stdin", "CONIN$"), ("stdout", "CONOUT$")):
                     streams[name] = os.open(device, os.O_RDWR)
                     stack.callback(os.close, streams[name])
+            # Ctrl-C belongs to the editor. Only the main thread can say so.
+            with suppress(ValueError):
+                stack.callback(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, lambda *_: None))
             # The shell finds `code.cmd`, and expands variables.
             return subprocess.call(f'{program} "{path}"', shell=True, **streams)  # noqa: S602 - the user's own setting
 
