@@ -14,6 +14,8 @@ TRACE_FILE_NAME = "pknd.trace"
 
 The file stays behind if the daemon ends unexpectedly.
 """
+STOP_WITH_VARIABLE = "PKN_STOP_WITH"
+"""The environment variable with the id of a process, such as the demo, that the daemon must not outlive."""
 FAILURE_FILE_NAME = "pknd.failure"
 """Name of the file in the home folder that says why the daemon's last run failed.
 

@@ -20,6 +20,7 @@ from pkn_system import system
 from pkn_system.home import (
     FAILURE_FILE_NAME,
     MOVE_HOME_HINT,
+    STOP_WITH_VARIABLE,
     TRACE_FILE_NAME,
     home_folder,
     network_drive_warning,
@@ -44,6 +45,7 @@ from pknd.storage.store.errors import HomeInUse
 # cancelled, and a thread that hangs may be left behind.
 CANCEL_AFTER_SECONDS = 2.0
 FORCED_EXIT_DELAY_SECONDS = 5.0
+_PROCESS_POLL_SECONDS = 1.0
 _OPEN_FILE_LIMIT = 4096
 """The limit on open files that the daemon asks the system for.
 
@@ -297,6 +299,7 @@ async def _run_until_stopped(
 
     system.on_stop_signals(loop, on_signal)
     stop_requested = asyncio.ensure_future(stop.wait())
+    watchdog = asyncio.ensure_future(_stop_with_process(os.environ.get(STOP_WITH_VARIABLE, ""), stop))
     try:
         await asyncio.wait((daemon, stop_requested), return_when=asyncio.FIRST_COMPLETED)
         if not daemon.done():
@@ -312,7 +315,18 @@ async def _run_until_stopped(
                 raise
     finally:
         stop_requested.cancel()
+        watchdog.cancel()
     return signal_received.is_set()
+
+
+async def _stop_with_process(pid: str, stop: asyncio.Event) -> None:
+    """Stop the daemon once a process is gone. That process may be killed, and so cannot stop it itself."""
+    if not pid.isdecimal():
+        return
+    while await asyncio.to_thread(system.is_running, int(pid)):  # noqa: ASYNC110 - no event tells it
+        await asyncio.sleep(_PROCESS_POLL_SECONDS)
+    log.event("daemon.orphaned", pid=pid)
+    stop.set()
 
 
 def _exit_timer() -> threading.Timer:

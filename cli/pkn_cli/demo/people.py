@@ -25,6 +25,7 @@ from pkn_cli.output.terminal import bold
 from pkn_cli.service.manager import installed_service
 from pkn_cli.starting import stop_daemon_when_ready
 from pkn_system import system
+from pkn_system.home import STOP_WITH_VARIABLE
 
 SAMPLE_NOTES_FOLDER = Path(__file__).with_name("gardens")
 DEADLINE_SECONDS = 60.0
@@ -75,7 +76,8 @@ class Person:
         self.name = name
         self.home = folder / name.lower()
         self.program = [sys.executable, "-P", "-m", "pkn_cli"]
-        self.environment = {**os.environ, "PKN_HOME": str(self.home)}
+        # Windows' close button and a kill leave the demo no time to stop its daemons.
+        self.environment = {**os.environ, "PKN_HOME": str(self.home), STOP_WITH_VARIABLE: str(os.getpid())}
         self._on_step = on_step
         self.home.mkdir(mode=0o700)
         (self.home / "config.toml").write_text(_CONFIG_TEMPLATE.format(mdns=str(mdns).lower()), "utf-8")
@@ -120,7 +122,11 @@ class Person:
         The command can so fit its output to the terminal. Its advice on standard error is not shown.
         """
         click.echo(bold(f"{self.name} $ {self._format_command(words)}"))
-        status, _, errors = self._run(words, "", stdout=None)
+        # Not detached, which on Windows would give the command a hidden console of its own.
+        process = subprocess.Popen(
+            [*self.program, *words], env=self.environment, stdin=subprocess.PIPE, stderr=subprocess.PIPE
+        )
+        status, _, errors = self._finish(process, words, "")
         if status != 0:
             raise DemoFailed(f"{self.name}: pkn {' '.join(words)}: {errors.strip()}")
 
@@ -137,12 +143,17 @@ class Person:
         lines = log.read_text("utf-8", "replace").splitlines() if log.exists() else []
         return "\n".join([f"--- {self.name}'s log", *lines[-_LOG_TAIL_LINES:]])
 
-    def _run(
-        self, words: Sequence[str], text: str, *, stdout: int | None = subprocess.PIPE
-    ) -> tuple[int, str, str]:
-        pipes = {"stdin": subprocess.PIPE, "stdout": stdout, "stderr": subprocess.PIPE}
+    def _run(self, words: Sequence[str], text: str) -> tuple[int, str, str]:
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         # Start it detached, so that Ctrl-C reaches only the demo, which decides when a command may end.
-        with system.start_detached([*self.program, *words], environment=self.environment, **pipes) as process:
+        process = system.start_detached([*self.program, *words], environment=self.environment, **pipes)
+        return self._finish(process, words, text)
+
+    def _finish(
+        self, process: subprocess.Popen[bytes], words: Sequence[str], text: str
+    ) -> tuple[int, str, str]:
+        """Give a command its input and wait for it. Return its exit status, output and errors."""
+        with process:
             try:
                 output, errors = process.communicate(text.encode(), timeout=_COMMAND_TIMEOUT_SECONDS)
             except subprocess.TimeoutExpired:

@@ -152,6 +152,16 @@ def test_ctrl_c_during_the_start_leaves_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+def test_the_daemons_of_a_killed_demo_stop(tmp_path: Path) -> None:
+    command = [sys.executable, "-m", "pkn_cli", "demo"]
+    with subprocess.Popen(command, env=os.environ | {"TMPDIR": str(tmp_path)}) as demo:
+        wait_for("three daemons", lambda: len(list(tmp_path.glob("*/*/pkn.db"))) == 3, seconds=MAX_SECONDS)
+        assert daemons_in(tmp_path)
+        demo.kill()
+    wait_for("their end", lambda: not daemons_in(tmp_path), seconds=MAX_SECONDS)
+
+
+@pytest.mark.slow
 def test_the_demo_shows_three_people_and_leaves_nothing_behind(tmp_path: Path) -> None:
     temporary, notes = tmp_path / "t", tmp_path / "my notes"
     temporary.mkdir()
