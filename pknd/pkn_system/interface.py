@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from pkn_system.notifiers.interface import Notifier
 
 EntryMark = Literal["link", "cloud", "hidden"]
+SandboxGap = Literal["calls", "writes", "truncation"]
+"""What a sandbox fails to stop: system calls after `confine`, or changes of files after `start_read_only`."""
 
 
 class Files(ABC):
@@ -183,6 +185,22 @@ class Processes(ABC):
 
         Its working folder is the root folder.
         """
+
+    def start_read_only(
+        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+    ) -> Popen[bytes]:
+        """Start a detached process that can change no file and open no socket.
+
+        Only if `can_start_read_only` is true.
+        """
+        raise NotImplementedError
+
+    def can_start_read_only(self) -> bool:
+        return False
+
+    def sandbox_gaps(self) -> list[SandboxGap]:
+        """List the protections that SECURITY.md names for this system, and that this computer lacks."""
+        return []
 
     @abstractmethod
     def is_running(self, pid: int) -> bool:

@@ -6,19 +6,20 @@ import os
 import struct
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 assert sys.platform == "linux", "pkn runs on Linux, macOS and Windows"
 
-from pkn_system.interface import Icon, ProcessLaunch
+from pkn_system.interface import Icon, ProcessLaunch, SandboxGap
 from pkn_system.posix import Posix
 
 if TYPE_CHECKING:
     from socket import socket
+    from subprocess import Popen
 
     from pkn_system.notifiers.interface import Notifier
 
@@ -160,6 +161,49 @@ class Linux(Posix):
         for limit, value in {resource.RLIMIT_AS: memory_bytes, resource.RLIMIT_CORE: 0}.items():
             with suppress(ValueError, OSError):  # a lower limit holds already
                 resource.prlimit(pid, limit, (value, value))
+
+    def confine(self, memory_bytes: int) -> None:
+        # This loads modules, which needs files.
+        has_filters = "calls" not in self.sandbox_gaps()
+        super().confine(memory_bytes)
+        if has_filters:
+            from pkn_system.seccomp import allow_only_computing
+
+            allow_only_computing()
+
+    def start_read_only(
+        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+    ) -> Popen[bytes]:
+        from concurrent.futures import ThreadPoolExecutor
+
+        from pkn_system import landlock, seccomp
+
+        def restrict_thread_and_start() -> Popen[bytes]:
+            landlock.forbid_changes()
+            # Through a socket, another program could be asked to change files.
+            if seccomp.is_available():
+                seccomp.refuse_sockets()
+            return self.start_detached(command, environment=environment, **streams)
+
+        # The child inherits the restrictions of the thread that starts it, and that thread ends here.
+        with ThreadPoolExecutor(1, "pkn-confine") as thread:
+            return thread.submit(restrict_thread_and_start).result()
+
+    def can_start_read_only(self) -> bool:
+        return "writes" not in self.sandbox_gaps()
+
+    def sandbox_gaps(self) -> list[SandboxGap]:
+        try:
+            from pkn_system import landlock, seccomp
+        except (ImportError, OSError):  # This Python lacks ctypes, or is linked statically.
+            return ["calls", "writes"]
+        gaps: list[SandboxGap] = [] if seccomp.is_available() else ["calls"]
+        landlock_version = landlock.version()
+        if not landlock_version:
+            gaps.append("writes")
+        elif landlock_version < landlock.TRUNCATION_VERSION:
+            gaps.append("truncation")
+        return gaps
 
     def lower_thread_priority(self) -> None:
         with suppress(OSError):

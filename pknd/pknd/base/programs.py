@@ -9,10 +9,13 @@ import asyncio
 import os
 import shutil
 import threading
+from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
 from pathlib import Path
-from subprocess import DEVNULL, PIPE, STDOUT, Popen
+from subprocess import DEVNULL, PIPE, STDOUT, Popen, TimeoutExpired
 from typing import IO
 
+from pkn_protocol.control.status import Alert
 from pkn_system import system
 
 _COMMON_PROGRAM_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
@@ -23,6 +26,9 @@ _OUTPUT_DRAIN_TIMEOUT_SECONDS = 3.0
 
 A child process of that program may keep the pipe open for ever.
 """
+_TRIAL_TIMEOUT_SECONDS = 60.0
+_CONVERTERS = ("ffmpeg", "tesseract", "pandoc")
+"""The programs that get other people's files."""
 
 
 def find_program(name: str, *windows_folders: str) -> str | None:
@@ -36,6 +42,65 @@ def find_program(name: str, *windows_folders: str) -> str | None:
         shutil.which(name, path=folder) for folder in (None, *_COMMON_PROGRAM_FOLDERS, *install_folders)
     )
     return next(filter(None, matches), None)
+
+
+def start_converter(command: Sequence[str], environment: Mapping[str, str] | None = None) -> Popen[bytes]:
+    """Start a program that converts its standard input to its standard output. Blocking.
+
+    The input may be hostile. So the program can change no file, if the system and its packaging allow that.
+    """
+    is_read_only = system.can_start_read_only() and not _needs_full_rights(command[0])
+    start = system.start_read_only if is_read_only else system.start_detached
+    return start(command, environment=environment, stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
+
+
+@lru_cache
+def _needs_full_rights(program: str) -> bool:
+    """Tell whether a program starts only outside the sandbox, as those from Snap, Flatpak or an AppImage do.
+
+    The trial has no input, so no hostile file can sway it.
+    """
+    return _fails_to_start(system.start_read_only, program) and not _fails_to_start(
+        system.start_detached, program
+    )
+
+
+def _fails_to_start(start: Callable[..., Popen[bytes]], program: str) -> bool:
+    try:
+        process = start([program, "--help"], stdin=DEVNULL, stdout=DEVNULL, stderr=DEVNULL)
+    except OSError:
+        return True
+    with process:
+        try:
+            return process.wait(_TRIAL_TIMEOUT_SECONDS) != 0
+        except TimeoutExpired:
+            # A busy moment must not turn the sandbox off.
+            process.kill()
+            return False
+
+
+def sandbox_alerts() -> list[Alert]:
+    """Tell where foreign files are read with less protection than SECURITY.md describes. Blocking."""
+    gaps = system.sandbox_gaps()
+    programs = {name: path for name in _CONVERTERS if (path := find_program(name))}
+    names = ", ".join(programs)
+    alerts = []
+    if "calls" in gaps:
+        text = "seccomp is not available, so a malicious file could change your files through its reader"
+        alerts.append(Alert("sandbox", text, hint="it needs a 64-bit Python on x86-64 or arm64"))
+    if programs and "writes" in gaps:
+        text = f"Landlock is not available, so a malicious file could change your files through {names}"
+        hint = "it needs Linux 5.13 on x86-64 or arm64, with Landlock turned on"
+        alerts.append(Alert("sandbox-programs", text, hint=hint))
+    if programs and "truncation" in gaps:
+        text = f"this Landlock is old, so a malicious file could empty your files through {names}"
+        alerts.append(Alert("sandbox-programs", text, hint="Linux 6.2 prevents that"))
+    for name, path in programs.items():
+        if system.can_start_read_only() and _needs_full_rights(path):
+            text = f"{path} does not start in the sandbox, so a malicious file could use it to change yours"
+            hint = f"install {name} from your system's own packages"
+            alerts.append(Alert("sandbox-packaging", text, hint=hint))
+    return alerts
 
 
 async def output_of(*command: str, with_errors: bool = False) -> bytes:

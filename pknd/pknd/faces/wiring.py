@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 
 from pkn_protocol.control.status import SettingSource
 from pknd.base.log import LogHistory
+from pknd.base.programs import sandbox_alerts
 from pknd.base.tasks import Loop
 from pknd.faces.mailboxes import MailboxApi
 from pknd.faces.notifications.service import Notifications
@@ -97,6 +99,7 @@ class FacesWing:
         report.add_check(library.items.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
+        report.add_check(lambda: asyncio.to_thread(sandbox_alerts), slow=True)
         report.add_check(lambda: env.store.read(missed_edit_alerts))
         report.add_check(finding.meaning.alerts)
         report.add_check(finding.relay.alerts)

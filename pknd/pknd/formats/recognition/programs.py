@@ -6,11 +6,11 @@ import os
 import threading
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from subprocess import DEVNULL, PIPE, Popen
+from subprocess import Popen
 from typing import IO, cast
 
 from pkn_system import system
-from pknd.base.programs import find_program
+from pknd.base.programs import find_program, start_converter
 from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, is_kill_status
 
 NICENESS = 10
@@ -154,9 +154,7 @@ class ProgramRunner:
         """
         environment = {**os.environ, **ONE_THREAD_ENVIRONMENT}
         try:
-            process = system.start_detached(
-                command, environment=environment, stdin=PIPE, stdout=PIPE, stderr=DEVNULL
-            )
+            process = start_converter(command, environment)
         except OSError as error:
             raise MissingDependency(f"{command[0]} does not start: {error.strerror}") from error
         self._process = process

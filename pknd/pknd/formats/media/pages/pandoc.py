@@ -5,10 +5,9 @@ from __future__ import annotations
 import re
 from functools import cached_property
 from pathlib import Path
-from subprocess import DEVNULL, PIPE, TimeoutExpired
+from subprocess import TimeoutExpired
 
-from pkn_system import system
-from pknd.base.programs import find_program
+from pknd.base.programs import find_program, start_converter
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import CaptureError
 
@@ -75,9 +74,7 @@ class Pandoc:
         if self._program is None:
             return None
         try:
-            process = system.start_detached(
-                [self._program, *arguments], stdin=PIPE, stdout=PIPE, stderr=DEVNULL
-            )
+            process = start_converter([self._program, *arguments])
         except OSError:
             return None
         with process:
