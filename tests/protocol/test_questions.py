@@ -19,11 +19,12 @@ from pkn_protocol.questions.duties import (
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import question_status_of
 from pkn_protocol.questions.thread import strip_fallback_text, thread_of
+from pkn_protocol.questions.turns import follow_up_for, has_asker_replied
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, parse_cid
-from pkn_protocol.records.model import Comment
-from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS
+from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.referrals import ENDED, KEPT, MAX_ANSWERS, PASSED_ON, SOLVED
 from tests.vectors import questions
 from tests.vectors.questions import ANSWER, BEGUN, COPY, QUESTION, REFERRAL, TEAM, comment, person, status
 
@@ -128,12 +129,13 @@ def test_a_dropped_copy_forbids_its_original():
 
 def test_each_side_is_told_when_the_other_is_out_of_reach():
     for people, told in (
-        (People(search_distances={ANNA: 1}), QUESTION),
-        (People(circles=(), left_circles=(TEAM,)), REFERRAL),
+        (People(search_distances={ANNA: 1}), [QUESTION, REFERRAL]),
+        (People(search_distances={ANNA: 1}, blocked=(BEA,)), [QUESTION]),
+        (People(circles=(), left_circles=(TEAM,)), [REFERRAL]),
     ):
-        [duty] = plan_duties(carried(BEGUN, ANSWER), people, DESK)
-        assert isinstance(duty, ReportDuty)
-        assert (duty.status, duty.side.item) == (ENDED, told.id)
+        duties = plan_duties(carried(BEGUN, ANSWER), people, DESK)
+        assert all(isinstance(duty, ReportDuty) for duty in duties)
+        assert [(duty.status, duty.side.item) for duty in duties] == [(ENDED, item.id) for item in told]
     ended = status(4, QUESTION, ENDED)
     assert plan(carried(BEGUN, ended)) == [["retract", cid_text(ended.id)]]
 
@@ -161,6 +163,7 @@ _MANY = [comment("Bea", 2 + number, REFERRAL, "More.", onward=True) for number i
             COPY,
             ForwardingObstacle.CARRIER_LEFT,
         ),
+        (People(BEA, blocked=(CARLA,)), side(REFERRAL), REFERRAL, ForwardingObstacle.CARRIER_CANNOT_READ),
         (People(DORA), side(QUESTION, COPY), COPY, ForwardingObstacle.NOT_ASKER),
     ],
 )
@@ -177,3 +180,71 @@ def test_the_words_lack_only_what_older_programs_need():
         == f"Bea answers: see {link}."
     )
     assert strip_fallback_text(Comment(QUESTION.id, ""), f"Bea answers: {link}") == f"Bea answers: {link}"
+
+
+def test_the_writer_is_told_of_a_kept_note_for_as_long_as_it_stands():
+    note = questions.signed("Anna", 5, "note", Item("Log"), TEAM).id
+    conversation = (BEGUN, ANSWER, COPY)
+    [duty] = plan_duties(carried(*conversation, kept_notes={ANSWER.id: note}), People(), DESK)
+    assert (duty.status, duty.side.item, duty.base) == (KEPT, REFERRAL.id, (ANSWER.id, note))
+    report = comment("Carla", 6, REFERRAL, "Kept.", status=KEPT, base=duty.base)
+    assert plan(carried(*conversation, report, kept_notes={ANSWER.id: note})) == []
+    assert plan(carried(*conversation, report)) == [], "a missing note has not ended"
+    assert plan(carried(*conversation, report, ended_notes={note})) == [["retract", cid_text(report.id)]]
+
+
+def _copy(second, speaker, **fields):
+    original = comment("Bea", second, REFERRAL, "Heat.", onward=True)
+    return comment(
+        "Carla", second, QUESTION, "Heat.", base=(original.id,), mark=PASSED_ON, speaker=speaker, **fields
+    )
+
+
+@pytest.mark.parametrize(
+    ("writers", "labels"),
+    [
+        ([(1, REFERRAL), (2, REFERRAL), (1, REFERRAL)], ["Bea", "Bea (2)", "Bea"]),
+        ([(4, REFERRAL), (4, ANSWER)], ["Bea", "Bea"]),
+        ([(None, REFERRAL), (None, ANSWER)], ["Bea", "Bea (2)"]),
+        ([(None, None), (None, REFERRAL), (1, REFERRAL)], ["Bea", "Bea", "Bea"]),
+    ],
+    ids=["in one team", "one writer on two referrals", "by release 0.8", "across upgrades"],
+)
+def test_namesakes_are_numbered(writers, labels):
+    copies = [
+        _copy(second, "Bea", speaker_number=number, via=referral and referral.id)
+        for second, (number, referral) in enumerate(writers, 2)
+    ]
+    thread = thread_of(side(QUESTION, *copies, _copy(9, "Emil", speaker_number=3)))
+    assert [entry.speaker for entry in thread.values()] == [*labels, "Emil"]
+
+
+def test_a_writer_keeps_her_number():
+    first = comment(
+        "Carla", 3, QUESTION, "Heat.", base=(ANSWER.id,), mark=PASSED_ON, speaker="Bea", speaker_number=7
+    )
+    more = comment("Bea", 4, REFERRAL, "More.", onward=True)
+    [duty] = plan_duties(carried(BEGUN, ANSWER, first, more), People(), DESK)
+    assert duty.speaker_number == 7
+    [duty] = plan_duties(carried(BEGUN, first, more), People(), DESK)
+    assert duty.speaker_number == 8, "the number of an unknown writer is not given again"
+
+
+def test_the_later_word_decides_whose_turn_it_is():
+    answer = comment("Dora", 5, QUESTION, "Lime.")
+    earlier, later = (comment("Anna", second, QUESTION, "Anybody?") for second in (4, 6))
+    slow_clock = comment("Anna", 1, QUESTION, "Which lime?", about=answer.id)
+    lapsed_mark = comment("Anna", 7, QUESTION, "Solved.", mark=SOLVED)
+    for word, is_follow_up in ((earlier, False), (later, True), (slow_clock, True), (lapsed_mark, False)):
+        question = side(QUESTION, answer, word)
+        assert (follow_up_for(question, DORA) is not None) == is_follow_up
+        assert has_asker_replied(question, People(ANNA)) == is_follow_up
+        assert follow_up_for(question, CARLA) is None
+    again = comment("Dora", 2, QUESTION, "Any.", about=slow_clock.id)
+    assert follow_up_for(side(QUESTION, answer, slow_clock, again), DORA) is None
+
+
+def test_a_reply_that_the_go_between_only_carries_is_not_her_turn():
+    reply = comment("Anna", 5, QUESTION, "How hot?", about=COPY.id, onward=True)
+    assert follow_up_for(side(QUESTION, BEGUN, COPY, reply), CARLA) is None
+    assert follow_up_for(side(QUESTION, BEGUN, comment("Anna", 5, QUESTION, "Any news?")), CARLA)

@@ -7,6 +7,7 @@ from __future__ import annotations
 from dataclasses import field
 
 from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.values import dataclass
 
 PRESENT = "present"
@@ -93,7 +94,15 @@ class AnswerNote:
     can_keep: bool = False
     """Whether the user can now keep a copy of the note for the question's readers."""
     kept: str | None = None
-    """The copy of the note that the asker has kept for the question's readers."""
+    """The copy of the note that the asker has kept for the question's readers. `id` is then this copy."""
+    caption: str = ""
+    """Sentences on where the note went, and on who has changed it."""
+    edited_by: tuple[str, ...] = ()
+    """The names of the people who have changed the kept copy."""
+    has_erasures: bool = False
+    """Whether an admin has erased words of the kept copy."""
+    verdicts: tuple[Verdict, ...] = ()
+    """The review marks of the kept copy."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +145,10 @@ class Comment:
     Such a comment is an answer to the forwarded question, or a reply to an answer.
     """
     speaker: str | None = field(default=None, kw_only=True)
-    """The original writer of the text, if the comment's author has only forwarded that text."""
+    """The original writer of the text, if the comment's author has only forwarded that text.
+
+    A second writer of the same name in one thread has a number, as in "Bea (2)".
+    """
     reply_readers: str | None = field(default=None, kw_only=True)
     """A phrase for the people who would get the user's reply, if the reply is relayed with `onward`.
 

@@ -74,6 +74,8 @@ class EnclosurePreview:
     """
     for_readers_notice: str = ""
     """A notice on the consequences of sending the note with `EncloseRequest.for_readers`."""
+    note: str | None = None
+    """The id of the user's note that the text was taken from."""
 
     @property
     def readers_in_words(self) -> str:
@@ -102,6 +104,8 @@ class EncloseRequest:
 
     This is allowed only if the preview had `choices`.
     """
+    note: str | None = None
+    """The `note` of the first preview. That note then shows where its copy went. It is not sent."""
 
 
 @dataclass(frozen=True, slots=True)

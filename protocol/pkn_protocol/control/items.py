@@ -15,7 +15,7 @@ from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.recognition import RecognitionOutcome
-from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing
+from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing, SentCopy
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.sign_offs import Standing
 from pkn_protocol.control.summaries import Contributor as Contributor
@@ -499,6 +499,13 @@ class ItemDetail:
     """The original writer of a forwarded question or note, as in `ItemSummary.speaker`."""
     origin: NoteOrigin | None = field(default=None, kw_only=True)
     """The source of a note that came with an answer, or of the copy that the asker kept of such a note."""
+    kept_by: str | None = field(default=None, kw_only=True)
+    carrier: str | None = field(default=None, kw_only=True)
+    """`kept_by` and `carrier` are as in `ItemSummary`."""
+    sent_copies: tuple[SentCopy, ...] = field(default=(), kw_only=True)
+    """The copies of this note that the user has sent as answers."""
+    other_readers: str = field(default="", kw_only=True)
+    """A clause on the people outside `audience` who may read the item's answers, or a copy of the item."""
     through: str | None = field(default=None, kw_only=True)
     """The name of the person who supplied this item, if its author is outside the user's trust horizon."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)

@@ -68,7 +68,25 @@ MOVED_AWAY = "moved-away"
 """The event that a page moved to an audience that the user is not in."""
 KEPT_AFTER_MOVE = "kept-after-move"
 """The event that another person moved a page, and that the user's words are kept in a private copy."""
+KEPT_AFTER_WITHDRAWAL = "kept-after-withdrawal"
+"""The event that a kept note or passed-on question ended, and that the user's words are in a private copy."""
+NOTE_KEPT = "note-kept"
+"""The event that the asker kept the note of the user's answer for the question's readers."""
+NOTE_WITHDRAWN = "note-withdrawn"
+"""The event that a note which the user had kept for a question's readers was withdrawn."""
+NOTE_STAYS = "note-stays"
+"""The event that a kept note was taken back, and that only an admin can now delete it."""
 EVENT_WORDS = {
+    KEPT_AFTER_WITHDRAWAL: (
+        "had written on something that was withdrawn. Your words are in",
+        "This copy is private.",
+    ),
+    NOTE_KEPT: ("kept your note for the readers of", "To take it back, delete your answer."),
+    NOTE_WITHDRAWN: (
+        "had kept a note for the readers of",
+        "It was withdrawn, since its answer or the passed-on question was deleted.",
+    ),
+    NOTE_STAYS: ("kept a note that was since taken back:", "Only an admin can erase it now."),
     MOVED_IN: ("moved", "It is now in a folder that you watch."),
     MOVED_OUT: ("moved", "It has left a folder that you watch."),
     REFILED: ("moved", "It is now in another folder."),
@@ -149,7 +167,13 @@ class NewsLine:
     person's version may have words that the user erased. `late-by-you` means that the user's version may have
     words that the person erased. `erasure-late` means that a concurrent erasure undid the person's erasure.
     `kept` means that the person erased the user's words, and that `item` is the user's private copy.
-    `kept-after-move` is like `kept`, for a page that was moved.
+    `kept-after-move` is like `kept`, for a page that was moved. `kept-after-withdrawal` is like `kept`, for
+    an item that no person erased.
+
+    `note-kept` means that the note of the user's answer was kept for the question's readers. `note-withdrawn`
+    means that a note which the user kept has ended. `note-stays` tells an admin that a kept note was taken
+    back, and that the person who kept it can no longer delete it. For a question, `state` is as in
+    `Conversation`.
 
     `watched` says that the user watches the item or its folder. A watched item also has the events
     `moved-in`, `moved-out` and `refiled`, for changes of folder. One line stands for all unread edits of a
@@ -179,6 +203,7 @@ class NewsLine:
     mention_line: str = ""
     new_folder: bool = False
     passing: Passing | None = None
+    state: str = ""
 
     @property
     def event_words(self) -> tuple[str, str]:
@@ -187,6 +212,9 @@ class NewsLine:
             return "deleted text that lacked your last edit, now in", EVENT_WORDS[KEPT][1]
         if self.event == KEPT and self.item.media_type == SIGNATURES_TYPE:
             return "deleted a signed text, now in", EVENT_WORDS[KEPT][1]
+        if self.event == NOTE_KEPT and self.item.speaker:
+            action, advice = EVENT_WORDS[NOTE_KEPT]
+            return f"says that {self.item.speaker} {action}", advice
         return EVENT_WORDS.get(self.event, ("changed", ""))
 
     @property

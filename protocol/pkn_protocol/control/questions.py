@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pkn_protocol.control.referrals import Conversation, Passing
+from pkn_protocol.control.referrals import Conversation, MatchingNote, Passing
 from pkn_protocol.control.remarks import Remark
 from pkn_protocol.control.routes import NOTHING, Route, between
 from pkn_protocol.values import dataclass
@@ -54,6 +54,15 @@ class Question:
     act: str
     conversation: Conversation
     passing: Passing | None = None
+    can_pass_on: bool = False
+    """Whether the user may now pass the question on, also to one more person."""
+    solved: MatchingNote | None = None
+    """An earlier question that is like this one, and is solved."""
+
+    @property
+    def needs_user(self) -> bool:
+        """Whether it is the user's turn."""
+        return self.act == READ or self.group == HELP
 
     @property
     def asker_in_words(self) -> str:

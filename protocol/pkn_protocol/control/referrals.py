@@ -111,6 +111,8 @@ class Conversation:
 
     This applies only to a question that was forwarded to the user.
     """
+    note_withdrawn: bool = False
+    """Whether the note that came with the `solution` was withdrawn."""
 
     @property
     def waits(self) -> bool:
@@ -122,7 +124,7 @@ class Conversation:
 class NoteOrigin:
     """The source of a note that came with an answer.
 
-    `carrier` is the person who relayed the note. `writer` wrote the note, according to the carrier.
+    `carrier` is the person who relayed the note, if any. `writer` wrote the note, according to the carrier.
 
     `comment` is the answer, and `question` is the item that was answered. Both fields are null if the user
     does not have the answer.
@@ -136,3 +138,32 @@ class NoteOrigin:
     """Whether the note is a copy that the asker has kept for the question's readers."""
     reply_name: str | None = None
     """The name of the person whom the user can reach by replying to the answer."""
+    withdrawn: bool = False
+    """Whether a kept note was taken back, and stays only because the asker can no longer delete it."""
+
+
+@dataclass(frozen=True, slots=True)
+class SentCopy:
+    """A copy of one of the user's notes that went with the comment `answer` on `question`.
+
+    Deleting the answer takes the copy back. `carrier` is the person who passes it on to the `recipient`.
+    """
+
+    question: str
+    title: str
+    """The question's title."""
+    answer: str
+    recipient: str
+    carrier: str | None = None
+    for_readers: bool = False
+    """Whether the user lets the recipient keep the note for the question's readers."""
+    kept: bool = False
+
+    @property
+    def fate_in_words(self) -> str:
+        """A clause such as "sent to Anna, kept for the readers of the question"."""
+        if self.kept:
+            return f"sent to {self.recipient}, kept for the readers of the question"
+        if self.for_readers:
+            return f"sent to {self.recipient}, who may keep it for the readers of the question"
+        return f"sent to {self.recipient}"

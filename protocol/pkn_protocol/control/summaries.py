@@ -17,6 +17,12 @@ from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.values import dataclass
 
 
+def kept_note_credit(speaker: str, carrier: str | None, kept_by: str) -> str:
+    """Name the people behind a kept note, as in "Bea, through Carla, kept by Anna"."""
+    through = f", through {carrier}" if carrier else ""
+    return f"{speaker}{through}, kept by {kept_by}"
+
+
 @dataclass(frozen=True, slots=True)
 class Contributor:
     """A person who wrote or signed something.
@@ -90,6 +96,12 @@ class ItemSummary:
 
     The note may also be a copy that an asker kept for the question's readers.
     """
+    kept_by: str | None = field(default=None, kw_only=True)
+    """For a kept note, the name of the asker who kept it, or "you"."""
+    carrier: str | None = field(default=None, kw_only=True)
+    """For a kept note, the name of the go-between who brought it to the asker, or "you"."""
+    sent: bool = field(default=False, kw_only=True)
+    """Whether this note or a copy went with an answer, so that people outside `audience` have its words."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +119,7 @@ class ListFilter:
     `author` is a reference to a person. `since` is in ms. `cursor` comes from the previous page.
 
     `unanswered` selects the questions of the user, of colleagues and of people within the trust horizon. It
-    leaves out a question that another of these people has answered.
+    leaves out the questions that are answered, solved or closed.
     """
 
     tags: tuple[str, ...] = ()

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from pkn_protocol.questions.facts import KnownPeople, Post, Side
 from pkn_protocol.questions.state import forwarding_reports, reported_statuses
+from pkn_protocol.questions.thread import speaker_labels
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS, PASSED_ON, REFERRED
 from pkn_protocol.records.rosters import name_in
@@ -28,6 +29,8 @@ class ForwardingObstacle(Enum):
     """The question has ended, or the go-between has reported the end of the forwarding."""
     CARRIER_LEFT = auto()
     """The user or the go-between, who passed the question on, is no longer in the item's team."""
+    CARRIER_CANNOT_READ = auto()
+    """The user no longer trusts the go-between, or has blocked that person."""
     LIMIT = auto()
     """The user has already written as many comments for forwarding as one item allows."""
 
@@ -72,7 +75,7 @@ def find_forwarding_route(
     copy = find_up_thread(side, about, lambda post: not (post.author == people.me and post.comment.onward))
     if copy is None or copy.comment.mark != PASSED_ON:
         return None
-    speaker = copy.comment.speaker
+    speaker = speaker_labels(side).get(copy.comment_id)
     if side.owner != people.me:
         return ForwardingRoute(copy.author, speaker, relays=False, obstacle=ForwardingObstacle.NOT_ASKER)
     if speaker is None:
@@ -121,6 +124,10 @@ def _find_forwarding_obstacle(
     team = side.audience if name_in(side.audience or "") else None
     if team and (team not in people.circles or carrier not in people.readers(team)):
         return ForwardingObstacle.CARRIER_LEFT
+    is_for_own_audience = side.owner == people.me and side.audience is not None
+    is_shut_out = is_for_own_audience and carrier not in people.readers(side.audience or "")
+    if is_shut_out or carrier in people.blocked:
+        return ForwardingObstacle.CARRIER_CANNOT_READ
     if has_ended:
         return ForwardingObstacle.ENDED
     onward_comments = onward_posts(side, people.me)

@@ -17,12 +17,13 @@ from typing import NamedTuple
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.crossing import find_up_thread, onward_posts
 from pkn_protocol.questions.facts import KnownPeople, Post, Side
-from pkn_protocol.questions.state import question_status_of
+from pkn_protocol.questions.state import kept_reports, question_status_of
 from pkn_protocol.questions.thread import duplicate_copies
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.limits import MAX_SPEAKER_NUMBER
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.referrals import ENDED, MAX_ANSWERS, REFERRED, original_of, referral_in
+from pkn_protocol.records.referrals import ENDED, KEPT, MAX_ANSWERS, REFERRED, original_of, referral_in
 from pkn_protocol.values import value_class
 
 MAX_COPIED_COMMENTS = 6 * MAX_ANSWERS
@@ -69,6 +70,10 @@ class CarriedQuestion:
     """The ids of the comments that must not be copied again, because a person has deleted their copy."""
     last_copy_ids: Mapping[Cid, Cid] = field(default_factory=dict)
     """For each original comment, the id of the user's copy that was stored last."""
+    kept_notes: Mapping[Cid, Cid] = field(default_factory=dict)
+    """For each copied answer whose note the asker has kept, the id of the kept note, by the original's id."""
+    ended_notes: frozenset[Cid] = frozenset()
+    """The ids of the notes that the user has reported as kept, and that have since ended."""
 
 
 class CopyDuty(NamedTuple):
@@ -84,6 +89,8 @@ class CopyDuty(NamedTuple):
     via: Cid
     """The id of the referral (the forwarded question) that the comment passes through."""
     existing_copy: Post | None
+    speaker_number: int | None = None
+    """The number that tells the writer of an answer from namesakes."""
 
 
 class ReportDuty(NamedTuple):
@@ -173,6 +180,11 @@ class _DutyPlanner:
         }
         self._versions = {cid: record for side in self._sides for cid, record in side.comments_by_id.items()}
         self._posts = {comment_id: post for side in self._sides for comment_id, post in side.posts.items()}
+        self._speaker_numbers = {
+            self._posts[original].author: copy.comment.speaker_number
+            for original, copy in self._own_copies
+            if original in self._posts and copy.comment.speaker_number
+        }
 
     def plan(self) -> Iterator[Duty]:
         being_copied: set[Cid] = set()
@@ -261,9 +273,34 @@ class _DutyPlanner:
             post for post in _find_own_status_posts(question, me, candidate) if post.comment.status == ENDED
         ]
         yield from self._reconcile_status(end_report, end_statuses, binding)
-        if not is_referral_over:
-            reported = [post for post in referral.statuses if post.author == me]
+        if self._can_report_on(referral):
+            reported = [
+                post for post in referral.statuses if post.author == me and post.comment.status != KEPT
+            ]
             yield from self._reconcile_status(self._current_status_report(referral), reported, binding)
+        if not is_referral_over:
+            yield from self._plan_kept_reports(referral, binding)
+
+    def _can_report_on(self, referral: Side) -> bool:
+        """Tell whether the user may write a status on a referral. A former friend is told of the end too."""
+        if referral.has_ended:
+            return False
+        if person := only_member(referral.audience or ""):
+            return person not in self._people.blocked
+        return self._can_reach_recipient(referral)
+
+    def _plan_kept_reports(self, referral: Side, binding: ReferralBinding) -> Iterator[Duty]:
+        """Tell each writer that their note was kept, for as long as that is true."""
+        reports = kept_reports(referral)
+        for report in reports:
+            has_ended = report.note in self._carried_question.ended_notes
+            if has_ended and self._is_responsible_for_device(report.status.record.by):
+                yield RetractDuty(report.status.comment_id, report.status.record.audience)
+        reported_notes = {report.note for report in reports}
+        for answer, note in self._carried_question.kept_notes.items():
+            is_due = answer in referral.posts and note not in reported_notes
+            if is_due and self._is_responsible_for_device(binding.signer):
+                yield ReportDuty(referral, KEPT, referral.audience or "", (answer, note))
 
     def _is_known_to_asker(self, referral: Side, binding: ReferralBinding) -> bool:
         if self._question.owner is None or self._people.search_distances.get(self._question.owner) != 1:
@@ -273,7 +310,7 @@ class _DutyPlanner:
         return any(copy.comment.via in (None, referral.item) for _, copy in self._own_copies)
 
     def _current_status_report(self, referral: Side) -> ReportDuty | None:
-        if not self._can_reach_asker():
+        if not self._can_reach_asker() or not self._can_reach_recipient(referral):
             return ReportDuty(referral, ENDED, referral.audience or "")
         state = question_status_of(self._question, self._people)
         return None if state.is_unresolved else ReportDuty(referral, state.value, referral.audience or "")
@@ -341,8 +378,19 @@ class _DutyPlanner:
             )
             if not is_copied and not waits_for_parent:
                 about = id_on_other_side.get(parent, target.version.id)
-                duties.append(CopyDuty(post, source, target, about, reader, referral.item, existing_copy))
+                number = self._number_speaker(post.author) if source is referral else None
+                duties.append(
+                    CopyDuty(post, source, target, about, reader, referral.item, existing_copy, number)
+                )
         return duties[: max(MAX_COPIED_COMMENTS - self._count_copies(candidate), 0)]
+
+    def _number_speaker(self, writer: AuthorId) -> int:
+        """Return the number that a writer has in the user's copies, or else give the next free one."""
+        if writer not in self._speaker_numbers:
+            copied_numbers = (copy.comment.speaker_number or 0 for _, copy in self._own_copies)
+            highest = max((*copied_numbers, *self._speaker_numbers.values()), default=0)
+            self._speaker_numbers[writer] = min(highest + 1, MAX_SPEAKER_NUMBER)
+        return self._speaker_numbers[writer]
 
     def _count_copies(self, candidate: ReferralCandidate) -> int:
         own_records = (record for record in self._versions.values() if record.author == self._people.me)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pkn_protocol.questions.facts import KnownPeople, Post, Side
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.referrals import CLOSED, ENDED, REFERRED, SOLVED
+from pkn_protocol.records.referrals import CLOSED, ENDED, KEPT, REFERRED, SOLVED
 
 
 class QuestionStatus(StrEnum):
@@ -46,6 +46,14 @@ class ForwardingReport(NamedTuple):
     quoted_version: Cid
     time: int
     has_ended: bool
+
+
+class KeptReport(NamedTuple):
+    """A status which says that the note of the comment `answer` was kept, as the item `note`."""
+
+    answer: Cid
+    note: Cid
+    status: Post
 
 
 def question_status_of(side: Side, people: KnownPeople) -> QuestionStatus:
@@ -127,6 +135,15 @@ def forwarding_reports(question: Side) -> list[ForwardingReport]:
         report = reports.get(key, ForwardingReport(post.author, base[0], base[1], post.time, has_ended=False))
         reports[key] = report._replace(has_ended=report.has_ended or status == ENDED)
     return list(reports.values())
+
+
+def kept_reports(side: Side) -> list[KeptReport]:
+    """List the notes that the owner of a question or referral has reported as kept, oldest first."""
+    return [
+        KeptReport(post.comment.base[0], post.comment.base[1], post)
+        for post in side.statuses
+        if post.author == side.owner and post.comment.status == KEPT and len(post.comment.base) == 2
+    ]
 
 
 def _posts_marked_by_asker(side: Side, mark: str) -> list[Post]:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from pkn_protocol.questions.facts import Post, Side
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment
-from pkn_protocol.records.referrals import ANSWER_SEPARATOR, REPLY_SEPARATOR, original_of
+from pkn_protocol.records.referrals import ANSWER_SEPARATOR, REPLY_SEPARATOR, original_of, stated_speaker
 
 _TRAILING_LINK_PATTERN = re.compile(r"\[[^\[\]\n]*\](\(pkn:\w+\))\Z")
 
@@ -23,7 +23,7 @@ class ThreadEntry(NamedTuple):
     post: Post
     parent: Cid | None
     speaker: str | None
-    """For a forwarded comment, the name of its original writer, as the `carrier` states it."""
+    """For a forwarded comment, its writer's name as the `carrier` states it; see `speaker_labels`."""
     carrier: AuthorId | None
     """For a forwarded comment, the person who forwarded it."""
     enclosure: Cid | None
@@ -36,6 +36,7 @@ def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
     A reply to a duplicate copy is placed below the oldest copy.
     """
     duplicates = duplicate_copies(side)
+    labels = speaker_labels(side)
     entries = {}
     for post_id, post in side.posts.items():
         if post_id in duplicates:
@@ -46,11 +47,40 @@ def thread_of(side: Side) -> dict[Cid, ThreadEntry]:
         entries[post_id] = ThreadEntry(
             post,
             parent if parent in side.posts else None,
-            comment.speaker if is_copy else None,
+            labels.get(post_id),
             post.author if is_copy else None,
             None if comment.introduces else comment.encloses,
         )
     return entries
+
+
+def speaker_labels(side: Side) -> dict[Cid, str]:
+    """Name the writer of each forwarded comment. Later namesakes behind one go-between become "Bea (2)".
+
+    Releases up to 0.8 give writers no number. There the referral stands for the writer.
+    """
+    copies = [post for post in side.posts.values() if stated_speaker(post.record)]
+    numbers_by_route = {
+        _route_of(post): post.comment.speaker_number
+        for post in reversed(copies)
+        if post.comment.speaker_number
+    }
+    namesakes: dict[tuple[AuthorId, str], list[int | Cid | None]] = {}
+    labels = {}
+    for post in copies:
+        name = post.comment.speaker or ""
+        writer = post.comment.speaker_number or numbers_by_route.get(_route_of(post)) or post.comment.via
+        writers = namesakes.setdefault((post.author, name), [])
+        # Release 0.7 names no referral either, so its copies belong to the first writer of that name.
+        if writer is not None and writer not in writers:
+            writers.append(writer)
+        position = 1 if writer is None else writers.index(writer) + 1
+        labels[post.comment_id] = name if position == 1 else f"{name} ({position})"
+    return labels
+
+
+def _route_of(copy: Post) -> tuple[AuthorId, Cid | None, str | None]:
+    return copy.author, copy.comment.via, copy.comment.speaker
 
 
 def duplicate_copies(side: Side) -> dict[Cid, Cid]:

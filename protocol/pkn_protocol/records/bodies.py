@@ -199,6 +199,11 @@ def _read_comment(fields: Fields) -> Comment:
         introduces=_read_flag(fields, "introduces"),
         for_readers=_read_flag(fields, "for_readers"),
         via=fields.added("via", lambda fields, name, _: fields.record(name), 0),
+        speaker_number=fields.added(
+            "speaker_number",
+            lambda fields, name, maximum: fields.integer(name, 1, maximum),
+            limits.MAX_SPEAKER_NUMBER,
+        ),
         status=fields.added(_STATUS_FIELD, Fields.text, limits.NAME_BYTES),
     )
 
@@ -237,6 +242,7 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         introduces=body.introduces or None,
         for_readers=body.for_readers or None,
         via=None if body.via is None else CidLink(body.via),
+        speaker_number=body.speaker_number,
     )
 
 

@@ -18,6 +18,7 @@ PART_BYTES = 14 * 1024
 """Limit on the data in one record. It leaves room for the other fields of a record that is to be sealed."""
 Insertion = tuple[int, bytes]
 """An offset in the shared content, and the hidden bytes that belong there in the author's text."""
+_SENT_FROM_FIELD = "sent_from"
 _INSERTION_HEADER = struct.Struct(">QI")
 
 
@@ -71,5 +72,18 @@ def about_of(record: Record) -> Cid | None:
     """Read the id in the field `about` of a record whose kind the decoder treats as unknown."""
     try:
         return checked_link(record.extra.get("about"), "about")
+    except BadField:
+        return None
+
+
+def sent_from_fields(enclosure: Cid, source: Cid) -> dict[str, Value]:
+    """Build the fields of the record that names the note from which the user made an enclosure."""
+    return {"about": CidLink(enclosure), _SENT_FROM_FIELD: CidLink(source)}
+
+
+def sent_from(record: Record) -> Cid | None:
+    """Read the id of the note that a `hidden` record names as the source of an enclosure."""
+    try:
+        return checked_link(record.extra.get(_SENT_FROM_FIELD), _SENT_FROM_FIELD)
     except BadField:
         return None

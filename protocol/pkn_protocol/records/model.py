@@ -185,6 +185,8 @@ class Comment:
     """True if the asker may keep the enclosed note for the readers of the question."""
     via: Cid | None = None
     """The referral that this copy came through."""
+    speaker_number: int | None = None
+    """The go-between's number for the writer of a copied answer. It tells namesakes apart in one thread."""
     status: str | None = None
     """A go-between's progress report. A record with a status is not shown as a comment."""
 

@@ -26,7 +26,19 @@ REFERRED = "referred"
 """The status that says that the question was passed on."""
 ENDED = "ended"
 """The status that says that comments are no longer forwarded."""
-STATUS_TEXTS = {REFERRED: "Passed on.", ENDED: "Ended.", SOLVED: "Solved.", CLOSED: CLOSED_TEXT}
+KEPT = "kept"
+"""The status that says that an answer's note was kept for the question's readers."""
+WITHDRAWN = "withdrawn"
+"""The status that says that the note from which a kept note was copied has ended."""
+STATUS_TEXTS = {
+    REFERRED: "Passed on.",
+    ENDED: "Ended.",
+    SOLVED: "Solved.",
+    CLOSED: CLOSED_TEXT,
+    KEPT: "Kept.",
+    WITHDRAWN: "Withdrawn.",
+}
+_AUTOMATIC_FIELD = "automatic"
 ANSWER_SEPARATOR = " answers: "
 REPLY_SEPARATOR = " replies: "
 MAX_ANSWER_BYTES = TEXT_BYTES - MAX_REFERRAL_NAME_BYTES - len(ANSWER_SEPARATOR)
@@ -68,6 +80,18 @@ def is_kept_note(record: Record) -> bool:
     return is_marked and only_member(record.audience or "") is None
 
 
+def stated_speaker(record: Record) -> str | None:
+    """Return the name of the person whose words a record only repeats, as the record states it."""
+    body = record.body
+    if isinstance(body, Comment):
+        return body.speaker if original_of(record) else None
+    if referral := referral_in(record):
+        return referral.asker
+    if isinstance(body, Item) and body.derived_from and (is_enclosure(record) or is_kept_note(record)):
+        return body.speaker
+    return None
+
+
 def status_of(record: Record) -> str | None:
     """Return the status in a progress report on a passed-on question, or None for any other record."""
     return record.body.status if isinstance(record.body, Comment) else None
@@ -91,6 +115,15 @@ def forbidding_fields(original: Cid) -> dict[str, Value]:
 def forbidden_originals_of(retraction: Record) -> tuple[Cid, ...]:
     """List the comments that a retraction forbids its author to forward again; see `forbidding_fields`."""
     return Fields(dict(retraction.extra)).added("base", Fields.records, REPLACES) or ()
+
+
+def automatic_fields() -> dict[str, Value]:
+    """Make the fields of a retraction that a computer writes by a rule, without an act of its user."""
+    return {_AUTOMATIC_FIELD: True}
+
+
+def is_automatic(retraction: Record) -> bool:
+    return retraction.kind == "retraction" and retraction.extra.get(_AUTOMATIC_FIELD) is True
 
 
 def may_pass_on(version: Record, owner: AuthorId | None) -> bool:

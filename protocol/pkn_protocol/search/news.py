@@ -126,6 +126,8 @@ class NewsPiece:
     """Whether the piece is an edit of an item whose first version is not news."""
     event: str = ""
     """The name of something that happened to the item, such as a move to the trash."""
+    speaker: str | None = None
+    """The name of the person whose words `author` only passed on or kept."""
 
 
 @value_class
@@ -197,13 +199,13 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
     for piece in pieces:
         reason = piece.reason
         # Group by the first matching question, since there may be many combinations.
-        subject: object = piece.watches[:1] if reason is match_reason else piece.author
+        subject: object = piece.watches[:1] if reason is match_reason else (piece.author, piece.speaker)
         if piece.remark == "rating":
             subject = piece.item
         elif reason is feed_reason:
             subject = piece.feed
         elif reason is published_reason:
-            subject = piece.author, piece.changed
+            subject = piece.author, piece.speaker, piece.changed
         groups[reason, piece.remark, piece.event, subject].append(piece)
     return groups
 

@@ -20,6 +20,7 @@ from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_inse
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
+from pkn_protocol.records.referrals import status_of
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.text.ancestry import run_merge
@@ -147,7 +148,7 @@ class ErasedWorkFinder:
         current = (
             record
             for record in self.lost_records
-            if not record.is_item and self._backups[record.id].is_current
+            if not record.is_item and self._backups[record.id].is_current and status_of(record) is None
         )
         return [
             text for remark in current if not parse_sign_off(remark) and (text := self._remark_text(remark))

@@ -11,6 +11,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.model import ENDED_MOVED, Record
+from pkn_protocol.records.referrals import is_automatic
 from pkn_protocol.records.targets import HANDLE_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
@@ -74,6 +75,8 @@ def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> 
 
 def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people: PeopleView) -> str:
     eraser = finder.deletion_of(lost_record).author
+    if is_automatic(finder.deletion_of(lost_record)):
+        return "> You wrote this on something that was withdrawn. This copy is private."
     if eraser == people.me:
         return "> You deleted this on another machine, which did not have your last edit."
     name, circle = (

@@ -12,6 +12,7 @@ from functools import partial
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.referrals import is_automatic
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -33,6 +34,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.audience_changes import replacement_of
 from pknd.storage.store.records.kept_copies import (
+    KeptCopy,
     canonical_copy,
     duplicate_copies,
     kept_copy_of,
@@ -80,6 +82,8 @@ class _SavePlan:
     """Whether the item was deleted because it moved to another audience."""
     stranded_files: Sequence[AttachmentPlan] = ()
     """Attachments to make private, since the page that they were uploaded for is gone."""
+    was_withdrawn: bool = False
+    """Whether an automatic retraction deleted the item, and so no person erased it."""
 
 
 class ErasedWorkSaver:
@@ -147,9 +151,11 @@ class ErasedWorkSaver:
                 *plan.published_drafts,
                 *((signed_draft.draft, signed_draft.record.id) for signed_draft in signed_drafts),
             ):
-                register_copy(
-                    db, copy, draft.fields.handle or b"", draft.parsed.title, plan.eraser, plan.has_moved
+                handle = draft.fields.handle or b""
+                details = KeptCopy(
+                    handle, draft.parsed.title, plan.eraser, plan.has_moved, plan.was_withdrawn
                 )
+                register_copy(db, copy, details)
             put_missed_drafts(db, plan.missed_edit_drafts)
             mark_drafted(db, plan.late_versions)
             erase_saved_records(db, item, plan.borrowed_lines)
@@ -200,11 +206,13 @@ class ErasedWorkSaver:
             (draft, canonical_copy(db, draft.fields.handle or b"", draft.parsed.title)) for draft in drafts
         ]
         others_lines_by_version = finder.find_borrowed_lines()
+        if finder.lost_records:
+            deletion = finder.deletion_of(finder.lost_records[-1])
+        else:
+            deletion = next(causes, backups[0].record)
         return _SavePlan(
             _require_no_further_erasure(db, item, others_lines_by_version),
-            finder.deletion_of(finder.lost_records[-1]).author
-            if finder.lost_records
-            else next(causes, backups[0].record).author,
+            deletion.author,
             [draft for draft, copy in drafts_with_copies if copy is None],
             [(draft, copy) for draft, copy in drafts_with_copies if copy is not None],
             others_lines_by_version,
@@ -212,6 +220,7 @@ class ErasedWorkSaver:
             edits.state.late_versions,
             edits.has_moved,
             edits.find_stranded_files(self._publisher.people),
+            is_automatic(deletion),
         )
 
     async def _delete_duplicate(self, duplicate: Cid, first: Cid) -> None:
@@ -228,7 +237,7 @@ class ErasedWorkSaver:
                 PRIVATE,
                 duplicate,
                 extra=extra_fields,
-                in_transaction=lambda db: register_copy(db, first, *copy_details),
+                in_transaction=lambda db: register_copy(db, first, copy_details),
             )
             await self._publisher.commit([draft])
 

@@ -31,8 +31,10 @@ _OBSTACLE_MESSAGES = {
     ForwardingObstacle.NOT_ASKER: "only the asker's replies are passed on",
     ForwardingObstacle.ENDED: "{carrier} no longer passes this conversation on",
     ForwardingObstacle.CARRIER_LEFT: "you and {carrier} are no longer both in this team",
+    ForwardingObstacle.CARRIER_CANNOT_READ: "{carrier} cannot read it, since you no longer trust {carrier}",
     ForwardingObstacle.LIMIT: f"{{carrier}} passes on only your first {MAX_ANSWERS} comments",
 }
+_UNREAD_BY_CARRIER = (ForwardingObstacle.CARRIER_LEFT, ForwardingObstacle.CARRIER_CANNOT_READ)
 
 
 @value_class
@@ -120,7 +122,7 @@ def onward_notices(
     if other_party.go_between == view.me:
         return (f"{other_party.name} does not get it",)
     go_between_name = view.name(other_party.go_between)[0]
-    if not comment.onward and other_party.crossing.obstacle is not ForwardingObstacle.CARRIER_LEFT:
+    if not comment.onward and other_party.crossing.obstacle not in _UNREAD_BY_CARRIER:
         return (f"{go_between_name} gets it, and {other_party.name} does not",)
     if other_party.problem:
         return (f"{other_party.name} does not get it: {other_party.problem}",)

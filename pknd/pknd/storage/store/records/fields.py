@@ -17,7 +17,7 @@ from pkn_protocol.records import copies, hidden, places
 from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import BadId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import SOLVED, forbidden_originals_of, is_enclosure
+from pkn_protocol.records.referrals import SOLVED, forbidden_originals_of, is_enclosure, stated_speaker
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pknd.storage.store.rows import insert_rows
 
@@ -30,7 +30,8 @@ versions.
 A comment names the items that it links to. A comment that marks a question as solved also names the solving
 answer.
 
-A retraction names the original comments that must not be copied again.
+A retraction names the original comments that must not be copied again. A `hidden` record names the note from
+which an enclosure was made.
 """
 STATUS_MARK = "!status"
 """The value of the column `mark` for a progress report by a person who forwards a question."""
@@ -68,6 +69,8 @@ class RecordFields(NamedTuple):
 
     The value is None if the note is an invitation, or if the recipient is to forward the note.
     """
+    speaker: str | None = None
+    """The name of the person whose words the record only repeats, as a referral or a kept note does."""
 
 
 FIELD_COLUMNS = ", ".join(RecordFields._fields)
@@ -92,6 +95,7 @@ def fields_of(record: Record) -> RecordFields:
             feed_url=mark.feed if (mark := read_feed_entry(record)) else None,
             is_notice=is_move_notice(record),
             is_enclosure=is_enclosure(record),
+            speaker=stated_speaker(record),
         )
     if isinstance(body, Comment):
         return RecordFields(
@@ -102,6 +106,7 @@ def fields_of(record: Record) -> RecordFields:
             has_quote=body.quote is not None,
             has_mentions=bool(body.mentions),
             brings=None if body.onward or body.introduces else body.encloses,
+            speaker=stated_speaker(record),
         )
     if record.kind == hidden.KIND:
         return RecordFields(record.by, subject=hidden.about_of(record))
@@ -121,6 +126,9 @@ def _list_referenced_ids(record: Record) -> Iterable[bytes]:
         return record.body.writers
     if record.kind == copies.KIND:
         return copies.read_copies(record)
+    if record.kind == hidden.KIND:
+        source = hidden.sent_from(record)
+        return (source,) if source else ()
     if sign_off := parse_sign_off(record):
         return sign_off.answers
     if record.kind == "retraction":

@@ -25,6 +25,8 @@ class KeptCopy(NamedTuple):
     """The person who erased or moved the page."""
     has_moved: bool
     """Whether the page was moved to another audience, and not simply erased."""
+    was_withdrawn: bool = False
+    """Whether the computer of `eraser` deleted the page by a rule, without an act of that person."""
 
 
 def canonical_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
@@ -37,13 +39,9 @@ def canonical_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | N
     return item
 
 
-def register_copy(
-    db: sqlite3.Connection, item: Cid, handle: bytes, title: str, eraser: AuthorId, has_moved: bool = False
-) -> None:
+def register_copy(db: sqlite3.Connection, item: Cid, copy: KeptCopy) -> None:
     """Remember a copy, and queue it for the inbox."""
-    if db.execute(
-        "INSERT OR IGNORE INTO kept_copy VALUES (?, ?, ?, ?, ?)", (item, handle, title, eraser, has_moved)
-    ).rowcount:
+    if db.execute("INSERT OR IGNORE INTO kept_copy VALUES (?, ?, ?, ?, ?, ?)", (item, *copy)).rowcount:
         db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (item,))
 
 
@@ -58,7 +56,8 @@ def duplicate_copies(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
 
 
 def kept_copy_of(db: sqlite3.Connection, item: Cid) -> KeptCopy | None:
-    row = db.execute("SELECT handle, title, eraser, moved FROM kept_copy WHERE item = ?", (item,)).fetchone()
+    query = "SELECT handle, title, eraser, moved, withdrawn FROM kept_copy WHERE item = ?"
+    row = db.execute(query, (item,)).fetchone()
     return None if row is None else KeptCopy(*row)
 
 

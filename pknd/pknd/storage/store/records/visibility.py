@@ -163,6 +163,14 @@ def not_in_transit_sql(alias: str = "record") -> str:
     )
 
 
+def not_own_referral_sql(alias: str = "record") -> str:
+    """Exclude the copies of other people's questions that the user wrote in order to pass them on."""
+    return (
+        f"({alias}.kind <> 'question' OR {alias}.speaker IS NULL OR NOT EXISTS (SELECT 1 FROM item_state"
+        f" WHERE item_state.item = {alias}.item AND item_state.owner = {OWNER_SQL}))"
+    )
+
+
 def no_attachment_sql(alias: str = "record") -> str:
     """Exclude the current versions of pictures and files that are attached to a note."""
     return f"NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = {alias}.rowid AND attached)"
