@@ -158,7 +158,7 @@ class SiteFinder:
             if "{toctree}" in (parsed.text or "") or any(f"\n{name}:" in head for name in POSITION_FIELDS):
                 self._sites_with_navigation[site] = None
         page = translate_page(parsed, path, site, self._cached_page_labels(site).get(path, ""))
-        if self.as_pages and site.excludes(path) and path not in self._named_files:
+        if site.excludes(path) and path not in self._named_files:
             omissions = (*page.omissions, (_EXCLUDED_PAGE_OMISSION, ""))
             reason = "the site's settings exclude it"
             page = replace(page, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
