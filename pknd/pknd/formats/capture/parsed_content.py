@@ -59,6 +59,7 @@ class ParsedContent:
     is_title_given: bool | None = None  # By a person. None: as in the version before.
     heading: str | None = None
     exported_id: str | None = None  # The item's id in the front matter of a file that `pkn export` wrote.
+    is_drawing: bool = False  # A drawing that is saved as Markdown. Notes embed it like a picture.
     aliases: tuple[str, ...] = ()  # Other names by which notes link to it.
     audience_reason: str = ""  # Explains `audience` to the user.
     warnings: tuple[str, ...] = field(default=())

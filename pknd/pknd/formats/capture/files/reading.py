@@ -187,7 +187,7 @@ def capture_text(path: Path, data: bytes, size: int) -> ParsedContent:
         if body and len(full_text) > len(text):
             # An import keeps the text in memory. A comment may end behind the part that stays.
             body = without_comments(body, parsed.media_type)[: len(text)]
-        return replace(parsed, text=text, excerpt=body, data=None, path=path, size=size)
+        return replace(parsed, text=text, excerpt=body, data=None, path=path, size=size, omissions=())
     if parsed.media_type == "text/markdown":
         return parsed
     return replace(parsed, data=data, size=len(data))

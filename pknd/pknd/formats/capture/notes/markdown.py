@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from pknd.formats.capture.fields.front_matter import LINKS_FIELD, FrontMatter, read_front_matter
 from pknd.formats.capture.fields.parsing import flatten_strings
+from pknd.formats.capture.notes.drawings import is_markdown_drawing
 from pknd.formats.capture.notes.stated_fields import extract_metadata
-from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
+from pknd.formats.capture.notes.unsaved_fields import dropped_properties, unsaved_field_warnings
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags, possible_hashtags
@@ -22,7 +23,7 @@ def capture_markdown(
 ) -> ParsedContent:
     """Parse Markdown and its front matter into the content of an item.
 
-    Front matter fields that pkn does not know are dropped.
+    Front matter fields that pkn does not know are dropped, and named in the result.
 
     `is_typed` means that the user typed the text into pkn, so there is no source file that still has the
     dropped fields. In that case the result has a warning that quotes those fields.
@@ -47,6 +48,8 @@ def capture_markdown(
     links = _collect_links(visible_front_matter, visible_text)
     heading = title_heading(visible_body)
     unsaved_warnings = unsaved_field_warnings(text) if is_typed and body != text else ()
+    is_drawing = is_markdown_drawing(name or "", front_matter)
+    names_dropped_fields = body != text and not (is_typed or is_drawing)
     data = body.encode("utf-8")
     return ParsedContent(
         kind=metadata.kind,
@@ -75,6 +78,8 @@ def capture_markdown(
         heading=heading or None,
         exported_id=front_matter.exported_id,
         aliases=metadata.aliases,
+        is_drawing=is_drawing,
+        omissions=dropped_properties(front_matter, metadata) if names_dropped_fields else (),
         audience_reason=readers.reason,
         circle=readers.circle,
         warnings=(*filter(None, [readers.warning]), *metadata.warnings, *unsaved_warnings),

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import value_class
-from pknd.formats.capture.fields.audience import StatedAudience, determine_audience
+from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, affects_audience, determine_audience
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.fields.front_matter import FrontMatter
 from pknd.formats.capture.fields.language import parse_language
@@ -104,6 +104,29 @@ def extract_metadata(
         readers=readers,
         warnings=tuple(warnings),
     )
+
+
+def is_field_used(entry: Field, metadata: StatedMetadata) -> bool:
+    """Tell whether a front matter field is empty, or has gone into the text's `metadata`."""
+    texts = [
+        text.strip() for text in flatten_strings(entry.value) if text.strip() and not is_placeholder(text)
+    ]
+    name = strip_separators(entry.name)
+    if not texts or name in (*_TITLE_FIELDS, *_ALIAS_FIELDS, "audience"):
+        return True
+    if affects_audience(entry.name) and (
+        metadata.readers.audience == PRIVATE or texts[0].lower() in ("true", "false")
+    ):
+        return True
+    if name in _DATE_FIELDS:
+        return metadata.dated is not None and parse_date(texts[0]) == metadata.dated
+    if name in _LANGUAGE_FIELDS:
+        return metadata.lang is not None
+    if name == "url":
+        return texts[0] == metadata.url
+    if name == "kind":
+        return texts[0].lower() == metadata.kind
+    return any(tags_in_field(entry.name, entry.value))
 
 
 def _field_strings(

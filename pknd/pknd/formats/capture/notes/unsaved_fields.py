@@ -1,6 +1,6 @@
 """Warnings about front matter fields that pkn does not save.
 
-Unlike an imported file, a text that the user typed has no other copy, so these fields would be lost.
+A text that the user typed has no other copy, so its warning quotes the fields. An import only names them.
 """
 
 from __future__ import annotations
@@ -8,14 +8,33 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from pknd.formats.capture.fields.audience import affects_audience
-from pknd.formats.capture.fields.front_matter import FrontMatter, read_front_matter
+from pknd.formats.capture.fields.front_matter import FrontMatter, parse_leading_properties, read_front_matter
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.fields.parsing import Field
-from pknd.formats.capture.notes.stated_fields import extract_metadata
+from pknd.formats.capture.notes.stated_fields import StatedMetadata, extract_metadata, is_field_used
+from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.comments import without_comments
 
 _METADATA_ATTRIBUTES = ("title", "tags", "lang", "dated", "url", "kind")
 _MAX_QUOTED_CHARS = 2000
+DROPPED_PROPERTY = OmissionKind(
+    "property",
+    "properties",
+    "left out, so neither shown nor searched",
+    "to share a property, write it into the note's text",
+)
+
+
+def dropped_properties(
+    front_matter: FrontMatter, metadata: StatedMetadata
+) -> tuple[tuple[OmissionKind, str], ...]:
+    """List the fields of a file's front matter that its item lacks, for the import's report."""
+    if front_matter.is_exported:
+        return ()
+    # Lines such as `key:: value` stay in the text.
+    kept_fields = parse_leading_properties(front_matter.body)[0] if front_matter.content_start else []
+    fields = front_matter.entries[: len(front_matter.entries) - len(kept_fields)]
+    return tuple((DROPPED_PROPERTY, field.name) for field in fields if not is_field_used(field, metadata))
 
 
 def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = None) -> tuple[str, ...]:
