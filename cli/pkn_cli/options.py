@@ -12,6 +12,7 @@ from pkn_protocol.control.moments import minutes_of
 
 KINDS = tuple(kind.value for kind in Kind)
 AUDIENCE_HELP = "AUDIENCE is trusted, public, private, a team or a person."
+_PUBLIC_HELP = "If it is public, your friends' friends can find it, and strangers can read it."
 _MAX_TIMEOUT_SECONDS = 600.0
 _Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 
@@ -77,7 +78,12 @@ def since(help_text: str) -> _Decorator:
 
 
 def audience(help_text: str) -> _Decorator:
-    """Add --to as the parameter `audience`, which may also name a team or a person."""
+    """Add --to as the parameter `audience`, which chooses readers. It may also name a team or a person."""
+    return to("audience", metavar="AUDIENCE", help=f"{help_text} {AUDIENCE_HELP} {_PUBLIC_HELP}")
+
+
+def audience_filter(help_text: str) -> _Decorator:
+    """Add --to as the parameter `audience`, which only selects items."""
     return to("audience", metavar="AUDIENCE", help=f"{help_text} {AUDIENCE_HELP}")
 
 

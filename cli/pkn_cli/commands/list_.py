@@ -42,7 +42,7 @@ _PAGE_SIZE = 1_000
 )
 @options.filters(default_limit=DEFAULT_LIMIT, maximum=MAX_ITEMS)
 @options.dates()
-@options.audience("Only items for this audience.")
+@options.audience_filter("Only items for this audience.")
 @options.team()
 @click.option("--mine", is_flag=True, help="Only your own items.")
 @click.option("--unanswered", is_flag=True, help="Only questions that wait for an answer.")
