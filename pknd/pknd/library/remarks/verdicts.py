@@ -56,6 +56,7 @@ def verdicts_on(
     # Only verdicts on the displayed versions count.
     text_origin_ids = find_text_origins(db, shown_ids or _displayed_version_ids(db, version))
     copy = copy_of(db, item)
+    owner = owner_of(db, item) or version.record.author
     newest: dict[AuthorId, Verdict] = {}
     for comment in sorted(
         map(stored_from_row, rows),
@@ -67,13 +68,11 @@ def verdicts_on(
         author = comment.record.author
         if not isinstance(body, Comment) or body.mark is None or author in newest or author in view.blocked:
             continue
-        if not (
-            body.mark in (STILL_TRUE, OUT_OF_DATE)
-            and find_text_origins(db, body.base) == text_origin_ids
-            and (
-                author in view.neighbours or record.audience in view.circles or (copy and copy.covers(record))
-            )
-        ):
+        is_known = author in view.neighbours or record.audience in view.circles
+        may_judge = is_known or author == owner or (copy and copy.covers(record))
+        if not (may_judge and body.mark in (STILL_TRUE, OUT_OF_DATE)):
+            continue
+        if find_text_origins(db, body.base) != text_origin_ids:
             continue
         newest[author] = Verdict(
             cid_text(first_version_id(record)),
