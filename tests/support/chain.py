@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
 from itertools import pairwise
 
 import pytest
 
-from tests.support.harness import running, trust_each_other
-from tests.support.inside_node import InsideNode, settle
+from pkn_protocol.records.ids import parse_did_key
+from pknd.storage.store.contents.blocks import put_payloads
+from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.social.people import set_opinion
+from tests.support.harness import PKN, WAIT_SECONDS, running, trust_each_other
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.shells import read_until
 
 MONTH_MS = 31 * 86_400_000
 
@@ -47,3 +54,59 @@ def opened(reader, word="autoclave"):
 
 def listed(person, *more):
     return [one["title"] for one in person.pkn("list", *more)["items"]]
+
+
+def found(person, *words):
+    return person.titles(*words, "--local")
+
+
+def records_of(reader, author):
+    [(count,)] = reader.asked_of_disk(
+        "SELECT count(*) FROM record WHERE author = ?", parse_did_key(author.id)
+    )
+    return count
+
+
+def run(work):
+    return Background.current().run(work)
+
+
+def connection(asker, holder):
+    return asker.inside.daemon.network.channel.connections[holder.inside.env.keys.device]
+
+
+def invent(friend, records, texts=None):
+    """Put records into a person's store, and let her trust their authors. `texts` are by record id."""
+    env = friend.inside.env
+
+    def store(db):
+        for author in {record.author for record in records}:
+            set_opinion(db, author, "trusted", None, env.now())
+        ingest_many(db, [IncomingRecord(record) for record in records], now=env.now())
+        put_payloads(db, env.store.files, texts or {})
+
+    run(env.store.write(store))
+    run(friend.inside.daemon.social.people.on_circles_changed(()))
+    settle(10)
+
+
+def on_terminal(person, *words, typed, is_piped=False):
+    """Run a command on a terminal on which a line has been typed, and return what it has shown there."""
+    master, slave = os.openpty()
+    try:
+        os.write(master, f"{typed}\n".encode())
+        stdout = subprocess.PIPE if is_piped else slave
+        subprocess.run(
+            [PKN, *words],
+            env=person.environment,
+            timeout=2 * WAIT_SECONDS,
+            check=True,
+            stdin=slave,
+            stdout=stdout,
+            stderr=slave,
+        )
+        os.write(slave, b"<end>")
+        return read_until(master, "<end>")
+    finally:
+        os.close(master)
+        os.close(slave)

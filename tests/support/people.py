@@ -8,11 +8,11 @@ from typing import Any
 
 from pkn_protocol.records.circles import EpochKey, seal_record
 from pkn_protocol.records.codec import countersign_device, sign_record
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import Body, Device, Item, Record, Retraction
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, raw_cid
+from pkn_protocol.records.model import Body, Device, Item, Payload, Record, Retraction
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
-from pkn_protocol.text.sketch import make_sketch
+from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.storage.store.records.ingest import IngestOutcome, ingest
 
 NOW = 1_790_000_000_000
@@ -40,6 +40,13 @@ class Person:
         item = {name: fields.pop(name) for name in ("tags", "excerpt", "payload", "links") if name in fields}
         sketch = make_sketch(analyse(title, "en"))
         return self.record(kind, Item(title, lang="en", sketch=sketch, **item), time=time, **fields)
+
+    def text_note(self, text: str, *, time: int = NOW) -> Record:
+        """A note whose payload is `text`, and whose title is its first line."""
+        title = text.partition("\n")[0]
+        sketch = make_sketch(analyse(item_text(title, text, None), "en"))
+        payload = Payload("text/plain", len(text.encode()), raw_cid(text.encode()))
+        return self.record("note", Item(title, lang="en", sketch=sketch, payload=payload), time=time)
 
     def retraction(self, item: Cid, *, time: int = NOW) -> Record:
         return self.record("retraction", Retraction(), time=time, item=item)

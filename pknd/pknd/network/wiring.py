@@ -17,6 +17,7 @@ from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import ADDRESS
+from pkn_protocol.trust.leads import lead_texts_room
 from pkn_system import system
 from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
@@ -26,6 +27,7 @@ from pknd.network.channel.network import HIDDEN_REASON, Network
 from pknd.network.channel.ports import AddressUnavailable
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
+from pknd.network.contents.lead_texts import LeadTexts
 from pknd.network.contents.mirror import ContentMirror
 from pknd.network.deliveries.receipts import Receipts
 from pknd.network.deliveries.service import Deliveries
@@ -208,6 +210,14 @@ class NetworkWing:
             caught_up=self.sync.wait_until_caught_up,
             reach_holder=partial(reach_holder, self.reach.meetings),
         )
+        self.lead_texts = LeadTexts(
+            env,
+            people,
+            self.channel,
+            self.retention,
+            room=lambda: lead_texts_room(storage.max_disk()) if self._config.config.lead_texts else 0,
+            caught_up=self.sync.wait_until_caught_up,
+        )
         self.mirror = ContentMirror(
             env, self._config, people, self.channel, self.fetcher, self.retention, self.sync.announce
         )
@@ -327,6 +337,7 @@ class NetworkWing:
             "leads": self.leads.run,
             "remember": self.recovery_writer.run,
             "fetch": self.fetcher.run,
+            "lead texts": self.lead_texts.run,
             "dial": self.dialer.run,
             "port": self.port_mapper.run,
             "reach": self.reach.run,
@@ -479,6 +490,7 @@ class NetworkWing:
 
     async def _on_records_received(self, result: IngestResult, _: object) -> None:
         self.fetcher.on_records_received(result.added)
+        self.lead_texts.on_records_received(result.added)
         has_recovered = await self._social.recovery.on_records_received(result.added)
         if has_recovered:
             await self._people.changed.notify()

@@ -6,7 +6,8 @@ send each other lists of their friends.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import field
 from itertools import chain, islice
 
@@ -32,6 +33,10 @@ LEADS_DISK_DIVISOR = 50
 
 Together with their indexes, the records take five times as much space.
 """
+LEAD_TEXTS_DIVISOR = 4
+"""The budget for the records of leads is divided by this to give the further room for their texts."""
+LEAD_TEXT_BYTES = 16 * 1024
+"""Largest text of a lead that is fetched in the background. Nearly all notes are shorter."""
 HEADROOM_DIVISOR = 10
 """Sets the headroom that is left when an author's records are trimmed to their share of the budget.
 
@@ -98,6 +103,30 @@ def current_lead_lists(
 def leads_disk_budget(max_disk: int) -> int:
     """Return the disk budget, in bytes, for the records of all leads (friends of partners)."""
     return min(MAX_LEADS_BYTES, max(0, max_disk) // LEADS_DISK_DIVISOR)
+
+
+def lead_texts_room(max_disk: int) -> int:
+    """Return the room, in bytes, for the short texts of all hidden leads."""
+    return leads_disk_budget(max_disk) // LEAD_TEXTS_DIVISOR
+
+
+def choose_lead_texts(
+    lists: Iterable[Collection[AuthorId]], texts: Sequence[tuple[AuthorId, int]], room: int
+) -> list[int]:
+    """Return the positions of the `texts` that get room. Each is an author and a size, the newest first.
+
+    The room is divided among the partners' `lists`, and then among the authors in each.
+    """
+    allowed = Counter[AuthorId]()
+    for author, size in texts:
+        allowed[author] += size
+    left = dict(allowed) | circle_cuts(lists, allowed, room)
+    chosen = []
+    for position, (author, size) in enumerate(texts):
+        if size <= left[author]:
+            left[author] -= size
+            chosen.append(position)
+    return chosen
 
 
 def lead_size_limits(

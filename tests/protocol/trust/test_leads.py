@@ -11,6 +11,7 @@ from pkn_protocol.trust.leads import (
     LIST_LIFETIME_MS,
     LeadList,
     Partners,
+    choose_lead_texts,
     current_lead_lists,
     lead_size_limits,
     leads_disk_budget,
@@ -66,3 +67,10 @@ def test_a_crowd_behind_one_partner_takes_nothing_of_anothers_even_part(honest, 
     cuts = lead_size_limits(lists, sizes, room)
     assert cuts.keys().isdisjoint(lists[0])
     assert sum((sizes | cuts).values()) <= room
+
+
+def test_the_newest_texts_get_room_and_a_crowd_takes_only_its_partners_half():
+    texts = [(author, 10) for author in CROWD[:10]] * 20 + [(BEA, 300), (BEA, 300), (BEA, 200), (BEA, 100)]
+    chosen = choose_lead_texts([CROWD[:10], [BEA]], texts, 1000)
+    assert chosen == [*range(50), 200, 202]
+    assert choose_lead_texts([CROWD[:10], [BEA]], texts, 0) == []

@@ -4,8 +4,6 @@
 from __future__ import annotations
 
 import itertools
-import os
-import subprocess
 from urllib.parse import urljoin
 
 import pytest
@@ -14,7 +12,7 @@ from hypothesis import strategies as st
 from playwright.sync_api import expect
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import did_key, parse_cid, parse_did_key
+from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item, Profile
 from pknd.storage.store.contents.missing import missing_content_rows
 from pknd.storage.store.index.embeddings import choose_model
@@ -22,52 +20,30 @@ from pknd.storage.store.index.index import language_totals
 from pknd.storage.store.records.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.trees import lists_in_use
 from pknd.storage.store.settings import LEADS_BY_DEFAULT
-from pknd.storage.store.social.people import set_opinion
-from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
+from tests.support.chain import (
+    MONTH_MS,
+    chain,  # noqa: F401
+    connection,
+    found,
+    invent,
+    link,
+    listed,
+    on_terminal,
+    opened,
+    publish,
+    records_of,
+    run,
+)
 from tests.support.chromium import Visit, chromium  # noqa: F401
-from tests.support.harness import PKN, WAIT_SECONDS, running
-from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
 from tests.support.machines import join
 from tests.support.people import Person
-from tests.support.shells import read_until
 from tests.support.sizes import examples
 
 slow = pytest.mark.slow
 KILN = "# Kiln\n\nFire the kiln slowly.\n"
 BOOKMARK = Item("Glazes", url="https://example.org/glazes")
-
-
-def found(person, *words):
-    return person.titles(*words, "--local")
-
-
-def records_of(reader, author):
-    [(count,)] = reader.asked_of_disk(
-        "SELECT count(*) FROM record WHERE author = ?", parse_did_key(author.id)
-    )
-    return count
-
-
-def run(work):
-    return Background.current().run(work)
-
-
-def connection(asker, holder):
-    return asker.inside.daemon.network.channel.connections[holder.inside.env.keys.device]
-
-
-def invent(friend, records):
-    """Put records into a person's store, and let her trust their authors."""
-    env = friend.inside.env
-
-    def store(db):
-        for author in {record.author for record in records}:
-            set_opinion(db, author, "trusted", None, env.now())
-        ingest_many(db, [IncomingRecord(record) for record in records], now=env.now())
-
-    run(env.store.write(store))
-    run(friend.inside.daemon.social.people.on_circles_changed(()))
-    settle(10)
 
 
 def test_two_steps_are_found_offline_and_three_through_a_friend_who_is_awake(chain):
@@ -88,7 +64,7 @@ def test_two_steps_are_found_offline_and_three_through_a_friend_who_is_awake(cha
     assert hit["distance"] is None
     assert found(anna, "autoclve") == found(anna, "autoc*") == ["Autoclave"]
     assert found(anna, "kiln") == found(anna, '"descale it"') == found(anna, 'autoclave -"a b"') == []
-    assert not anna.query("autoclave", "--local")[0]["have_payload"]
+    assert "vinegar" in anna.pkn("show", hit["item"])["text"]
 
 
 @slow
@@ -199,7 +175,9 @@ def test_a_leads_new_note_is_not_passed_to_a_stranger_who_wants_it(chain, tmp_pa
 
 @slow
 def test_passages_and_late_words_come_from_the_holder(chain):
-    anna, _, bea, dora = chain
+    anna, carla, bea, dora = chain
+    for reader in anna, carla:
+        reader.pkn("config", "set", "lead_texts", "false")
     filler = " ".join(f"word{number}" for number in range(200))
     for author, word in (bea, "vinegar"), (dora, "borax"):
         publish(author, f"# Care of {author.name}\n\n{filler}\n\nRinse it with {word} at the end.\n")
@@ -212,6 +190,7 @@ def test_passages_and_late_words_come_from_the_holder(chain):
 @slow
 def test_a_prefix_is_not_corrected_to_a_word_of_the_summaries(chain):
     anna, _, bea, _ = chain
+    anna.pkn("config", "set", "lead_texts", "false")
     filler = " ".join(f"word{number}" for number in range(200))
     publish(bea, f"# Capsules\n\n{filler}\n\nThe reentry is hot.\n")
     for number in range(3):
@@ -358,28 +337,6 @@ def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_a
     assert found(anna, "autoclave") == ["Autoclave"]
 
 
-def on_terminal(person, *words, typed, is_piped=False):
-    """Run a command on a terminal on which a line has been typed, and return what it has shown there."""
-    master, slave = os.openpty()
-    try:
-        os.write(master, f"{typed}\n".encode())
-        stdout = subprocess.PIPE if is_piped else slave
-        subprocess.run(
-            [PKN, *words],
-            env=person.environment,
-            timeout=2 * WAIT_SECONDS,
-            check=True,
-            stdin=slave,
-            stdout=stdout,
-            stderr=slave,
-        )
-        os.write(slave, b"<end>")
-        return read_until(master, "<end>")
-    finally:
-        os.close(master)
-        os.close(slave)
-
-
 @slow
 @pytest.mark.needs("posix")
 @pytest.mark.parametrize(("typed", "gives"), [("y", True), ("", False)])
@@ -444,25 +401,28 @@ def test_a_strangers_answers_do_not_depend_on_leads(chain, tmp_path):
     publish(carla, "# Time sheets\n\nThe gardener fills them in.\n")
     numbers = itertools.count()
 
-    def replies(ids):
+    def replies(ids, blocks):
         asks = [m.Ask(bytes(16), words, (), (), (), 0, 1, 10, 31, 65536, 1, 5000) for words in QUERIES]
         fetches = [
             m.Fetch((cid,), devices=True, through=way) for cid in ids for way in (None, m.Through(cid))
         ]
-        return [run(connection(stranger, anna).request(request, timeout_s=30)) for request in asks + fetches]
+        requests = [*asks, *fetches, m.Have(blocks), m.Get(blocks)]
+        return [run(connection(stranger, anna).request(request, timeout_s=30)) for request in requests]
 
     @examples(4, 40)
     @given(st.lists(WORDS.map(" ".join), min_size=2, max_size=5))
     def check(titles):
         lead, now = Person(f"lead {next(numbers)}"), anna.inside.now()
-        notes = [lead.note(title, time=now - number) for number, title in enumerate(titles)]
+        texts = [f"{title} of {lead.name}, {number}" for number, title in enumerate(titles)]
+        notes = [lead.text_note(text, time=now - number) for number, text in enumerate(texts)]
+        blocks = tuple(note.body.payload.cid for note in notes)
         records = [lead.device_record(), lead.record("profile", Profile("Lead")), *notes]
         records.append(lead.retraction(notes[-1].id, time=now))
         ids = [record.id for record in records]
-        before = replies(ids)
-        invent(carla, records)
-        assert anna.asked_of_disk("SELECT 1 FROM record WHERE id = ?", notes[0].id)
-        assert before[0].hits and replies(ids) == before
+        before = replies(ids, blocks)
+        invent(carla, records, {note.id: text.encode() for note, text in zip(notes, texts, strict=True)})
+        assert run(connection(carla, anna).request(m.Get(blocks[:1]), timeout_s=30)).blocks
+        assert before[0].hits and replies(ids, blocks) == before
 
     with running(stranger := InsideNode("Stranger", tmp_path)):
         stranger.connect(anna)

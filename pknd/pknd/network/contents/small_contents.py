@@ -6,7 +6,7 @@ Many of them share one request and one transaction.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from itertools import compress
 from typing import NamedTuple
 from weakref import WeakSet
@@ -95,11 +95,7 @@ class SmallContentFetcher:
         offline_author_cids = {content.cid for content in contents if content.record.author not in connected}
         for connection in connections:
             blocks |= await self._request_blocks(connection, offline_author_cids - blocks.keys())
-        payloads = {
-            record.id: blocks[cid]
-            for record, cid, size in contents
-            if cid in blocks and len(blocks[cid]) == size
-        }
+        payloads = matching_payloads(contents, blocks)
         if not payloads:
             return []
         return await self._store.write(lambda db: put_payloads(db, self._store.files, payloads))
@@ -107,15 +103,29 @@ class SmallContentFetcher:
     async def _request_blocks(self, connection: Connection, cids: Set[Cid]) -> dict[Cid, bytes]:
         if not cids or connection in self._unsupported_peers:
             return {}
-        try:
-            reply = await connection.request(m.Get(tuple(cids)), timeout_s=_REPLY_TIMEOUT_S)
-        except (ConnectionClosed, TimeoutError):
-            reply = None
-        if not isinstance(reply, m.Blocks):
+        blocks = await request_blocks(connection, cids, _REPLY_TIMEOUT_S)
+        if blocks is None:
             self._unsupported_peers.add(connection)
-            return {}
-        blocks = {raw_cid(block): block for block in reply.blocks}
-        if not blocks.keys() <= cids:
-            await connection.close(CloseCode.BAD_RECORD, "a block that was not asked for")
-            return {}
-        return blocks
+        return blocks or {}
+
+
+async def request_blocks(connection: Connection, cids: Set[Cid], timeout_s: float) -> dict[Cid, bytes] | None:
+    """Ask a peer for small blocks, and return those that it sends. Return None without a proper answer."""
+    try:
+        reply = await connection.request(m.Get(tuple(cids)), timeout_s=timeout_s)
+    except (ConnectionClosed, TimeoutError):
+        return None
+    if not isinstance(reply, m.Blocks):
+        return None
+    blocks = {raw_cid(block): block for block in reply.blocks}
+    if not blocks.keys() <= cids:
+        await connection.close(CloseCode.BAD_RECORD, "a block that was not asked for")
+        return None
+    return blocks
+
+
+def matching_payloads(contents: Iterable[SmallContent], blocks: Mapping[Cid, bytes]) -> dict[Cid, bytes]:
+    """Map the id of each record to its block, if `blocks` has that block in the stated size."""
+    return {
+        record.id: blocks[cid] for record, cid, size in contents if cid in blocks and len(blocks[cid]) == size
+    }

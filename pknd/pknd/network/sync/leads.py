@@ -9,9 +9,14 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.model import Record
 from pkn_protocol.trust.leads import LIST_LIFETIME_MS, LeadList
+from pknd.base import log
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
+from pknd.network.channel.fetching import fetch_records
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.leads import friends_given_as_leads
@@ -19,8 +24,10 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.forgetting import forget_lead
+from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.leads import (
     hidden_leads,
+    ids_outlasting_list,
     is_hidden_lead,
     lead_lists,
     plan_lead_hiding,
@@ -29,6 +36,7 @@ from pknd.storage.store.social.leads import (
     unhide_leads,
 )
 
+_REPLY_SECONDS = 20.0
 _UPDATE_DEBOUNCE_SECONDS = 1.0
 _UPDATE_INTERVAL_SECONDS = 3600.0
 _REWRITE_INTERVAL_MS = 86_400_000
@@ -94,11 +102,36 @@ class LeadKeeper:
             if not connection.closed and connection.peer.author in view.partners.people
         ]
         changes = await store.read(lambda db: self._find_changes(db, received_lists, view, now))
+        new_lists = [new for new in changes.new_lists if await self._fetch_last_retractions(new, view)]
+        changes = changes._replace(new_lists=new_lists)
         if changes.affects_lists:
             await store.write(partial(_replace_lists, changes=changes))
         if changes.affects_lists or changes.is_view_outdated:
             await self._people.refresh()
         await self._sync.update_leads()
+
+    async def _fetch_last_retractions(self, new_list: LeadList, view: PeopleView) -> bool:
+        """Ask a partner whether the people who left her list have retracted the records that stay here.
+
+        Return False if the connection has ended. The list then waits, so that the next one asks again.
+        """
+        old_authors = view.partners.lead_lists.get(new_list.partner, frozenset())
+        authors = old_authors.difference(new_list.authors, view.neighbours)
+        ids = await self._env.store.read(partial(ids_outlasting_list, authors=authors)) if authors else []
+        connections = [peer for peer in self._received_lists if peer.peer.device == new_list.device]
+        connection = next((connection for connection in connections if not connection.closed), None)
+        if connection is None:
+            return not ids
+        try:
+            for part in slice_into_batches(ids, m.MAX_IDS_PER_REQUEST):
+                fetch = m.Fetch(tuple(part), devices=True)
+                async for reply in fetch_records(connection, fetch, timeout_s=_REPLY_SECONDS):
+                    await self._sync.ingest_from_mailbox(reply.blocks, authors, _is_retraction_or_device)
+        except ConnectionClosed:
+            return False
+        except TimeoutError:
+            log.event("leads.retractions_unanswered", LogLevel.WARNING, partner=did_key(new_list.partner))
+        return True
 
     def _find_changes(
         self, db: sqlite3.Connection, received: Sequence[LeadList], view: PeopleView, now: int
@@ -137,6 +170,10 @@ class LeadKeeper:
         forget_lead(db, author, with_retractions=not is_final)
         if is_final:
             unhide_leads(db, [author])
+
+
+def _is_retraction_or_device(record: Record, _inner: Record | None) -> bool:
+    return record.kind in ("retraction", "device")
 
 
 def _needs_saving(received: LeadList, stored: LeadList | None) -> bool:

@@ -96,6 +96,7 @@ class Config:
     open_port: bool
     reach: str
     give_leads: bool | None
+    lead_texts: bool
     helper: bool
     relay_per_second: int | None
     relay_per_day: int | None
@@ -360,8 +361,17 @@ SETTINGS: dict[str, SettingRule] = {
         "true or false",
         "give_leads = false",
         "Name your friends who have public items to your friends, and to colleagues in small teams. "
-        "They then keep those people's public summaries, and find them offline.",
+        "They then keep those people's short public notes, and find them offline. "
+        "Also name a reader to an author, if you know both and the reader has asked for it.",
         has_computed_default=True,
+    ),
+    "lead_texts": SettingRule(
+        _parse_bool,
+        "true",
+        "true or false",
+        "lead_texts = false",
+        "Keep the short public texts of your friends' friends on this computer, so that they open offline. "
+        "They take at most 8 MiB, and about five times as much with their index.",
     ),
     "helper": SettingRule(
         _parse_bool,

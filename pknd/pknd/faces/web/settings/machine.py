@@ -22,7 +22,10 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
 from pknd.faces.web.settings.login import run_service_command
 
-_NON_CHECKBOX_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port", GIVE_LEADS)
+_NON_CHECKBOX_SETTINGS = (
+    *("name", "default_audience", "max_disk", "lang"),
+    *("reach", "open_port", GIVE_LEADS, "lead_texts"),
+)
 _CHECKBOX_SETTINGS = ("mdns", "hidden")
 _SETTINGS_BLANK_IF_DEFAULT = ("max_disk", "backup_folder")
 # The limits keep the address within the 8 KiB of a request line.

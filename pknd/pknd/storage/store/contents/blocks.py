@@ -336,19 +336,21 @@ def read_own_file_chunk(
 
 
 COPY_SCOPE = b"\x01"
-"""Placeholder scope for a cached copy of a stranger's public item.
+"""Placeholder scope for a cached copy of a stranger's public item, and for the text of a hidden lead.
 
 A scope says which peers may get a record. Only the user's neighbours may get records of this scope, because
-strangers must not learn which items the user has opened.
+strangers must not learn which items the user has opened, or whom the user's partners know.
 """
+_IS_UNSHARED_PUBLIC_SQL = f"record.scope = x'' AND NOT EXISTS ({known_shares_sql(in_public=True)})"
 _SCOPE_SQL = (
     f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {copy_row_sql()}"  # noqa: S608
-    f" AND record.scope = x'' AND NOT EXISTS ({known_shares_sql(in_public=True)})), record.scope)"
+    f" AND {_IS_UNSHARED_PUBLIC_SQL}),"
+    f" iif(+record.author IN lead AND {_IS_UNSHARED_PUBLIC_SQL}, x'{COPY_SCOPE.hex()}', record.scope))"
 )
 """SQL expression for a record's scope, which says which peers may get the record.
 
-A cached copy of a stranger's item gets `COPY_SCOPE`. If that copy has lapsed (was not confirmed in time), it
-gets a scope that no peer may read.
+A cached copy of a stranger's item gets `COPY_SCOPE`, as does a hidden lead's item. If a copy has lapsed (was
+not confirmed in time), it gets a scope that no peer may read.
 """
 
 

@@ -12,8 +12,10 @@ import sqlite3
 from collections.abc import Collection, Iterable
 
 from pkn_protocol.records.bodies import KEY_BYTES
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.leads import LeadList
+from pknd.storage.store.records.lead_texts import drop_texts_by
+from pknd.storage.store.records.visibility import no_hidden_lead_sql
 
 _MAX_LEAD_LISTS_PER_PERSON = 16
 """Limit on the lists of leads that are kept for one friend or colleague.
@@ -31,6 +33,15 @@ def people_with_public_items(db: sqlite3.Connection, people: Iterable[AuthorId])
     return tuple(
         person for person in sorted(people) if db.execute(_HAS_PUBLIC_ITEM_SQL, (person,)).fetchone()
     )
+
+
+def ids_outlasting_list(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> list[Cid]:
+    """List the current public versions and comments of `authors` that stay when no list names them."""
+    query = (
+        "SELECT id FROM record WHERE author = ? AND wire AND scope = x'' AND shown"  # noqa: S608
+        f" AND (head OR kind = 'comment') AND (item IN (SELECT item FROM supplied) OR {no_hidden_lead_sql()})"
+    )
+    return [cid for author in authors for (cid,) in db.execute(query, (author,))]
 
 
 def lead_lists(db: sqlite3.Connection) -> list[LeadList]:
@@ -96,9 +107,12 @@ def update_hidden_leads(
     """Hide the new `leads`, so that their items appear only in search results.
 
     Stop hiding the leads who are now in `known`, or have been in direct contact with this machine.
+
+    One who stays a stranger loses her texts, since other strangers could now fetch them.
     """
     leads_to_hide, leads_to_show = plan_lead_hiding(db, leads, known)
     db.executemany("INSERT INTO lead (author) VALUES (?)", [(author,) for author in leads_to_hide])
+    drop_texts_by(db, leads_to_show.difference(known))
     unhide_leads(db, leads_to_show)
 
 
