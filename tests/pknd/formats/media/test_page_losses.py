@@ -5,20 +5,25 @@ from __future__ import annotations
 import io
 import shutil
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 from PIL import Image
 
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.syntax.html_markdown import parsed_html
 from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.media.documents.word import SIMPLE_LAYOUT_NOTICE
 from pknd.formats.media.pages import pandoc
 from pknd.formats.media.pages.converter import ConvertedPage, PageConverter, detect_syntax
+from pknd.formats.media.pages.covered_images import find_covered_images
 from pknd.formats.media.reader import MediaReader
-from tests.support.documents import odf, said, word_file
+from tests.support.documents import odf, said, word_file, zipped
 
 Convert = Callable[[str, bytes], ConvertedPage]
+PPTX = "application/vnd.openxmlformats-officedocument.presentationml.presentation"
+ODP = "application/vnd.oasis.opendocument.presentation"
 run = "<w:r><w:t>{}</w:t></w:r>".format
 
 
@@ -121,6 +126,85 @@ def test_a_picture_under_a_shape_is_named(convert: Convert) -> None:
         (".html", b'<div><img src="a.png"><b style="position:absolute;background:#000"></b></div>'),
     ):
         assert "a part of its picture 1," in next(convert(suffix, data).losses.warnings())
+
+
+def test_a_picture_that_a_style_sheet_covers_is_named(tmp_path: Path) -> None:
+    (tmp_path / "look.css").write_text("@media screen { /* } */ figure > .bar { position: absolute } }")
+    body = '<p><img src="a"></p><figure id="shot"><img class="face" src="b"><i class="bar dark"></i></figure>'
+    link = '<link rel="stylesheet" href="look.css?v=2">'
+    for head, covered in (
+        ("<style>p, .bar { position: absolute; background: #000 }</style>", ("1", "2")),
+        ("<style>i.bar { position: absolute } .dark { background-color: black }</style>", ("2",)),
+        (f"{link}<style>.dark {{ backdrop-filter: blur(9px) }}</style>", ("2",)),
+        ("<style>#shot::after { content: ''; position: absolute; background: red }</style>", ("2",)),
+        ("<style>.face { filter: blur(9px) }</style>", ("2",)),
+        ("<style>b.bar, .other { position: absolute; background: #000 }</style>", ()),
+        (f"{link}<style>.dark {{ background: none }}</style>", ()),
+        ('<link rel="stylesheet" href="missing.css">', ()),
+    ):
+        root = parsed_html(f"<html><head>{head}</head><body>{body}</body></html>")
+        assert find_covered_images(root, tmp_path / "page.html") == covered, head
+
+
+def slide_warnings(media_type: str, data: bytes) -> str:
+    with closing(MediaReader()) as reader:
+        facts = reader.read_facts(media_type, lambda offset, count: data[offset : offset + count], len(data))
+    return " ".join(facts.warnings)
+
+
+def test_a_picture_under_a_shape_on_a_powerpoint_slide_is_named() -> None:
+    def frame(x: float, width: float, more: str = "", rotation: int = 0) -> str:
+        size = f'<off x="{x * 914400:.0f}" y="0"/><ext cx="{width * 914400:.0f}" cy="914400"/>'
+        return f'<xfrm rot="{rotation * 60000}">{size}{more}</xfrm>'
+
+    def shape(place: str, look: str = "<solidFill/>", more: str = "") -> str:
+        return f"<sp><spPr>{place}{look}</spPr>{more}</sp>"
+
+    picture = f"<pic><spPr>{frame(0, 2)}</spPr></pic>"
+    scale = '<chOff x="9144000" y="0"/><chExt cx="914400" cy="914400"/>'
+    slides = {
+        picture + shape(frame(1, 2)): True,
+        picture + shape(frame(1, 2), "", '<style><fillRef idx="1"/></style>'): True,
+        picture + shape(frame(2.2, 0.2, rotation=90)): True,
+        picture + f"<grpSp><grpSpPr>{frame(1, 1, scale)}</grpSpPr>{shape(frame(10, 1))}</grpSp>": True,
+        picture + f'<cxnSp><spPr>{frame(1, 2)}<ln w="254000"/></spPr></cxnSp>': True,
+        picture + f"<AlternateContent><Choice/><Fallback>{picture}</Fallback></AlternateContent>": True,
+        "<pic><spPr/></pic>" + shape(frame(5, 1)): True,
+        shape(frame(1, 2)) + picture: False,
+        picture + shape(frame(2, 2)): False,
+        picture + shape(frame(1, 2), ""): False,
+        picture + shape(frame(1, 2), '<noFill/><ln w="254000"/>'): False,
+        picture + shape(frame(1, 2), '<solidFill><srgbClr><alpha val="30000"/></srgbClr></solidFill>'): False,
+        picture + f'<cxnSp><spPr>{frame(1, 2)}<ln w="12700"/></spPr></cxnSp>': False,
+    }
+    parts = {
+        f"ppt/slides/slide{number}.xml": f"<sld><cSld><spTree>{shapes}</spTree></cSld></sld>"
+        for number, shapes in enumerate(slides, 1)
+    }
+    names = ", ".join(f"1 on slide {number}" for number, covered in enumerate(slides.values(), 1) if covered)
+    assert f"its pictures {names}, but" in slide_warnings(
+        PPTX, zipped({"ppt/presentation.xml": "<p/>", **parts})
+    )
+
+
+def test_a_picture_under_a_shape_on_an_open_document_slide_is_named() -> None:
+    styles = (
+        '<style family="graphic" name="open"><graphic-properties fill="none"/></style>'
+        '<style family="graphic" name="pen"><graphic-properties stroke-width="0.5cm"/></style>'
+    )
+    picture = '<frame x="0cm" y="0cm" width="5cm" height="5cm"><image href="a.png"/></frame>'
+    size = 'width="2cm" height="1cm"'
+    slides = {
+        f'{picture}<g><custom-shape x="4cm" y="1cm" {size}/></g>': True,
+        f'{picture}<rect {size} transform="rotate (1.57) translate (1cm 6cm)"/>': True,
+        f'{picture}<line style-name="pen" x1="4cm" y1="1cm" x2="1cm" y2="1cm"/>': True,
+        f'<rect x="1cm" y="1cm" {size}/>{picture}': False,
+        f'{picture}<rect x="5cm" y="1cm" {size}/><rect style-name="open" x="1cm" y="1cm" {size}/>': False,
+        f'{picture}<frame x="1cm" y="1cm" {size}><text-box/></frame><notes><rect {size}/></notes>': False,
+    }
+    pages = "".join(f"<page>{shapes}</page>" for shapes in slides)
+    data = zipped({"mimetype": ODP, "content.xml": f"<document>{styles}<body>{pages}</body></document>"})
+    assert "its pictures 1 on slide 1, 1 on slide 2, 1 on slide 3, but" in slide_warnings(ODP, data)
 
 
 def test_missing_pictures_and_words_are_told(convert: Convert) -> None:

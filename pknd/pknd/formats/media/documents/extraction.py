@@ -78,8 +78,8 @@ class Extraction:
         self.lines: list[str] = []
         self.hidden: set[HiddenContent] = set()
         """Kinds of content that the document contains but does not display, such as hidden rows."""
-        self.covered_pictures: list[int] = []
-        """Numbers, from 1, of the pictures that a shape may partly cover."""
+        self.covered_pictures: Sequence[int | str] = ()
+        """The pictures that a shape may partly cover: numbers from 1, or names such as "2 on slide 5"."""
         self.layout = make_element("div") if has_layout else None
         """The document's formatted view as an HTML element, or None if only the text is wanted.
 

@@ -21,6 +21,7 @@ from pknd.formats.media.documents.blocks import (
     paragraph_texts,
 )
 from pknd.formats.media.documents.covered_pictures import odf_covered_pictures
+from pknd.formats.media.documents.covered_slides import odp_covered_pictures
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
 from pknd.formats.media.documents.numbering import ListCounter
 from pknd.formats.media.documents.open_styles import OUTLINE_STYLE, OpenDocumentStyles, is_struck
@@ -83,7 +84,9 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     )
     content = package.parse_part(_CONTENT_PART, extraction)
     styles.add(content)
-    if not media_type.endswith(b".presentation"):
+    if media_type.endswith(b".presentation"):
+        extraction.covered_pictures = odp_covered_pictures(content, styles)
+    else:
         extraction.covered_pictures = odf_covered_pictures(content, styles.properties_of)
     converter.is_at_top = True
     extraction.add_block(

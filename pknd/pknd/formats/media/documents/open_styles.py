@@ -15,7 +15,7 @@ _FAMILY_BY_TAG = {
     "h": "paragraph",
     "span": "text",
     "a": "text",
-    **dict.fromkeys(("frame", *SHAPE_TAGS), "graphic"),
+    **dict.fromkeys(("frame", "line", "polyline", "connector", "regular-polygon", *SHAPE_TAGS), "graphic"),
     "page": "drawing-page",
 }
 

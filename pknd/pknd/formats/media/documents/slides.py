@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import BinaryIO
 
 from pknd.formats.media.documents.blocks import BULLET, Element, list_marker, make_element, paragraph_texts
+from pknd.formats.media.documents.covered_slides import pptx_covered_pictures
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import formula_to_text
 from pknd.formats.media.documents.numbering import ListCounter, ListLevel
@@ -31,13 +32,14 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
         [get_attribute(slide_id, "id") for slide_id in package.iter_elements(main, "sldId")] if slides else []
     )
     parts = [slides[key] for key in order if key in slides] or package.numbered_parts("ppt/slides/slide")
-    for part in parts:
+    for number, part in enumerate(parts, 1):
         extraction.check_deadline()
         extraction.begin_page()
         slide = package.parse_part(part, extraction)
         if slide.get("show") in ("0", "false"):
             extraction.hidden.add(HiddenContent.SLIDES)
             continue
+        extraction.covered_pictures = [*extraction.covered_pictures, *pptx_covered_pictures(slide, number)]
         for formula in list(slide.iter("{*}oMath")):
             formula[:] = [make_element("t", text=formula_to_text(formula))]
         original_ids = referenced_ids(slide)

@@ -29,6 +29,7 @@ from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words, l
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.facts import PICTURE_TYPES, covered_picture_warnings
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
+from pknd.formats.media.pages.covered_images import find_covered_images
 from pknd.formats.media.pages.labels import collect_labels, find_project_root
 from pknd.formats.media.pages.losses import words_lost_by_pandoc
 from pknd.formats.media.pages.pandoc import Pandoc
@@ -132,7 +133,7 @@ class PageConverter:
                 clear_hidden(root)
                 pictures.extract_data_urls(root)
                 losses.picture_count = len(root.xpath(_UNSUPPORTED_PICTURES_XPATH))
-                losses.covered_pictures = _find_covered_pictures(root)
+                losses.covered_pictures = find_covered_images(root, path)
             else:
                 root = self._read_markup(path, syntax, source.replace("\r\n", "\n"), losses)
         if syntax == "mediawiki":
@@ -247,15 +248,6 @@ class _PagePictures:
                 except ValueError:
                     data = None
                 picture.set("src", self.add(data, _SUFFIX_BY_TYPE[match[1]]))
-
-
-def _find_covered_pictures(root: Element) -> tuple[str, ...]:
-    """Return the numbers of the pictures that may be partly hidden behind a box.
-
-    Such a box is a neighbouring HTML element with a background and an absolute position.
-    """
-    covered = set(root.xpath("//*[contains(@style, 'absolute')][contains(@style, 'background')]/..//img"))
-    return tuple(str(number) for number, picture in enumerate(root.iter("img"), 1) if picture in covered)
 
 
 def _leading_heading(root: Element, *, may_come_late: bool) -> str:
