@@ -8,9 +8,10 @@ from typing import Any
 
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.invitations.links import link_key
-from pkn_protocol.mailbox import bodies
+from pkn_protocol.mailbox import bodies, parcel_files
 from pkn_protocol.mailbox.files import Cover, FileKind, FileSigner, make_file_name, seal_file
 from pkn_protocol.mailbox.parts import part_names, seal_part
+from pkn_protocol.records.circles import CIRCLE_FIELD, EpochKey, circle_of_one, grant_bodies
 from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.rosters import named_circle
@@ -42,6 +43,22 @@ PACK = bodies.Pack(
     [(ANNA.sealed(ANNA.note("Rota", audience=CIRCLE), EPOCHS[0]).block, b"")],
     {dag_cbor_cid(b"erased"): LOG.changes[3].id},
 )
+FOR_BRUNO = circle_of_one(BRUNO.author)
+PERSONAL_KEY = EpochKey(b"e" * 32)
+BRUNOS_DEVICES = [DeviceId(BRUNO.device.public)]
+[GRANT_BODY] = grant_bodies(
+    PERSONAL_KEY, members=BRUNOS_DEVICES, earlier=[], seeds=bytes(range(256)), nonce=bytes(24)
+)
+GRANT = ANNA.record("grant", GRANT_BODY, extra={CIRCLE_FIELD: FOR_BRUNO})
+FOR_HIM_ALONE = ANNA.sealed(ANNA.note("Kettle", audience=FOR_BRUNO), PERSONAL_KEY)
+PARCEL = bodies.Pack([(GRANT.block, b""), (FOR_HIM_ALONE.block, b"")], {})
+PARCEL_COVER = replace(
+    COVER,
+    digest=parcel_files.digest_prefix(ANNA.device.seed, BRUNO.author, BRUNOS_DEVICES, [GRANT.id]) + b"s" * 16,
+)
+CONFIRMATION = parcel_files.confirmation_of(parcel_files.own_body_key(ANNA.device.seed, PARCEL_COVER))
+PARTS_CONFIRMATION = parcel_files.payload_confirmation(CONFIRMATION, FOR_HIM_ALONE.id)
+CONFIRMING = bodies.MailboxReceipt(agent="pkn/0.9.0", confirmations=(CONFIRMATION, PARTS_CONFIRMATION))
 MESSAGES: dict[FileKind, tuple[Cover, bodies.MessageBody]] = {
     FileKind.RECEIPT: (
         COVER,
@@ -74,6 +91,13 @@ def sealed_files() -> dict[FileKind, bytes]:
     }
 
 
+def sealed_parcel() -> bytes:
+    seed = sha256(b"parcel").digest()
+    return parcel_files.seal_parcel(
+        PARCEL_COVER, PARCEL.records, BRUNOS_DEVICES, ANNA.device.seed, SIGNER, seed
+    )
+
+
 def files() -> dict[str, Any]:
     return {
         "circle": CIRCLE,
@@ -87,6 +111,16 @@ def files() -> dict[str, Any]:
         "files": [
             {"name": make_file_name(kind, data), "file": data.hex()} for kind, data in sealed_files().items()
         ],
+        "parcel": {
+            "name": make_file_name(FileKind.PARCEL, sealed_parcel()),
+            "file": sealed_parcel().hex(),
+            "writer_seed": ANNA.device.seed.hex(),
+            "epoch": PERSONAL_KEY.secret.hex(),
+            "record": FOR_HIM_ALONE.block.hex(),
+            "confirmation": CONFIRMATION.hex(),
+            "parts_confirmation": PARTS_CONFIRMATION.hex(),
+            "receipt_body": bodies.write_message(CONFIRMING).hex(),
+        },
         "parts": {
             "size": PAYLOAD.size,
             "root": PAYLOAD.cid.hex(),

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.mailboxes import TEAMS_ONLY, GuestDecision
 from pkn_protocol.control.status import Alert
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
 from pknd.social.trust.audiences import circle_label, find_circle
@@ -20,6 +21,8 @@ from pknd.storage.store.social.mailboxes import saved_mailboxes
 if TYPE_CHECKING:
     from pknd.network.mailbox.box import Mailbox
     from pknd.network.mailbox.service import MailboxService
+
+_NO_PARCEL_READER = "has not used the mailbox with pkn 0.9 or later, so this needs a connection"
 
 
 class Mailboxes:
@@ -99,10 +102,17 @@ class Mailboxes:
     def explain_obstacle(self, audience: str, *, is_posted: bool = False) -> str | None:
         """Explain why no mailbox carries the user's records for an audience, if this machine uses any."""
         boxes = self._current_boxes()
-        for box in boxes:
-            if box.carries(audience):
-                return _explain_box_obstacle(box, audience, is_posted=is_posted)
-        if boxes and audience not in self._dependencies.people.view.circles:
+        view = self._dependencies.people.view
+        carriers = [box for box in boxes if box.carries(audience)]
+        person = only_member(audience)
+        if person and carriers:
+            carriers = [box for box in carriers if person in box.status.parcel_readers]
+            if not carriers:
+                return f"{view.name(person)[0]} {_NO_PARCEL_READER}"
+        if carriers:
+            obstacles = [_explain_box_obstacle(box, audience, is_posted=is_posted) for box in carriers]
+            return obstacles[0] if all(obstacles) else None
+        if boxes and audience not in view.circles:
             return TEAMS_ONLY
         return None
 

@@ -58,7 +58,7 @@ class Letter:
 
 @value_class
 class Pack:
-    """The body of a pack, a file with a batch of sealed records."""
+    """The body of a pack, a file with a batch of sealed records. A parcel has the same form."""
 
     records: Sequence[tuple[bytes, bytes]]
     """Pairs of a sealed record and its payload. The payload is empty unless it is a single block."""
@@ -88,6 +88,8 @@ class MailboxReceipt:
     """The names of damaged files. The signer asks the devices that have the content to post it again."""
     agent: str | None = None
     """The name and version of the signer's program, as in the message `hello`."""
+    confirmations: tuple[bytes, ...] = ()
+    """Hashes that tell the writers of parcels, and nobody else, what the signer has stored."""
 
 
 @value_class
@@ -171,7 +173,7 @@ def read_pack(body: Sequence[bytes]) -> Pack:
 
 def write_message(message: MessageBody) -> bytes:
     match message:
-        case MailboxReceipt(seen, refused, leaves, last, damaged, agent):
+        case MailboxReceipt(seen, refused, leaves, last, damaged, agent, confirmations):
             return write_fields(
                 seen=seen,
                 refused=refused,
@@ -179,6 +181,7 @@ def write_message(message: MessageBody) -> bytes:
                 last=last,
                 damaged=damaged,
                 agent=agent or (),
+                parcels=confirmations,
             )
         case Knock(name, proof, device_record):
             return write_fields(name=name, proof=proof, device=device_record)
@@ -201,6 +204,7 @@ def read_message(kind: FileKind, cover: Cover, body: Sequence[bytes]) -> Message
                 fields.texts("last", MAX_FILE_NAMES, MAX_NAME_BYTES),
                 fields.texts("damaged", MAX_FILE_NAMES, MAX_NAME_BYTES),
                 fields.optional_text("agent", 64),
+                fields.authors("parcels", MAX_FILE_NAMES),  # A hash has the size of a key.
             )
         if kind is FileKind.REFUSAL:
             state = JoinState(fields.integer("state", 0, 255))

@@ -39,7 +39,7 @@ class FileStatus(IntEnum):
 
 @value_class
 class PackContents:
-    """The ids of the records in a pack. Expired records are left out."""
+    """The ids of the sealed records in a pack or parcel. Expired records are left out."""
 
     epoch: bytes = b""
     records: frozenset[Cid] = frozenset()
@@ -90,6 +90,8 @@ class CatalogueEntry:
     cover: Cover | None = None
     contents: PackContents = field(default_factory=PackContents)
     message: MessageBody | None = None
+    confirmation: bytes = b""
+    """The hash by which a receipt confirms this parcel. Only its writer and its recipient know it."""
 
     def may_fetch(self, now: int) -> bool:
         """Tell whether a fetch may be tried now. The backoff doubles after each failure."""
@@ -168,4 +170,4 @@ def is_within(since: int, duration: int, now: int) -> bool:
 
 
 def _holds_records_or_payload(entry: CatalogueEntry) -> bool:
-    return entry.kind is FileKind.PART or bool(entry.contents.records)
+    return entry.kind is FileKind.PART or (entry.kind is FileKind.PACK and bool(entry.contents.records))

@@ -61,6 +61,8 @@ class FileKind(StrEnum):
     """A guest's request to join."""
     REFUSAL = "refusal"
     """An admin's rejection of a request to join."""
+    PARCEL = "parcel"
+    """The keys and records that a device's user has written for one member alone."""
     PART = "part"
     """Some blocks of a payload that is too large for a pack."""
 
@@ -113,12 +115,12 @@ class Cover:
     """The ids of the newest membership changes that the file is based on."""
     replaces: tuple[str, ...] = ()
     digest: bytes = b""
-    """A hash of a letter's contents, by which the writer tells whether the letter is still up to date."""
+    """A hash by which the writer of a letter or parcel tells whether the file is still up to date."""
 
 
 @value_class
 class KeySlot:
-    """The keys that a letter gives to one recipient."""
+    """The keys that a letter or parcel gives to one recipient."""
 
     secret: bytes
     body_key: bytes
@@ -157,17 +159,20 @@ def seal_file(
     *,
     secrets: Sequence[bytes] = (),
     ring_keys: Mapping[bytes, bytes] | None = None,
+    body_key: bytes | None = None,
 ) -> bytes:
     """Encrypt and sign a file, and return its bytes. `seed` is 32 random bytes.
 
-    A pack needs `secrets`, and a letter needs `ring_keys`, with one key for each recipient.
+    A pack needs `secrets`, and a letter needs `ring_keys`, with one key for each recipient. A parcel also
+    brings the `body_key` for its slots, which must never have sealed anything else.
     """
     ephemeral_key = Ed25519Key.from_seed(derive_key(b"ephemeral", seed))
     nonce = ephemeral_key.public
     slots = b""
-    body_key = derive_key(b"body", nonce, cover.secret, *secrets)
-    if ring_keys is not None:
-        body_key = derive_key(b"letter", seed)
+    if ring_keys is None:
+        body_key = derive_key(b"body", nonce, cover.secret, *secrets)
+    else:
+        body_key = body_key or derive_key(b"letter", seed)
         slots = _seal_slots(
             ephemeral_key, {recipient: cover.secret + body_key + key for recipient, key in ring_keys.items()}
         )

@@ -17,11 +17,13 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 
 
-def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[Cover, MailboxReceipt] | None:
+def plan_receipt(
+    snapshot: MailboxSnapshot, agent: str | None = None, confirmations: tuple[bytes, ...] = ()
+) -> tuple[Cover, MailboxReceipt] | None:
     """Return this device's new receipt with its metadata, or None if no new receipt is due.
 
     Each device keeps one receipt in the mailbox. It replaces the receipt daily, and whenever there is
-    something new to report.
+    something new to report. `confirmations` are those of the parcels that this device has stored.
     """
     local_state = snapshot.local_state
     # A receipt is written even while a member is due for removal: an admin's machine removes them only after
@@ -70,6 +72,7 @@ def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[C
             seen_before >= set(seen)
             and set(previous.damaged_files) >= set(damaged)
             and set(previous.last_packs) >= set(last_packs)
+            and set(previous.confirmations) >= set(confirmations)
         )
         if (
             is_receipt_fresh
@@ -80,7 +83,13 @@ def plan_receipt(snapshot: MailboxSnapshot, agent: str | None = None) -> tuple[C
             return None
     replaces = tuple(file.name for file in snapshot.own_files(FileKind.RECEIPT))[-MAX_FILE_NAMES:]
     receipt = MailboxReceipt(
-        tuple(seen), local_state.refused_removers, given_up_seats, tuple(last_packs), tuple(damaged), agent
+        tuple(seen),
+        local_state.refused_removers,
+        given_up_seats,
+        tuple(last_packs),
+        tuple(damaged),
+        agent,
+        confirmations,
     )
     return local_state.make_cover(replaces), receipt
 

@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from pkn_protocol.mailbox.bodies import MailboxReceipt
-from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus, PackContents
 from pkn_protocol.mailbox.files import Cover, FileKind
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.team import Team
@@ -85,6 +85,14 @@ class MailboxLocalState:
         return Cover(changes[0].id, self.me, self.device, self.now, cover_heads, replaces, digest)
 
 
+def missing_records(contents: PackContents, stored: Mapping[Cid, LocalRecord]) -> frozenset[Cid]:
+    """Find the records of a pack or parcel that are not `stored`, or whose payload there is not."""
+    without_payload = (
+        cid for cid in contents.with_payload if cid in stored and stored[cid].has_payload is False
+    )
+    return frozenset(cid for cid in contents.records if cid not in stored).union(without_payload)
+
+
 class SignedFile(NamedTuple):
     """A file whose cover has been decrypted and verified.
 
@@ -151,12 +159,7 @@ class MailboxSnapshot:
 
     def missing_records(self, entry: CatalogueEntry) -> frozenset[Cid]:
         """Find the records of a pack that this machine lacks, or whose payload it lacks."""
-        stored = self.local_state.stored_records
-        contents = entry.contents
-        without_payload = (
-            cid for cid in contents.with_payload if cid in stored and stored[cid].has_payload is False
-        )
-        return frozenset(cid for cid in contents.records if cid not in stored).union(without_payload)
+        return missing_records(entry.contents, self.local_state.stored_records)
 
     def is_fully_stored(self, pack: SignedFile) -> bool:
         """Tell whether a pack is open, and all its records are stored or erased."""

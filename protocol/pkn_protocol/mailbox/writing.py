@@ -14,7 +14,7 @@ from typing import TypeVar
 from pkn_protocol.mailbox.catalogue import DAY_MS, CatalogueEntry, FileStatus, is_within
 from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind, derive_key
 from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot, SignedFile
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Lost
 from pkn_protocol.values import value_class
 
@@ -472,11 +472,16 @@ def _group_by_size(
         yield group
 
 
-def _recipient_keys(local_state: MailboxLocalState, person: AuthorId) -> list[bytes]:
+def slot_devices(local_state: MailboxLocalState, person: AuthorId) -> list[DeviceId]:
+    """List the devices of a person that get a slot in a file."""
     devices = sorted(
         device for device in local_state.devices.get(person, ()) if not local_state.is_removed(person, device)
     )
-    return [person, *devices[:_MAX_DEVICES_PER_PERSON]]
+    return devices[:_MAX_DEVICES_PER_PERSON]
+
+
+def _recipient_keys(local_state: MailboxLocalState, person: AuthorId) -> list[bytes]:
+    return [person, *slot_devices(local_state, person)]
 
 
 def _has_recent_change(local_state: MailboxLocalState, changes: Iterable[Cid]) -> bool:

@@ -245,7 +245,7 @@ def _bind_item_routes(router: Router, services: Services) -> None:
     bind(remarks.TAG, services.library.remarks.tag)
     bind(recognition.AGAIN, services.library.recognition.recognise_again)
     bind(recognition.CORRECT, services.library.corrections.correct)
-    bind(remarks.SHARE, services.finding.referrals.share)
+    bind(remarks.SHARE, lambda ref, request: with_undelivered(services.finding.referrals.share(ref, request)))
     bind(questions.QUESTIONS, services.finding.questions.list_questions)
     bind(questions.CLOSE, services.finding.questions.close)
     bind(questions.REOPEN, services.finding.questions.reopen)

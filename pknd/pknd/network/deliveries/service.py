@@ -9,7 +9,7 @@ import asyncio
 import sqlite3
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
+from dataclasses import replace
 from typing import NamedTuple, Protocol
 
 from pkn_protocol.channel.messages import MAX_IDS_PER_REQUEST
@@ -24,8 +24,9 @@ from pkn_protocol.control.deliveries import (
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import Alert
-from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
+from pkn_protocol.records.model import Comment
 from pknd.base.errors import DomainError
 from pknd.network.channel.network import Network
 from pknd.network.deliveries.receipts import Receipts, recipients
@@ -44,6 +45,7 @@ from pknd.storage.store.records.deliveries import (
 )
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.records.states import current_version
 from pknd.storage.store.social.circle_members import member_changes_after
 from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import devices_of
@@ -172,8 +174,11 @@ class Deliveries:
             return FAILING
         stamp = self._store.changes.count(*_DELIVERY_TOPICS, Topic.PEOPLE)
         if stamp != self._team_stage_cache_version:
-            teams = self._people.view.circles
-            self._team_delivery_stage = await self._store.read(lambda db: pending_stage(db, audiences=teams))
+            view = self._people.view
+            # An answer in a team may bring a note for one colleague.
+            colleagues = {person for people in view.colleagues.values() for person in people} - view.blocked
+            audiences = [*view.circles, *map(circle_of_one, colleagues)]
+            self._team_delivery_stage = await self._store.read(lambda db: pending_stage(db, audiences))
             self._team_stage_cache_version = stamp
         if self._team_delivery_stage is not None:
             return _STAGE_NAMES.get(self._team_delivery_stage)
@@ -199,21 +204,26 @@ class Deliveries:
     async def status_of_record(self, record: str) -> Undelivered | None:
         """Report how far a new record has been delivered, or None if there is nothing to report.
 
-        If no reader is connected, the mailbox first gets a moment to post it.
+        If no reader is connected, the mailbox first gets a moment to post it. An answer has got no
+        further than its note and the note's pictures.
         """
-        read_stages = partial(delivery_stages, ids=[parse_cid(record)])
+        version = parse_cid(record)
+
+        def read_stages(db: sqlite3.Connection) -> list[tuple[Cid, str, str, int]]:
+            rows = delivery_stages(db, [version, *_enclosed_versions(db, version)])
+            return [row for row in rows if self._has_readers(row[2])]
+
         stamp = self._store.changes.count(Topic.RECEIPTS)
         rows = await self._store.read(read_stages)
-        if rows:
-            _, _, audience, _ = rows[0]
-            if not self._is_online(audience):
-                await self._flush_mailboxes(audience)
+        offline_audiences = {audience for _, _, audience, _ in rows if not self._is_online(audience)}
+        await asyncio.gather(*map(self._flush_mailboxes, offline_audiences))
         if stamp != self._store.changes.count(Topic.RECEIPTS):
             rows = await self._store.read(read_stages)
-        for _, kind, audience, stage in rows:
-            if self._has_readers(audience):
-                return self._describe_tally(_tally_of_record(kind, audience, stage))
-        return await self._status_of_private(record)
+        if not rows:
+            return await self._status_of_private(record)
+        cid, kind, audience, stage = min(rows, key=lambda row: (row[3], row[2] not in offline_audiences))
+        tally = _tally_of_record(kind if cid == version else "comment", audience, stage)
+        return replace(self._describe_tally(tally), online=not offline_audiences)
 
     async def stages_of_page(self, item: ItemDetail) -> PageStages:
         """Return the delivery stages of a page's text, its files and the user's comments on it."""
@@ -237,7 +247,7 @@ class Deliveries:
         file_ids = linked_files(db, heads[0])
         text_stage = self._lowest_stage(db, heads)
         files_stage = self._lowest_stage(db, file_ids)
-        comments = self._read_comment_stages(db, own_comments)
+        comments = self._read_comment_stages(db, item, own_comments)
         reason = self._explain_stage(db, heads[0], text_stage or files_stage)
         return PageStages(_STAGE_NAMES.get(text_stage), _STAGE_NAMES.get(files_stage), comments, reason)
 
@@ -246,14 +256,23 @@ class Deliveries:
         stages = [stage for _, _, audience, stage in delivery_stages(db, ids) if self._has_readers(audience)]
         return min(stages, default=0)
 
-    def _read_comment_stages(self, db: sqlite3.Connection, ids_by_time: Mapping[int, str]) -> dict[str, str]:
+    def _read_comment_stages(
+        self, db: sqlite3.Connection, item: ItemDetail, ids_by_time: Mapping[int, str]
+    ) -> dict[str, str]:
+        """Read the stages of the user's comments. An answer has got no further than its note."""
         if not ids_by_time:
             return {}
-        return {
-            ids_by_time[time]: _STAGE_NAMES[stage]
+        stages = {
+            ids_by_time[time]: stage
             for time, audience, stage in comment_stages(db, ids_by_time)
             if self._has_readers(audience)
         }
+        for comment in item.comments:
+            if comment.own and comment.enclosure:
+                note_stage = self._lowest_stage(db, _note_with_pictures(db, parse_cid(comment.enclosure)))
+                if note_stage:
+                    stages[comment.id] = min(note_stage, stages.get(comment.id, note_stage))
+        return {comment_id: _STAGE_NAMES[stage] for comment_id, stage in stages.items()}
 
     def _explain_stage(self, db: sqlite3.Connection, version: Cid, stage: int) -> str | None:
         """Return the reason why the mailbox takes a version no further, if there is one."""
@@ -344,6 +363,20 @@ class Deliveries:
 
     def _is_online(self, audience: str) -> bool:
         return not recipients(self._people.view, audience).isdisjoint(self._network.connected_authors())
+
+
+def _enclosed_versions(db: sqlite3.Connection, version: Cid) -> list[Cid]:
+    """List the note that a comment encloses, and the note's pictures. Other records enclose nothing."""
+    stored = get_record(db, version)
+    body = stored.record.body if stored else None
+    if not isinstance(body, Comment) or body.encloses is None:
+        return []
+    return _note_with_pictures(db, body.encloses)
+
+
+def _note_with_pictures(db: sqlite3.Connection, note: Cid) -> list[Cid]:
+    current = current_version(db, note)
+    return [current.record.id, *linked_files(db, current.record.id)] if current else []
 
 
 def _tally_of_record(kind: str, audience: str, stage: int) -> UndeliveredCounts:

@@ -30,6 +30,7 @@ from pkn_protocol.mailbox.moving import (
 )
 from pkn_protocol.mailbox.receipts import has_lost_letter
 from pkn_protocol.mailbox.writing import UNREAD_RETENTION_MS
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
 from pkn_protocol.teams.team import Team
@@ -271,7 +272,9 @@ class Mailbox:
         return self.status.held_back.get(circle, {})
 
     def carries(self, circle: str | None) -> bool:
-        """Tell whether this mailbox serves a circle, as its team or as a section of that team."""
+        """Tell whether this mailbox serves a circle, as its team, a section, or one member alone."""
+        if member := only_member(circle or ""):
+            return member in self._deps.people.view.members(self.saved.circle or "")
         return any(team.id == circle for team in self.teams)
 
     def retry_now(self) -> None:
@@ -342,7 +345,9 @@ class Mailbox:
         self.retry_now()
 
     async def clear_posted_marks(self) -> None:
-        """Clear the mark "put into the mailbox" from the teams' undelivered records."""
+        """Clear the mark "put into the mailbox" from the undelivered records that this mailbox has."""
+        if in_parcels := self.status.posted_in_parcels:
+            await self._env.store.write(partial(mark_in_mailbox, sealed_ids=in_parcels, is_posted=False))
         for circle in [team.id for team in self.teams]:
             if undelivered := await self._env.store.read(partial(undelivered_ids, circle=circle)):
                 await self._env.store.write(partial(mark_in_mailbox, sealed_ids=undelivered, is_posted=False))

@@ -23,7 +23,9 @@ _VERBATIM_ENTRY_FIELDS = (
     "void_since",
     "is_taken",
     "basis",
+    "confirmation",
 )
+"""New fields go last, since the entries of earlier releases end before them."""
 
 
 def encode_entry(entry: CatalogueEntry) -> bytes:
@@ -86,5 +88,5 @@ def _decode_entry(name: str, data: bytes) -> CatalogueEntry:
             erased_records,
             tuple(erased_parts),
         ),
-        **dict(zip(_VERBATIM_ENTRY_FIELDS, plain_values, strict=True)),
+        **dict(zip(_VERBATIM_ENTRY_FIELDS, plain_values, strict=False)),
     )

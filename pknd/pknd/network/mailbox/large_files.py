@@ -39,10 +39,10 @@ async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSn
 
     Return False if the payload cannot be read from the local store.
     """
-    circle = shelf.local_state.team.id
     stored = await env.store.read(partial(get_inner_record, sealed=sealed))
     if stored is None or (payload := payload_of(stored.record)) is None:
         return False
+    circle = stored.record.audience or ""
 
     def seal(db: sqlite3.Connection, number: int) -> bytes | None:
         read_block = partial(get_block, db, env.store.files)

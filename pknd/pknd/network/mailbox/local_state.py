@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from pkn_protocol.mailbox.catalogue import DAY_MS
 from pkn_protocol.mailbox.files import derive_key
+from pkn_protocol.mailbox.parcels import ParcelState
 from pkn_protocol.mailbox.parts import part_names
 from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState
+from pkn_protocol.mailbox.writing import RETENTION_MS
+from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
@@ -18,9 +22,10 @@ from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.sections import read_stale_members
 from pknd.social.circles.team_membership import TeamMembership
 from pknd.social.trust.view import PeopleView, is_participant
+from pknd.storage.store.records.deliveries import undelivered_ids
 from pknd.storage.store.records.lookup import current_record, decode_stored
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.social.circles import circle_choices, epoch_of
+from pknd.storage.store.social.circles import circle_choices, epoch_of, latest_grants
 from pknd.storage.store.social.disputes import removal_refusals
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import change_arrival_times, team_of
@@ -30,6 +35,8 @@ _MAX_RECORDS_PER_KIND = 64
 
 Without the limit, one member could make everybody's letters too large.
 """
+_MAX_KEYS_PER_PARCEL = 8
+"""Most keys whose grants go into a parcel. The newest grant also has the keys before it."""
 
 
 def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
@@ -80,7 +87,7 @@ def read_local_state(
     has_left = circle_choices(db).get(team.id) is False
     return replace(
         local_state,
-        stored_records=dict(_read_stored_records(db, local_state, unreadable)),
+        stored_records=dict(_read_stored_records(db, local_state, team.id, team.epochs, unreadable)),
         devices={person: devices_of(db, person) for person in everybody},
         change_arrivals=change_arrival_times(db, team.id),
         letter_records=tuple(cid for person in everybody for cid in _identity_record_ids(db, person)),
@@ -95,11 +102,55 @@ def read_local_state(
     )
 
 
+def read_parcel_state(
+    db: sqlite3.Connection,
+    deps: MailboxDependencies,
+    local_state: MailboxLocalState,
+    unreadable: Collection[Cid],
+) -> ParcelState:
+    """Read what the user and the members of a team have written for each other alone."""
+    me = local_state.me
+    everybody = local_state.team.people | local_state.team.former
+    outgoing = {}
+    grants = {}
+    incoming: dict[Cid, LocalRecord] = {}
+    undelivered = set[Cid]()
+    recent = set[Cid]()
+    for (writer, reader), tags in _read_personal_tags(db).items():
+        if writer == reader or not everybody.issuperset((writer, reader)):
+            continue
+        circle = circle_of_one(reader)
+        records = _read_stored_records(db, local_state, circle, tags, unreadable)
+        if reader == me:
+            incoming.update(records)
+        elif writer == me:
+            outgoing[reader] = {cid: record for cid, record in records if record.is_own}
+            newest_tags = tags[:_MAX_KEYS_PER_PARCEL]
+            grants[reader] = tuple(grant.id for tag in newest_tags for grant in latest_grants(db, me, tag))
+            undelivered |= undelivered_ids(db, circle)
+            recent.update(_read_recent_ids(db, circle, tags, since=local_state.now - RETENTION_MS))
+    return ParcelState(
+        deps.env.keys.device_key.seed,
+        outgoing,
+        undelivered,
+        recent,
+        grants,
+        incoming,
+        deps.people.view.blocked,
+        {person for person in outgoing if not deps.people.may_get_key(circle_of_one(person), person)},
+    )
+
+
 def read_change_stamp(db: sqlite3.Connection, teams: Collection[Team]) -> object:
-    """Read a small value that changes whenever the teams' logs, records or payloads change."""
+    """Read a small value that changes with the teams' logs, and with all that their mailbox carries."""
     query = "SELECT value FROM period_sum WHERE scope = ? ORDER BY author, period"
     stored_teams = [team_of(db, team.id) or team for team in teams]
-    sums = [value for team in stored_teams for tag in team.epochs for (value,) in db.execute(query, (tag,))]
+    tags = [tag for team in stored_teams for tag in team.epochs]
+    people = {person for team in stored_teams for person in team.people}
+    tags += [
+        tag for (_, reader), found in _read_personal_tags(db).items() if reader in people for tag in found
+    ]
+    sums = [value for tag in tags for (value,) in db.execute(query, (tag,))]
     missing = db.execute("SELECT count(*) FROM payload WHERE NOT complete").fetchone()
     return derive_key(b"sums", *sums), missing, [team.log.heads for team in stored_teams]
 
@@ -113,9 +164,13 @@ def payload_of(record: Record) -> Payload | None:
 
 
 def _read_stored_records(
-    db: sqlite3.Connection, local_state: MailboxLocalState, unreadable: Collection[Cid]
+    db: sqlite3.Connection,
+    local_state: MailboxLocalState,
+    circle: str,
+    tags: Iterable[bytes],
+    unreadable: Collection[Cid],
 ) -> Iterator[tuple[Cid, LocalRecord]]:
-    for tag in local_state.team.epochs:
+    for tag in tags:
         rows = db.execute(
             "SELECT id, length(block), author = ?2, size, complete,"
             " iif(size > ?3, (SELECT block FROM record WHERE rowid = sealed.inner), NULL)"
@@ -127,12 +182,31 @@ def _read_stored_records(
         for cid, length, is_own, size, is_payload_complete, large_item_block in rows:
             has_payload = None if size is None else bool(is_payload_complete) and cid not in unreadable
             if large_item_block and (payload := payload_of(decode_stored(large_item_block))):
-                yield (
-                    cid,
-                    LocalRecord(tag, length, is_own, has_payload, part_names(local_state.team.id, payload)),
-                )
+                yield cid, LocalRecord(tag, length, is_own, has_payload, part_names(circle, payload))
             else:
                 yield cid, LocalRecord(tag, length + (size if has_payload else 0), is_own, has_payload)
+
+
+def _read_personal_tags(db: sqlite3.Connection) -> dict[tuple[AuthorId, AuthorId], list[bytes]]:
+    """Map the owner and the member of each circle of one to the tags of its keys, newest first."""
+    rows = db.execute(
+        "SELECT author, circle, tag FROM epoch WHERE circle GLOB 'did:key:*'"
+        " ORDER BY current DESC, made DESC, tag"
+    )
+    tags = defaultdict(list)
+    for owner, circle, tag in rows:
+        if member := only_member(circle):
+            tags[owner, member].append(tag)
+    return tags
+
+
+def _read_recent_ids(db: sqlite3.Connection, circle: str, tags: Iterable[bytes], *, since: int) -> list[Cid]:
+    """List a circle's sealed records that were stored after `since`. Their own dates may be wrong."""
+    query = (
+        "SELECT sealed.id FROM record AS sealed CROSS JOIN record ON record.rowid = sealed.inner"
+        " WHERE sealed.wire AND sealed.scope = ? AND +sealed.received > ? AND +record.audience = ?"
+    )
+    return [cid for tag in tags for (cid,) in db.execute(query, (tag, since, circle))]
 
 
 def _identity_record_ids(db: sqlite3.Connection, person: AuthorId) -> list[Cid]:

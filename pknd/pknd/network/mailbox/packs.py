@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -22,14 +21,12 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.fields import TooNew
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, raw_cid
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.records.payload import SEALED_CHUNK_BYTES, stored_size
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.local_state import epoch_secrets, payload_of, read_membership
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
+from pknd.network.mailbox.small_payloads import CarriedRecords, load_records, store_payloads
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
-from pknd.storage.store.contents.blocks import get_block, put_payloads
-from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.ingest import scope_of
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.refusals import refusal_if_retracted
@@ -54,15 +51,12 @@ class UnreadRecord(NamedTuple):
 
 
 class _OpenedPack(NamedTuple):
-    """A decrypted pack (a mailbox file with a batch of records).
-
-    `records` maps the id of each encrypted record to a pair: the encoded record and its payload.
-    """
+    """A decrypted pack (a mailbox file with a batch of records)."""
 
     local_state: MailboxLocalState
     cover: Cover
     key: EpochKey
-    records: Mapping[Cid, tuple[bytes, bytes]]
+    records: CarriedRecords
     erasures: Mapping[Cid, Cid]
 
 
@@ -160,7 +154,7 @@ class Packs:
             if cid in local_state.stored_records and local_state.stored_records[cid].epoch == plan.epoch
         ]
         records = await self._store.read(
-            lambda db: self._load_records(db, stored_ids, ids_with_payload, unreadable)
+            lambda db: load_records(db, self._store.files, stored_ids, ids_with_payload, unreadable)
         )
         for entry in replaced_entries:
             ids_without_payload = {cid for cid, (_, content) in records.items() if not content}
@@ -205,7 +199,7 @@ class Packs:
         if may_store_pack(pack.local_state, pack.cover):
             await self._store_pack(pack, pack.local_state.team.people | pack.local_state.team.former)
         elif pack.local_state.is_member and pack.local_state.is_participating:
-            await self._store_payloads(pack)
+            await store_payloads(self._deps, pack.records)
         records, incomplete, absent = await self._store.read(partial(_compare_pack_with_store, pack=pack))
         contents = _build_contents(pack.key.tag, records, pack.erasures)
         if absent:
@@ -234,60 +228,13 @@ class Packs:
         await self._deps.sync.ingest_from_mailbox(
             [block for block, _ in pack.records.values()], authors, belongs_in_pack
         )
-        await self._store_payloads(pack)
-
-    async def _store_payloads(self, pack: _OpenedPack) -> None:
-        missing = await self._store.read(partial(_missing_payloads, pack=pack))
-        if missing and not await self._deps.retention.has_room(sum(len(block) for _, _, block in missing)):
-            missing = [payload for payload in missing if payload[1] == pack.local_state.me]
-        if payloads := {cid: block for cid, _, block in missing}:
-            await self._store.write(lambda db: put_payloads(db, self._store.files, payloads), large=True)
-
-    def _load_records(
-        self, db: sqlite3.Connection, ids: Sequence[Cid], with_payload: Collection[Cid], unreadable: set[Cid]
-    ) -> dict[Cid, tuple[bytes, bytes]]:
-        rows = select_from_values(
-            db,
-            "SELECT id, block, iif(complete AND size <= ?, cid, NULL)"
-            " FROM found CROSS JOIN record ON id = column1"
-            " LEFT JOIN payload ON payload.record = record.inner",
-            [(cid,) for cid in ids],
-            SEALED_CHUNK_BYTES,
-        )
-        records = {}
-        for cid, block, payload in rows:
-            content = None
-            if payload and cid in with_payload:
-                with suppress(OriginalChanged):
-                    content = get_block(db, self._store.files, payload)
-                if not content:
-                    unreadable.add(cid)
-            records[cid] = block, content or b""
-        return records
+        await store_payloads(self._deps, pack.records)
 
 
-def _build_contents(
-    epoch: bytes, records: Mapping[Cid, tuple[bytes, bytes]], erasures: Mapping[Cid, Cid]
-) -> PackContents:
+def _build_contents(epoch: bytes, records: CarriedRecords, erasures: Mapping[Cid, Cid]) -> PackContents:
     return PackContents(
         epoch, frozenset(records), frozenset(cid for cid, pair in records.items() if pair[1]), erasures
     )
-
-
-def _missing_payloads(db: sqlite3.Connection, pack: _OpenedPack) -> list[tuple[Cid, AuthorId, bytes]]:
-    rows = select_from_values(
-        db,
-        "SELECT sealed.id, record.id, record.author, cid, size FROM found CROSS JOIN record AS sealed"
-        " ON sealed.id = column1 CROSS JOIN payload ON payload.record = sealed.inner"
-        " CROSS JOIN record ON record.rowid = sealed.inner WHERE NOT +complete AND size <= ?",
-        [(cid,) for cid in pack.records],
-        SEALED_CHUNK_BYTES,
-    )
-    return [
-        (inner, author, block)
-        for outer, inner, author, cid, size in rows
-        if raw_cid(block := pack.records[outer][1]) == cid and len(block) == stored_size(size, sealed=True)
-    ]
 
 
 def _compare_pack_with_store(

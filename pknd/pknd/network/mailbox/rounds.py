@@ -44,6 +44,7 @@ from pknd.network.mailbox.letters import write_letters
 from pknd.network.mailbox.local_state import read_local_state
 from pknd.network.mailbox.membership import answer_requests, late_guests
 from pknd.network.mailbox.packs import Packs
+from pknd.network.mailbox.parcels import Parcels
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
@@ -71,6 +72,7 @@ class RoundRunner:
         """The time at which work that the last round postponed is due."""
         self._upload_limit = UploadLimit()
         self._unread_work = UnreadWork(deps.env, storage, status)
+        self._parcels = Parcels(deps, storage, status, self._upload_limit, self._unreadable_payloads)
 
     async def run(
         self, teams: Sequence[Team], saved: SavedMailbox, *, began: int, is_former_place: bool
@@ -86,6 +88,7 @@ class RoundRunner:
         await self._read_new_files(teams)
         packs = await self._load_packs(teams)
         local_states = await self._read_teams(teams, packs, is_former_place=is_former_place)
+        await self._parcels.read(local_states[0])
 
         await self._unread_work.update(local_states, packs, saved.number)
         self._record_guests_and_leftovers(local_states)
@@ -203,16 +206,22 @@ class RoundRunner:
         has_turn: bool,
     ) -> None:
         """Write the files of the team and its sections, and schedule the work that is left."""
+        team_state = local_states[0]
         try:
-            postings = [
-                await self._write_team_files(local_state, packs, has_turn=has_turn)
-                for local_state in local_states
+            confirmations = (await self._parcels.inbox(team_state)).confirmations()
+            postings = [await self._write_team_files(team_state, packs, confirmations, has_turn=has_turn)]
+            postings += [
+                await self._write_team_files(section_state, packs, (), has_turn=has_turn)
+                for section_state in local_states[1:]
             ]
+            parcel_parts = await self._parcels.write(team_state)
+            postings[0] = replace(postings[0], parts=[*postings[0].parts, *parcel_parts])
             has_deferred_work = any(posting.has_deferred_work for posting in postings)
-            member_count = len(local_states[0].team.people)
+            member_count = len(team_state.team.people)
             has_fetched_all = await self._fetch_large_files(local_states)
             has_posted_all = await self._post_large_files(local_states, postings)
-            if has_fetched_all and has_posted_all:
+            has_confirmed_all = confirmations == (await self._parcels.inbox(team_state)).confirmations()
+            if has_fetched_all and has_posted_all and has_confirmed_all:
                 self.next_work_at = self.turn.schedule(
                     began,
                     has_deferred_work=has_deferred_work,
@@ -234,14 +243,22 @@ class RoundRunner:
 
         def find_oversized(db: sqlite3.Connection) -> dict[str, dict[Cid, str]]:
             return {
-                local_state.team.id: dict(self._upload_limit.oversized_records(db, local_state))
-                for local_state in local_states
+                state.team.id: dict(
+                    self._upload_limit.oversized_records(db, state.team.id, state.stored_records)
+                )
+                for state in local_states
             }
 
         self._status.held_back = await self._env.store.read(find_oversized)
+        await self._parcels.record_deliveries(local_states[0], is_confirmed=is_confirmed)
 
     async def _write_team_files(
-        self, local_state: MailboxLocalState, packs: Packs, *, has_turn: bool
+        self,
+        local_state: MailboxLocalState,
+        packs: Packs,
+        confirmations: tuple[bytes, ...],
+        *,
+        has_turn: bool,
     ) -> PostingPlan:
         """Delete a team's outdated files, and write its letters, packs and receipt, in this order."""
         deletions = await asyncio.to_thread(plan_deletions, self._take_snapshot(local_state))
@@ -250,7 +267,9 @@ class RoundRunner:
         while (posting := await self._write_packs(local_state, packs, has_turn=has_turn)) is None:
             current_state = await self._read_local_state(local_state.team)
             local_state = replace(local_state, stored_records=current_state.stored_records)
-        receipt = await asyncio.to_thread(plan_receipt, self._take_snapshot(local_state), PEER_AGENT)
+        receipt = await asyncio.to_thread(
+            plan_receipt, self._take_snapshot(local_state), PEER_AGENT, confirmations
+        )
         if receipt:
             await self._storage.post_message(FileKind.RECEIPT, *receipt)
         return posting
@@ -278,15 +297,16 @@ class RoundRunner:
         """Fetch the payloads that are too large for a pack. Return whether the time was enough for all."""
         env = self._env
         deadline = env.monotonic() + _LARGE_FILE_BUDGET_SECONDS
+        sealed_ids = (await self._parcels.inbox(local_states[0])).parts_to_fetch()
         for local_state in local_states:
-            sealed_ids = await asyncio.to_thread(parts_to_fetch, self._take_snapshot(local_state))
-            for cid in sealed_ids:
-                if env.monotonic() >= deadline:
-                    break
-                stored = await env.store.read(partial(get_inner_record, sealed=cid))
-                if stored:
-                    await self._deps.fetcher.prefetch(stored)
-                    self._deps.mirror.retry_now()
+            sealed_ids += await asyncio.to_thread(parts_to_fetch, self._take_snapshot(local_state))
+        for cid in sealed_ids:
+            if env.monotonic() >= deadline:
+                break
+            stored = await env.store.read(partial(get_inner_record, sealed=cid))
+            if stored:
+                await self._deps.fetcher.prefetch(stored)
+                self._deps.mirror.retry_now()
         return env.monotonic() < deadline
 
     async def _post_large_files(

@@ -39,6 +39,12 @@ class MailboxStatus:
 
     Each value is the record's author, and the time at which the loss was noticed.
     """
+    parcel_readers: set[AuthorId] = field(default_factory=set)
+    """The members to whom this mailbox carries what the user writes for them alone."""
+    posted_in_parcels: set[Cid] = field(default_factory=set)
+    """The records that this mailbox has marked as posted. Another mailbox may have the same recipient."""
+    parcel_files: set[str] = field(default_factory=set)
+    """The names of this device's parcels and their parts, which it deletes once they are not needed."""
     is_read_since_move: bool = False
     is_login_good: bool = False
     """Whether the password is right although the server refused it for this mailbox.

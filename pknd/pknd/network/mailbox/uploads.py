@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from pkn_protocol.mailbox.catalogue import HOUR_MS, is_within
 from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
-from pkn_protocol.mailbox.snapshot import MailboxLocalState
+from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState
 from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, PackPlan
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.records.deliveries import undelivered_ids
@@ -49,16 +49,21 @@ class UploadLimit:
             ):
                 return False
             self.refused_ids.add(cid)
-        elif (halved_pack_bytes := (self.pack_bytes or FULL_PACK_BYTES) // 2) < _MIN_UPLOAD_BYTES:
+            return True
+        return self.halve()
+
+    def halve(self) -> bool:
+        """Halve the size of packs and parcels. Return False if it is at its minimum."""
+        halved_pack_bytes = (self.pack_bytes or FULL_PACK_BYTES) // 2
+        if halved_pack_bytes < _MIN_UPLOAD_BYTES:
             return False
-        else:
-            self.pack_bytes = halved_pack_bytes
+        self.pack_bytes = halved_pack_bytes
         return True
 
     def oversized_records(
-        self, db: sqlite3.Connection, local_state: MailboxLocalState
+        self, db: sqlite3.Connection, circle: str, records: Mapping[Cid, LocalRecord]
     ) -> Iterator[tuple[Cid, str]]:
         """Yield the user's undelivered records that are too large, each with the reason."""
-        for cid in sorted(undelivered_ids(db, local_state.team.id) & local_state.stored_records.keys()):
-            if cid in self.refused_ids or local_state.stored_records[cid].parts == ():
+        for cid in sorted(undelivered_ids(db, circle) & records.keys()):
+            if cid in self.refused_ids or records[cid].parts == ():
                 yield cid, _UPLOAD_REFUSED_REASON if cid in self.refused_ids else _TOO_LARGE_REASON

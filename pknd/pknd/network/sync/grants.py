@@ -75,7 +75,7 @@ class GrantExchange:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
             for circle in sorted(circles - view.teams.keys()):
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
-                    grants = await self._ensure_grants(circle, connection.peer.device)
+                    grants = await self.ensure_grants(circle, connection.peer.device)
                     blocks |= dict.fromkeys(grant.block for grant in grants)
         affected_people = {view.me}
         sent_tags = set() if sent_tags is None else sent_tags
@@ -115,7 +115,7 @@ class GrantExchange:
             lambda db: list(key_grants_for_device(db, self._env, circle, tags, device))
         )
 
-    async def _ensure_grants(self, circle: str, device: DeviceId) -> Sequence[Record]:
+    async def ensure_grants(self, circle: str, device: DeviceId) -> Sequence[Record]:
         """Return the latest grants (encrypted keys) of a circle that the user owns, if they cover `device`.
 
         If they do not, first grant the current key to the members' devices. Return [] if `device` is still
@@ -168,6 +168,40 @@ class GrantExchange:
             return has_new_keys
 
         return await self._env.store.write(decrypt_stored_grants)
+
+    async def receive_personal(self, blocks: Sequence[bytes], owner: AuthorId, circle: str) -> bool:
+        """Store the keys of one of `owner`'s circles of one, from a parcel. Return whether a key was new."""
+
+        def open_records() -> list[tuple[Record, list[EpochKey]]]:
+            opened_records = []
+            for record in map(decode_record, blocks):
+                is_for_circle = record.author == owner and circle_granted(record) == circle
+                if is_for_circle and not is_about_named_circle(record):
+                    verify_record(record)
+                    opened_records.append((record, open_grant(record, self._env.keys.device_key)))
+            return opened_records
+
+        try:
+            received = await asyncio.to_thread(open_records)
+        except (RecordError, BadEncoding, CannotOpen) as error:
+            log.event("mailbox.bad_grant", LogLevel.WARNING, author=owner.hex(), error=str(error))
+            return False
+        now = self._env.now()
+
+        def store_received(db: sqlite3.Connection) -> bool:
+            cap_check = CapCheck(db, self._get_storage_caps)
+            has_new_keys = False
+            for record, keys in received:
+                if not keys or is_void(db, record):
+                    continue
+                if cap_check.try_admit(record) and cap_check.can_store_keys(owner):
+                    ingest(db, record, now=now)
+                    # An old file may return, and must not make a retired key current again.
+                    for key in keys:
+                        has_new_keys |= add_epoch(db, key, owner, circle, now=now, current=False)
+            return has_new_keys
+
+        return await self._env.store.write(store_received)
 
     async def _store_grants(self, blocks: Sequence[bytes], connection: Connection) -> bool:
         # An earlier release repeats all keys until each is proven.

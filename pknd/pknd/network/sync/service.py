@@ -18,6 +18,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.gossip.spreading import TreeSpreading
 from pkn_protocol.reconciliation.sums import comparison_instant
+from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Sealed
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
@@ -56,6 +57,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import COPY_SCOPE
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.floors import all_floors
+from pknd.storage.store.records.ingest import scope_of
 from pknd.storage.store.records.lead_quota import lift_cuts
 from pknd.storage.store.records.row_feed import CommittedRowChanges
 from pknd.storage.store.social.acquaintances import remember_acquaintances
@@ -182,6 +184,28 @@ class Sync:
             await self._finish_file_ingest(result)
 
         await self._run_shielded(store_batch, self._batch_write_semaphore)
+
+    async def ingest_parcel(
+        self, grants: Sequence[bytes], blocks: Sequence[bytes], writer: AuthorId, reader: AuthorId
+    ) -> None:
+        """Store the keys and records that `writer` has sealed for `reader` alone, and nothing else."""
+        circle = circle_of_one(reader)
+        if await self._grants.receive_personal(grants, writer, circle):
+            await self._people.refresh()
+        await self._refresh()
+        tags = {
+            tag for tag, epoch in self._epochs.items() if (epoch.author, epoch.circle) == (writer, circle)
+        }
+
+        def belongs_in_parcel(outer: Record, inner: Record | None) -> bool:
+            return scope_of(outer) in tags and inner is not None and inner.audience == circle
+
+        await self.ingest_from_mailbox(blocks, {writer}, belongs_in_parcel)
+
+    async def grant_to_devices(self, person: AuthorId, devices: Collection[DeviceId]) -> None:
+        """Renew the grants of the user's circle for one person, unless they cover these devices."""
+        for device in devices:
+            await self._grants.ensure_grants(circle_of_one(person), device)
 
     def reconnect(self) -> None:
         """End all connections, so that the next ones begin without refused records."""

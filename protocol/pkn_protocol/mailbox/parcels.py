@@ -1,0 +1,329 @@
+"""Rules for parcels, which carry what the user writes for one member alone (SPEC, Mailbox, Parcels).
+
+Each device keeps one parcel for each such member. The member's receipt confirms it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import field
+from functools import cached_property
+
+from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus
+from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind, derive_key
+from pkn_protocol.mailbox.parcel_files import digest_prefix, payload_confirmation, recipient_label
+from pkn_protocol.mailbox.reading import may_store_pack, pack_state_hash
+from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxSnapshot, SignedFile, missing_records
+from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, slot_devices
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.values import value_class
+
+FIRST_RELEASE = (0, 9)
+"""The first release that reads parcels."""
+_RELEASE_IN_AGENT = re.compile(r"pkn/([0-9]+)\.([0-9]+)")
+
+
+@value_class
+class ParcelState:
+    """A machine's knowledge of the circles of one between the user and the members of a team."""
+
+    secret: bytes
+    """A secret of this device, which keys the digests of its parcels."""
+    outgoing: Mapping[AuthorId, Mapping[Cid, LocalRecord]] = field(default_factory=dict)
+    """The user's sealed records, by the present or former member whom they are for."""
+    undelivered: Collection[Cid] = ()
+    """The outgoing records that their recipient is not known to have."""
+    recent: Collection[Cid] = ()
+    """The outgoing records that are under 30 days old."""
+    grants: Mapping[AuthorId, tuple[Cid, ...]] = field(default_factory=dict)
+    incoming: Mapping[Cid, LocalRecord] = field(default_factory=dict)
+    """The stored records that others have sealed for the user alone."""
+    blocked: Collection[AuthorId] = ()
+    without_keys: Collection[AuthorId] = ()
+    """The members who get no key while this device is paused after a restore."""
+
+
+@value_class
+class ParcelPlan:
+    """A parcel to write. The writer adds a random salt to `digest_prefix`."""
+
+    recipient: AuthorId
+    devices: tuple[DeviceId, ...]
+    records: tuple[Cid, ...]
+    digest_prefix: bytes
+    replaces: tuple[str, ...]
+
+
+def reads_parcels(agent: str | None) -> bool:
+    """Tell whether a receipt's `agent` names a release that reads parcels."""
+    release = _RELEASE_IN_AGENT.match(agent or "")
+    return release is not None and (int(release[1]), int(release[2])) >= FIRST_RELEASE
+
+
+class Inbox:
+    """The parcels that others have written for the user, at one moment."""
+
+    def __init__(self, snapshot: MailboxSnapshot, state: ParcelState) -> None:
+        self._snapshot = snapshot
+        self._local_state = snapshot.local_state
+        self._state = state
+
+    def may_take(self, cover: Cover) -> bool:
+        """Tell whether the keys and records of a parcel may be stored."""
+        return may_store_pack(self._local_state, cover) and cover.author not in self._state.blocked
+
+    def state_hash(self, entry: CatalogueEntry, cover: Cover) -> bytes:
+        """Hash the local state that decides whether reading a parcel again can give more."""
+        missing = missing_records(entry.contents, self._state.incoming)
+        return derive_key(pack_state_hash(self._local_state, cover, missing), bytes([self.may_take(cover)]))
+
+    def to_retry(self) -> list[CatalogueEntry]:
+        """List the parcels to read again, because the store may now accept records that it lacks."""
+        return [
+            parcel.entry
+            for parcel in self._parcels
+            if missing_records(parcel.entry.contents, self._state.incoming)
+            and parcel.entry.basis != self.state_hash(parcel.entry, parcel.cover)
+            and parcel.entry.may_fetch(self._local_state.now)
+        ]
+
+    def parts_to_fetch(self) -> list[Cid]:
+        """List the records whose payload this machine lacks, but can fetch completely from the mailbox.
+
+        The user's own records are among them after a restore.
+        """
+        entries = self._snapshot.entries
+        return [
+            cid
+            for records in (self._state.incoming, *self._state.outgoing.values())
+            for cid, record in records.items()
+            if record.parts and not record.has_payload
+            if all(
+                name in entries and entries[name].may_fetch(self._local_state.now) for name in record.parts
+            )
+        ]
+
+    def confirmations(self) -> tuple[bytes, ...]:
+        """List the hashes of the parcels that are wholly stored, and of their stored payloads in parts."""
+        stored = self._state.incoming
+        hashes = []
+        for parcel in self._parcels:
+            contents = parcel.entry.contents
+            if missing_records(contents, stored) <= contents.erased.keys():
+                hashes.append(parcel.entry.confirmation)
+            hashes += [
+                payload_confirmation(parcel.entry.confirmation, cid)
+                for cid in contents.records
+                if cid in stored and stored[cid].parts is not None and stored[cid].has_payload
+            ]
+        return tuple(sorted(set(hashes)))[:MAX_FILE_NAMES]
+
+    @cached_property
+    def _parcels(self) -> list[SignedFile]:
+        return [
+            parcel
+            for parcel in self._snapshot.current_files(FileKind.PARCEL)
+            if parcel.entry.status is FileStatus.OPEN and parcel.cover.author != self._local_state.me
+            if self.may_take(parcel.cover)
+        ]
+
+
+class Outbox:
+    """The parcels that this device has written or must write, at one moment.
+
+    `limit` lowers the size of a parcel, after the storage has refused a larger file.
+    """
+
+    def __init__(self, snapshot: MailboxSnapshot, state: ParcelState, limit: int | None = None) -> None:
+        self._snapshot = snapshot
+        self._local_state = snapshot.local_state
+        self._state = state
+        self._limit = limit or FULL_PACK_BYTES
+
+    @cached_property
+    def readers(self) -> frozenset[AuthorId]:
+        """The members who can get a parcel from this device."""
+        local_state = self._local_state
+        if not (local_state.is_member and local_state.is_participating):
+            return frozenset()
+        receipts = self._snapshot.receipts
+        readers = {
+            file.cover.author
+            for file, receipt in receipts
+            if reads_parcels(receipt.agent) and not receipt.given_up_seats
+            if file.cover.device in slot_devices(local_state, file.cover.author)
+        }
+        # A sync client may carry the deletion of a receipt before its replacement.
+        silent_members = local_state.team.people - {file.cover.author for file, _ in receipts}
+        readers.update(
+            person
+            for person in silent_members.intersection(self._state.outgoing)
+            if self._parcels_for(person) and slot_devices(local_state, person)
+        )
+        return frozenset(readers.difference(self._state.blocked, [local_state.me]))
+
+    def recipient_of(self, cover: Cover) -> AuthorId | None:
+        """Find the person for whom this device has written a parcel."""
+        team = self._local_state.team
+        for person in team.people | team.former:
+            if cover.digest.startswith(recipient_label(self._state.secret, person)):
+                return person
+        return None
+
+    def recipients(self) -> list[AuthorId]:
+        """List the members for whom this device keeps an up-to-date parcel now."""
+        if not self._snapshot.may_write:
+            return []
+        candidates = self.readers.intersection(self._state.outgoing).difference(self._state.without_keys)
+        return [person for person in sorted(candidates) if self._choose_records(person)]
+
+    def plans(self) -> list[ParcelPlan]:
+        """Plan a parcel for each recipient whose parcel is outdated, lost or damaged."""
+        plans = []
+        for person in self.recipients():
+            if self._find_up_to_date(person) is None:
+                devices = tuple(slot_devices(self._local_state, person))
+                replaces = tuple(sorted(parcel.name for parcel in self._parcels_for(person)))[:MAX_FILE_NAMES]
+                records = self._choose_records(person)
+                plans.append(ParcelPlan(person, devices, records, self._digest_prefix(person), replaces))
+        return plans
+
+    def parts_to_post(self) -> list[Cid]:
+        """List the records whose payloads must be written as parts."""
+        return sorted(
+            cid
+            for person in self.recipients()
+            for parcel in self._kept_parcels[person]
+            for cid, record in self._stored_records(person, parcel).items()
+            if record.has_payload and any(map(self._snapshot.needs_part, record.parts or ()))
+        )
+
+    def needed_files(self) -> set[str]:
+        """Name the parcels that stay, and their parts."""
+        names = set[str]()
+        for person, parcels in self._kept_parcels.items():
+            for parcel in parcels:
+                names.add(parcel.name)
+                for record in self._stored_records(person, parcel).values():
+                    names.update(record.parts or ())
+        return names
+
+    def deletions(self, written: Collection[str]) -> list[str]:
+        """List this device's parcels and parts that nobody needs. Call this after carrying out the plans.
+
+        `written` has the earlier results of `needed_files`, since a part or a damaged file names no writer.
+        """
+        own_names = {parcel.name for parcel in self._snapshot.own_files(FileKind.PARCEL)}
+        unneeded = own_names.union(written) - self.needed_files()
+        return sorted(filter(self._snapshot.is_listed, unneeded))
+
+    def posted_records(self) -> set[Cid]:
+        """Find the user's records that lie in the mailbox with their payloads, where their reader looks."""
+        posted = set()
+        for person, parcels in self._kept_parcels.items():
+            for parcel in parcels:
+                if not self._has_present_keys(person, parcel):
+                    continue
+                for cid, record in self._stored_records(person, parcel).items():
+                    has_parts = record.parts and all(map(self._snapshot.is_listed, record.parts))
+                    if has_parts or _is_whole_in(parcel, cid, record):
+                        posted.add(cid)
+        return posted
+
+    def delivered_records(self) -> set[Cid]:
+        """Find the user's records that their recipient has stored, with their payloads."""
+        delivered = set()
+        for person in self._state.outgoing:
+            confirmations = self._confirmations_by(person)
+            for parcel in self._parcels_for(person):
+                confirmation = parcel.entry.confirmation
+                for cid, record in self._stored_records(person, parcel).items():
+                    is_confirmed = confirmation in confirmations and _is_whole_in(parcel, cid, record)
+                    if is_confirmed or payload_confirmation(confirmation, cid) in confirmations:
+                        delivered.add(cid)
+        return delivered
+
+    @cached_property
+    def _kept_parcels(self) -> dict[AuthorId, list[SignedFile]]:
+        """The parcels that stay, by recipient. An outdated one stays until it can be replaced."""
+        kept = {}
+        for person in self.readers.intersection(self._state.outgoing):
+            if self._choose_records(person):
+                up_to_date = self._find_up_to_date(person)
+                kept[person] = [up_to_date] if up_to_date else self._parcels_for(person)
+        return kept
+
+    def _choose_records(self, person: AuthorId) -> tuple[Cid, ...]:
+        """Choose the records that a person's parcel must have: undelivered ones first, then the smallest."""
+        records = self._state.outgoing[person]
+        undelivered = self._state.undelivered
+        confirmations = self._confirmations_by(person)
+        # A status such as "solved" has no delivery mark, and must outlast a long absence too.
+        unconfirmed = {
+            cid
+            for parcel in self._parcels_for(person)
+            if parcel.entry.confirmation not in confirmations
+            for cid in parcel.entry.contents.records
+        }
+        due = [
+            cid for cid in records if cid in undelivered or cid in self._state.recent or cid in unconfirmed
+        ]
+        due.sort(key=lambda cid: (cid not in undelivered, records[cid].size, cid))
+        chosen = []
+        free_bytes = self._limit
+        for cid in due:
+            if records[cid].size <= free_bytes:
+                chosen.append(cid)
+                free_bytes -= records[cid].size
+        return tuple(chosen[:MAX_FILE_NAMES])
+
+    def _find_up_to_date(self, person: AuthorId) -> SignedFile | None:
+        """Find a parcel that has all chosen records, and nothing that the store has deleted."""
+        chosen = self._choose_records(person)
+        for parcel in self._snapshot.current_files(FileKind.PARCEL):
+            if parcel.cover.device != self._local_state.device or not self._has_present_keys(person, parcel):
+                continue
+            contents = parcel.entry.contents
+            stored = self._stored_records(person, parcel)
+            with_payload = {cid for cid, record in stored.items() if _has_inline_payload(record)}
+            is_unchanged = contents.records == stored.keys() and contents.with_payload == with_payload
+            if is_unchanged and contents.records.issuperset(chosen):
+                return parcel
+        return None
+
+    def _has_present_keys(self, person: AuthorId, parcel: SignedFile) -> bool:
+        """Tell whether all of a person's devices can read a parcel, and no removed one."""
+        is_intact = parcel.name not in self._snapshot.reported_damaged
+        return is_intact and parcel.cover.digest.startswith(self._digest_prefix(person))
+
+    def _digest_prefix(self, person: AuthorId) -> bytes:
+        devices = slot_devices(self._local_state, person)
+        return digest_prefix(self._state.secret, person, devices, self._state.grants.get(person, ()))
+
+    def _parcels_for(self, person: AuthorId) -> list[SignedFile]:
+        label = recipient_label(self._state.secret, person)
+        own_parcels = self._snapshot.own_files(FileKind.PARCEL)
+        return [parcel for parcel in own_parcels if parcel.cover.digest.startswith(label)]
+
+    def _stored_records(self, person: AuthorId, parcel: SignedFile) -> dict[Cid, LocalRecord]:
+        records = self._state.outgoing[person]
+        return {cid: records[cid] for cid in parcel.entry.contents.records if cid in records}
+
+    def _confirmations_by(self, person: AuthorId) -> set[bytes]:
+        """Collect a person's confirmations. Another member could only have copied them."""
+        return {
+            confirmation
+            for file, receipt in self._snapshot.receipts
+            if file.cover.author == person
+            for confirmation in receipt.confirmations
+        }
+
+
+def _has_inline_payload(record: LocalRecord) -> bool:
+    """Tell whether a record's payload is stored, and small enough to lie beside the record."""
+    return bool(record.has_payload) and record.parts is None
+
+
+def _is_whole_in(parcel: SignedFile, cid: Cid, record: LocalRecord) -> bool:
+    return record.has_payload is None or cid in parcel.entry.contents.with_payload

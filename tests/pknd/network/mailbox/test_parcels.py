@@ -1,0 +1,201 @@
+"""Words for one member alone cross a team's mailbox, while only one computer is ever on."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
+from tests.support.harness import running, wait_for
+from tests.support.homes import back_up, go_back
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.released import ReleasedNode
+
+pytestmark = pytest.mark.slow
+
+
+@contextmanager
+def awake(node: InsideNode) -> Iterator[None]:
+    with running(node):
+        settle()
+        yield
+        settle()
+
+
+def visit(*nodes: InsideNode) -> None:
+    for node in nodes:
+        with awake(node):
+            pass
+
+
+class Bridge:
+    """Carla, Bea and Dora share a team and its folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self.people = [InsideNode(name, folder) for name in ("Carla", "Bea", "Dora")]
+        self.drive = folder / "drive"
+        self.drive.mkdir()
+        carla, *guests = self.people
+        with running(*self.people):
+            carla.pkn("team", "new", "bridge")
+            carla.pkn("team", "mailbox", "bridge", str(self.drive))
+            self.link = carla.pkn("invite", "--team", "bridge")["invitation"]
+            for guest in guests:
+                guest.pkn("join", self.link, "--mailbox", str(self.drive))
+            settle()
+
+    def files(self, kind: str) -> dict[Path, bytes]:
+        return {file: file.read_bytes() for file in self.drive.glob(f"pkn-mailbox/{kind}-*")}
+
+    def skip(self, milliseconds: int) -> None:
+        for node in self.people:
+            node.inside.offset += milliseconds
+
+
+@pytest.fixture
+def bridge(tmp_path: Path) -> Bridge:
+    return Bridge(tmp_path)
+
+
+def marks(node) -> dict[str, str]:
+    return {group["audience"]: group["stage"] for group in node.pkn("status")["undelivered"]}
+
+
+def titles(node) -> set[str]:
+    return {item["title"] for item in node.pkn("list")["items"]}
+
+
+def test_a_large_file_reaches_its_one_reader_and_leaves_the_folder_after_a_month(bridge, tmp_path) -> None:
+    carla, bea, dora = bridge.people
+    content = os.urandom(1_500_000)
+    (tmp_path / "scan.bin").write_bytes(content)
+    with awake(carla):
+        carla.publish("# Kettle\n\nUse a megohmmeter.", "--to", "Bea")
+        scan = carla.pkn("publish", str(tmp_path / "scan.bin"), "--to", "Bea")
+        assert scan["undelivered"]["stage"] == "mailbox"
+    visit(dora, carla)
+    with awake(dora):
+        assert not titles(dora) and not dora.files_with(b"megohmmeter")
+    with awake(carla):
+        assert marks(carla) == {"Bea": "mailbox"}
+    with awake(bea):
+        assert bea.titles("megohmmeter", "--local") == ["Kettle"]
+        bea.pkn("get", scan["item"], "-o", str(tmp_path / "got.bin"))
+        assert (tmp_path / "got.bin").read_bytes() == content
+    with awake(carla):
+        assert not marks(carla) and len(bridge.files("parcel")) == 1 and bridge.files("part")
+    bridge.skip(31 * DAY_MS)
+    visit(carla)
+    assert not bridge.files("parcel") and not bridge.files("part")
+
+
+def test_a_parcel_is_mended_and_a_returning_one_revives_nothing(bridge) -> None:
+    carla, bea, _ = bridge.people
+    with awake(carla):
+        note = carla.publish("# Kettle", "--to", "Bea")
+    first = bridge.files("parcel")
+    for file in first:
+        file.unlink()
+    visit(carla)
+    [(file, data)] = bridge.files("parcel").items()
+    file.write_bytes(data[:-9])
+    visit(carla)
+    [(file, data)] = bridge.files("parcel").items()
+    file.write_bytes(data[:-9] + bytes(9))
+    visit(bea)
+    bridge.skip(2 * HOUR_MS)
+    visit(bea, carla)
+    assert not file.exists()
+    with awake(bea):
+        assert titles(bea) == {"Kettle"}
+    with awake(carla):
+        carla.pkn("retract", note, "--yes")
+    visit(bea)
+    for file, data in first.items():
+        file.write_bytes(data)
+    for node in (bea, carla):
+        with awake(node):
+            assert not titles(node)
+    assert len(bridge.files("parcel")) == 1 and first.keys().isdisjoint(bridge.files("parcel"))
+
+
+def test_a_restored_writer_keeps_what_it_posted_after_the_backup(bridge) -> None:
+    carla, bea, _ = bridge.people
+    with awake(carla):
+        regretted = carla.publish("# Regretted", "--to", "Bea")
+        Background.current().run(back_up(carla.inside))
+        carla.pkn("retract", regretted, "--yes")
+        carla.publish("# Later", "--to", "Bea")
+    go_back(carla.inside)
+    with awake(carla):
+        carla.pkn("status", "--review", "--yes")
+    with awake(bea):
+        assert titles(bea) == {"Later"}
+
+
+def test_blocking_and_removal_end_parcels_and_their_marks(bridge) -> None:
+    carla, bea, dora = bridge.people
+    with awake(bea):
+        bea.publish("# From Bea", "--to", "Dora")
+        bea.publish("# For Carla", "--to", "Carla")
+        bea.pkn("block", "Carla")
+    assert len(bridge.files("parcel")) == 1
+    with awake(dora):
+        assert titles(dora) == {"From Bea"}
+        dora.pkn("block", "Bea")
+    with awake(bea):
+        assert not marks(bea)
+        bea.publish("# Unwanted", "--to", "Dora")
+    with awake(dora):
+        assert "Unwanted" not in titles(dora)
+    with awake(bea):
+        assert marks(bea) == {"Dora": "mailbox"}
+    with awake(carla):
+        carla.pkn("team", "remove", "bridge", "Dora")
+    with awake(bea):
+        assert marks(bea) == {"Dora": "local"} and not bridge.files("parcel")
+
+
+def test_more_than_a_parcel_holds_goes_in_turns_and_is_marked_truly(bridge, tmp_path) -> None:
+    carla, bea, _ = bridge.people
+    with awake(carla):
+        for number in range(6):
+            (file := tmp_path / f"scan{number}.bin").write_bytes(os.urandom(900_000))
+            carla.pkn("publish", str(file), "--to", "Bea")
+        counts = {group["stage"]: group["files"] for group in carla.pkn("status")["undelivered"]}
+        assert counts == {"mailbox": 4, "local": 2}
+    visit(bea, carla, bea)
+    with awake(carla):
+        assert not marks(carla)
+        carla.publish("# Last", "--to", "Bea")
+        carla.pkn("team", "mailbox", "bridge", "--off")
+        assert marks(carla) == {"Bea": "local"}
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+def test_a_member_on_0_8_ignores_parcels_and_no_answer_to_them_is_called_posted(bridge, tmp_path) -> None:
+    carla, bea, _ = bridge.people
+    olga = ReleasedNode("Olga", tmp_path, "0.8.0")
+    with awake(carla), running(olga):
+        olga.pkn("join", carla.pkn("invite", "--team", "bridge")["invitation"])
+        olga.pkn("team", "mailbox", "bridge", str(bridge.drive))
+        question = olga.pkn("ask", "Why does it trip?", "--to", "bridge")["item"]
+        wait_for("the question", lambda: "Why does it trip?" in titles(carla))
+    with awake(bea):
+        bea.publish("# For Carla", "--to", "Carla")
+        note = bea.publish("# Log\n\nThe element leaks.", "--to", "private")
+        mark = bea.pkn("answer", question, "See my log.", "--with", note, "--yes")["undelivered"]
+        assert mark["stage"] == "local" and "pkn 0.9 or later, so this needs a connection" in mark["reason"]
+        daemon = bea.inside.daemon
+        detail = Background.current().run(daemon.library.items.show(question, fetch=False, timeout_s=1))
+        stages = Background.current().run(daemon.network.deliveries.stages_of_page(detail))
+        assert list(stages.comments.values()) == ["local"]
+    assert len(bridge.files("parcel")) == 1
+    with running(olga):
+        wait_for("the answer", lambda: "See my log" in olga.run("show", question).stdout)
+        assert not olga.pkn("team", "mailbox", "bridge")["problem"]
