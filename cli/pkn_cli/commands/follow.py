@@ -102,8 +102,8 @@ def follow(
     command that retracts it. While the whole folder is missing or empty, nothing changes.
 
     A file that was ignored, secret or private stays back when the rule goes, or when you rename or copy it.
-    pkn follow names it. --share-kept shares all such files, and pkn import FILE shares one. A file with a
-    merge conflict waits until you resolve it.
+    pkn follow names it. --share-kept shares all such files, and pkn import FILE shares one. A file with new
+    marks of a merge conflict waits until you resolve it, or import it by its name.
 
     Edits of a page are merged with each change of its file. pkn never writes to the file. A page in
     the trash stays there until its file changes.

@@ -41,6 +41,7 @@ from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forge
 from pknd.storage.store.sources.source_files import Source, source_at
 from pknd.transfer.folders.attachments import find_waiting_attachments, is_note
 from pknd.transfer.folders.debouncing import ChangeDebouncer, FileState
+from pknd.transfer.folders.disappearances import Disappearances
 from pknd.transfer.folders.events import FolderWatcher
 from pknd.transfer.folders.left_out import LeftOutRecorder
 from pknd.transfer.folders.missing import MissingFiles, check_missing_files
@@ -55,6 +56,7 @@ from pknd.transfer.folders.scan import (
 )
 from pknd.transfer.importing.file_selection import SelectedFiles, waiting_folders
 from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.merge_conflicts import CONFLICT_IN_CODE_NOTICE
 from pknd.transfer.importing.scan import describe_failure
 
 WATCHED_SCAN_INTERVAL_S = 600.0
@@ -126,6 +128,7 @@ class FolderFollower:
         self._kept_back_files: dict[str, _KeptBackFile] = {}
         self._left_out_recorder = LeftOutRecorder(env, str(folder.path))
         self._move_tracker = MoveTracker(env.store.files)
+        self._disappearances = Disappearances(env, folder)
         self._problem_paths: set[str] = set()
         self._last_new_problem_at = 0.0
         self._stamps_of_notes_to_relink: set[bytes] = set()
@@ -155,7 +158,7 @@ class FolderFollower:
         return [describe_failure(file.path, file.problem) for file in self.skipped_files if file.cause] + [
             FailedFile(format_path(Path(path)), error)
             for path, (_, _, error) in self._failed.items()
-            if not NoticeCode.ERASED_WORDS.matches(error)
+            if not NoticeCode.ERASED_WORDS.matches(error) and error != CONFLICT_IN_CODE_NOTICE
         ]
 
     async def list_kept_back(self) -> list[FileNote]:
@@ -173,16 +176,22 @@ class FolderFollower:
             FileNote(format_path(Path(path)), file.reason)
             for path, file in sorted(self._kept_back_files.items())
         ]
+        files += [
+            FileNote(format_path(Path(path)), error)
+            for path, (_, _, error) in sorted(self._failed.items())
+            if error == CONFLICT_IN_CODE_NOTICE
+        ]
         return files + waiting_folders(self.skipped_files)
 
     async def share_kept_back(self, names: Collection[str]) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Publish files and folders that waited for the user's approval.
 
-        `names` are their paths, as `list_kept_back` gives them.
+        `names` are their paths, as `list_kept_back` gives them. Files with a merge conflict count too.
         """
         kept_back_paths = [
             *map(Path, self._kept_back_files),
             *(file.path for file in self.skipped_files if file.is_kept_back),
+            *self._list_conflicted_paths(),
         ]
         approved_paths = [path for path in kept_back_paths if format_path(path) in names]
         scan_result = await run_in_own_thread(
@@ -203,6 +212,7 @@ class FolderFollower:
             files,
             self.folder.default_audience,
             keeps_audience=True,
+            renamed=self.missing.renamed,
             left_out=[*scan_result.skipped_files, *still_kept_back],
             allowed=approved_paths,
         )
@@ -216,6 +226,8 @@ class FolderFollower:
                         if Path(path) not in allowed_set
                     }
                     self.skipped_files = [file for file in self.skipped_files if file.path not in allowed_set]
+                    for path in approved_paths:
+                        self._failed.pop(str(path), None)
                     self._wakeup.set()
                 yield step
 
@@ -237,6 +249,13 @@ class FolderFollower:
         self._kept_back_files = {
             path: file for path, file in self._kept_back_files.items() if path not in stamps
         } | kept_back
+
+    def _list_conflicted_paths(self) -> list[Path]:
+        return [
+            Path(path)
+            for path, (_, _, error) in self._failed.items()
+            if NoticeCode.MERGE_CONFLICT.matches(error)
+        ]
 
     def _list_kept_back_found_files(self) -> list[FoundFile]:
         """Convert the files that wait for approval to `FoundFile` objects, marked as skipped."""
@@ -360,6 +379,8 @@ class FolderFollower:
             times.append(self._first_event_at + max(self.folder.quiet_seconds, self._last_scan.duration_s))
         if self._debouncer.next_due_time is not None:
             times.append(self._debouncer.next_due_time)
+        if self._disappearances.due_time is not None and self.state != AWAY:
+            times.append(self._disappearances.due_time)
         return min(times)
 
     def _scan_interval(self) -> float:
@@ -424,6 +445,7 @@ class FolderFollower:
         await self._left_out_recorder.record_kept_back_copies(stamps)
         moves = partial(self._move_tracker.update, stamps=stamps, renamed=self.missing.renamed)
         await run_in_own_thread(partial(self._env.store.read_blocking, moves))
+        await self._disappearances.update(scan_result, self.missing)
         for path in self.file_notes.keys() - scan_result.stamps.keys():
             del self.file_notes[path]
         for path in self._failed.keys() - scan_result.changed.keys():
@@ -483,6 +505,8 @@ class FolderFollower:
                 *(file for file in self._list_kept_back_found_files() if str(file.path) not in stamps),
             ],
             moves=self._move_tracker.old_paths,
+            later_files=[file.path for path, file in self._last_scan.changed.items() if path not in stamps],
+            vacated=self._disappearances.vacated,
         )
         await self._report_empty_files(sorted(empty_paths))
         error_by_path: dict[str, str] = {}
@@ -524,7 +548,12 @@ class FolderFollower:
             self._stamps_of_notes_to_relink = self._known_stamps & self._stamps_of_notes_to_relink.union(
                 stamps[path] for path in handled_paths if is_note(path)
             )
-        done_stamps = [stamps[path] for path in handled_paths if stamps[path] in self._known_stamps]
+        # A note that may lack links is looked at again after a restart too.
+        done_stamps = [
+            stamp
+            for stamp in map(stamps.__getitem__, handled_paths)
+            if stamp in self._known_stamps and stamp not in self._stamps_of_notes_to_relink
+        ]
         await self._env.store.write(partial(add_stamps, path=self.folder.path, stamps=done_stamps))
         self._needs_rescan = True
 

@@ -10,10 +10,14 @@ import sqlite3
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from math import inf
+from pathlib import Path
 
+from pknd.base.errors import DomainError
 from pknd.base.threads import threadsafe_callback
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import ExclusionScope, FoundFile
+from pknd.formats.capture.files.reading import capture_file
+from pknd.library.sources.files import snapshot_file
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.kept_back import (
     Extent,
@@ -25,13 +29,20 @@ from pknd.storage.store.sources.kept_back import (
 from pknd.transfer.folders.events import FolderWatcher
 from pknd.transfer.folders.own_thread import run_in_own_thread
 from pknd.transfer.importing.file_hashes import hash_file
-from pknd.transfer.importing.kept_back_check import build_lasting_row, find_kept_back_rows
+from pknd.transfer.importing.kept_back_matches import (
+    build_lasting_row,
+    find_kept_back_rows,
+    has_template_text,
+    is_copy_of,
+)
 from pknd.transfer.importing.kept_back_rows import (
     RememberedPath,
-    build_kept_back_rows,
+    build_left_out_rows,
     folders_to_remember,
+    is_content_shared,
     single_files_to_remember,
 )
+from pknd.transfer.importing.templates import TemplateFinder
 
 _RELIST_INTERVAL_S = 600.0
 """Time between two listings of watched folders. Listings are still needed, since an event may get lost."""
@@ -128,10 +139,10 @@ class LeftOutRecorder:
         self._wakeup.set()
 
     async def _store_paths(self, entries: Sequence[RememberedPath]) -> None:
-        if entries:
-            await self._write_rows(
-                await run_in_own_thread(partial(build_kept_back_rows, self._env.store, entries))
-            )
+        if entries and (
+            rows := await run_in_own_thread(partial(build_left_out_rows, self._env.store, entries))
+        ):
+            await self._env.store.write(partial(rows.save, now=self._env.now()))
 
     async def _write_rows(self, rows: Sequence[KeptBackFile]) -> None:
         if rows:
@@ -141,12 +152,33 @@ class LeftOutRecorder:
 def _build_kept_back_copy_rows(paths: Iterable[str], db: sqlite3.Connection) -> list[KeptBackFile]:
     """Build database rows for the files that match a kept-back file by path, inode or content."""
     rows = []
-    for hashes in filter(None, map(hash_file, paths if has_kept_back_files(db) else ())):
-        matched = find_kept_back_rows(db, hashes, is_new=False)
-        same_path_rows = [row for row in matched if row.place == hashes.path_hash]
-        if any(row.reason == Reason.NARROWER for row in same_path_rows):
+    templates = TemplateFinder()
+    for path in map(Path, paths if has_kept_back_files(db) else ()):
+        hashes = hash_file(path)
+        if hashes is None or not (matched := find_kept_back_rows(db, hashes, is_new=False)):
             continue
-        if (row := build_lasting_row(hashes, matched)) is not None:
+        if any(row.reason == Reason.NARROWER and row.place == hashes.path_hash for row in matched):
+            continue
+        body_digest = _read_body_digest(path)
+        if is_content_shared(db, body_digest):
+            # The ignored file is only a copy of a shared one.
+            matched = [row for row in matched if row.reason != Reason.IGNORED or not is_copy_of(row, hashes)]
+        row = build_lasting_row(
+            hashes,
+            matched,
+            is_template=templates.is_template(path),
+            is_from_template=has_template_text(db, hashes, body_digest, templates),
+        )
+        if row is not None:
             # An audience that the user has added since counts as approval, which the import has to see.
             rows.append(row._replace(names_readers=any(cause.names_readers for cause in matched)))
     return rows
+
+
+def _read_body_digest(path: Path) -> bytes:
+    """Hash a file's content without its front matter, as a published file's is hashed."""
+    try:
+        return snapshot_file(path, capture_file(path)).content or b""
+    except (DomainError, OSError):
+        # The import reports it.
+        return b""

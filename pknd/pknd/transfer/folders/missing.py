@@ -19,13 +19,11 @@ from pknd.formats.capture.files.unreadable import find_read_error
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.fingerprints import phrases
 from pknd.library.links.targets import aliases_of
-from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.files import find_source, snapshot_file
 from pknd.social.trust.audiences import AUDIENCES, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.storage.store.sources.source_files import (
     Source,
@@ -35,6 +33,8 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.transfer.folders.scan import FolderScan
 from pknd.transfer.importing.missing_files import find_missing_files
+from pknd.transfer.importing.moved_texts import published_text
+from pknd.transfer.importing.templates import TemplateFinder
 
 _MIN_SIMILARITY = 0.5
 """The similarity from which a new file may be a renamed copy of a missing note. It is Git's default."""
@@ -129,8 +129,9 @@ def _detect_renames(
     gone_paths = {Path(file.path) for file in previous.gone_files}
     folders = {path.parent for path in new_files}
     present_sources = [source for source in sources if os.fsencode(source.path) not in paths]
+    templates = TemplateFinder()
     present_sources.sort(
-        key=lambda source: ("template" not in str(source.path).lower(), source.path.parent not in folders)
+        key=lambda source: (not templates.is_template(source.path), source.path.parent not in folders)
     )
     return env.store.read_blocking(
         lambda db: (
@@ -205,13 +206,13 @@ def _match_renamed_files(
         path: text
         for path, source in unmatched_sources.items()
         if not _is_wider_than_default(audience_of_source(db, source) or PRIVATE, default_audience)
-        and (text := _published_text(db, files, source))
+        and (text := published_text(db, files, source))
     }
     common_lines = {
         line
         for source in present_sources
         if old_texts
-        for line in _nonblank_lines(_published_text(db, files, source))
+        for line in _nonblank_lines(published_text(db, files, source))
     }
     own_phrases = {path: _collect_phrases(text, common_lines) for path, text in old_texts.items()}
     # A note with only the lines of `present_sources`, or only headings and labels, is an empty template.
@@ -251,12 +252,6 @@ def _is_wider_than_default(audience: str, default_audience: str) -> bool:
     return widens_audience(default_audience, audience) and (
         default_audience == PRIVATE or audience in AUDIENCES
     )
-
-
-def _published_text(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
-    stored = get_record(db, source.record)
-    parsed = None if stored is None else parse_stored_text(db, files, stored.record)
-    return "" if parsed is None else (parsed.text or "").strip()
 
 
 def _nonblank_lines(text: str) -> list[str]:

@@ -39,6 +39,10 @@ class SelectedFiles:
     """
     allowed: Sequence[Path] = ()
     """Files and folders that waited for the user's approval, and that the user has now agreed to share."""
+    later_files: Sequence[Path] = ()
+    """Changed files that wait for a later import. They help to recognise a renamed folder."""
+    vacated: Container[Path] = ()
+    """Paths whose published files had been missing for a while before another file took their place."""
 
 
 def walk_request(request: ImportRequest) -> Iterator[FoundFile]:

@@ -39,7 +39,6 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.sources.kept_back import remember_kept_back
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
@@ -62,12 +61,13 @@ from pknd.transfer.importing.folder_planning import FolderPlan, FolderPlanner
 from pknd.transfer.importing.item_matching import keep_current_folders, match_existing_items
 from pknd.transfer.importing.kept_back_check import KeptBackCheck
 from pknd.transfer.importing.kept_back_rows import (
-    build_kept_back_rows,
+    build_left_out_rows,
     folders_to_remember,
     single_files_to_remember,
 )
 from pknd.transfer.importing.left_behind import describe_left_item, find_replaced_versions, publish_redirects
 from pknd.transfer.importing.missing_files import find_missing_files
+from pknd.transfer.importing.moved_folders import match_moved_folders
 from pknd.transfer.importing.older_sources import migrate_sources
 from pknd.transfer.importing.ordering import apply_navigations
 from pknd.transfer.importing.own_exports import DELETED_REASON
@@ -263,6 +263,7 @@ class Importer:
             scan.keeps_audience = selection.keeps_audience
             scan.renamed = selection.renamed
             scan.maybe_renamed = selection.maybe_renamed
+            scan.may_have_conflicts = frozenset(selection.allowed)
         scan.is_followed = selection is not None or request.as_followed
         if not request.dry_run:
             await self._remember_left_out(left_out)
@@ -294,14 +295,24 @@ class Importer:
             yield Progress(offset + len(chunk), None, format_path(chunk[-1]))
         kept_back_check = KeptBackCheck(scan, request, selection)
         store = self._env.store
+        all_left_out = [*left_out, *(selection.left_out if selection else ())]
         detect_moves = partial(
-            scan.detect_moved_texts, files=store.files, known_moves=selection.moves if selection else {}
+            scan.detect_moved_texts,
+            files=store.files,
+            known_moves=selection.moves if selection else {},
+            left_out=all_left_out,
+            vacated=selection.vacated if selection else (),
         )
         await asyncio.to_thread(store.read_blocking, detect_moves)
-        await asyncio.to_thread(store.read_blocking, kept_back_check.look_up_files)
+        match_folders = partial(match_moved_folders, files=store.files, scan=scan)
+        former_paths = await asyncio.to_thread(store.read_blocking, match_folders)
+        look_up_files = partial(
+            kept_back_check.look_up_files, left_out=all_left_out, former_paths=former_paths
+        )
+        await asyncio.to_thread(store.read_blocking, look_up_files)
         if selection is not None:
             await asyncio.to_thread(_skip_postponed, scan, selection)
-        await asyncio.to_thread(scan.add_left_out, [*left_out, *(selection.left_out if selection else ())])
+        await asyncio.to_thread(scan.add_left_out, all_left_out)
         import_plan = await asyncio.to_thread(self._plan_import, scan, request, kept_back_check)
         withheld = await asyncio.to_thread(withheld_file_notes, scan, people, strict=selection is None)
         picture_warnings = check_uncovered_pictures(scan, import_plan.to_write)
@@ -440,12 +451,12 @@ class Importer:
         """Remember the files and folders that are left out, before anything is published."""
         store = self._env.store
         rows = await asyncio.to_thread(
-            lambda: build_kept_back_rows(
+            lambda: build_left_out_rows(
                 store, [*single_files_to_remember(left_out), *folders_to_remember(left_out)]
             )
         )
         if rows:
-            await store.write(partial(remember_kept_back, rows=rows, now=self._env.now()))
+            await store.write(partial(rows.save, now=self._env.now()))
 
     def _plan_import(
         self, scan: ImportScan, request: ImportRequest, kept_back_check: KeptBackCheck
@@ -631,7 +642,10 @@ def _skip_postponed(scan: ImportScan, selection: SelectedFiles) -> None:
 def _relocated_sources(scan: ImportScan) -> list[tuple[Source, Path]]:
     """List the texts that have moved to another file, as pairs of stored `Source` and new path."""
     moved_files = (file for file in scan.files.values() if file.file.path in scan.moves) if scan.moves else ()
-    return [(file.source, file.file.path) for file in moved_files if file.source is not None]
+    relocated = [(file.source, file.file.path) for file in moved_files if file.source is not None]
+    # An item leaves its path only when the file that has taken this path is dealt with.
+    paths = {file.file.path for file in scan.files.values()} if scan.moved_to_ignored else set()
+    return relocated + [(source, path) for source, path in scan.moved_to_ignored if source.path in paths]
 
 
 def _with_canonical_paths(request: ImportRequest) -> ImportRequest:

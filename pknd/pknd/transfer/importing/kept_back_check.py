@@ -7,12 +7,13 @@ database table remembers those earlier files.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import field
 from pathlib import Path
 
 from pkn_protocol.control.work import FileNote, ImportRequest
 from pkn_protocol.values import dataclass
+from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -22,8 +23,15 @@ from pknd.storage.store.sources.kept_back import (
     Reason,
     find_kept_back,
     has_kept_back_files,
+    hash_path,
     release_kept_back,
     remember_kept_back,
+)
+from pknd.storage.store.sources.kept_folders import (
+    FolderRole,
+    describe_folder,
+    forget_kept_folder,
+    remember_kept_folders,
 )
 from pknd.storage.store.sources.source_files import (
     Source,
@@ -33,8 +41,17 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.transfer.importing.file_hashes import FileHashes, hash_file
 from pknd.transfer.importing.file_selection import SelectedFiles
+from pknd.transfer.importing.kept_back_matches import (
+    REASONS_FROM_EXISTING_ITEMS,
+    build_lasting_row,
+    find_kept_back_rows,
+    has_template_text,
+    without_short_templates,
+)
 from pknd.transfer.importing.kept_back_rows import MAX_FOLDER_ENTRIES
+from pknd.transfer.importing.renamed_folders import RenamedFolders, RenamedFolderSearch
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
+from pknd.transfer.importing.templates import TemplateFinder
 
 _COPY_OF_NARROWER_NOTE_MESSAGE = "it has the text or the name of a note for fewer readers"
 REASON_MESSAGES: dict[str, str] = {
@@ -43,8 +60,9 @@ REASON_MESSAGES: dict[str, str] = {
     Reason.SECRET: "it was left out before for a key or password",
     Reason.NARROWER: _COPY_OF_NARROWER_NOTE_MESSAGE,
     Reason.TWIN: _COPY_OF_NARROWER_NOTE_MESSAGE,
+    Reason.RENAMED: "its folder has the files of a folder that was kept back",
+    Reason.DOUBTED: "its folder appeared when a kept-back folder vanished, and may be that folder",
 }
-_REASONS_FROM_EXISTING_ITEMS = (Reason.NARROWER, Reason.TWIN)
 
 
 @dataclass(slots=True)
@@ -55,6 +73,8 @@ class _MatchingRows:
     """The matching rows for single files."""
     folders: list[tuple[Path, KeptBackFile]] = field(default_factory=list)
     """The rows for the folders above the file, each with the folder's path."""
+    is_from_template: bool = False
+    """Whether the file has the text of a template."""
 
 
 class KeptBackCheck:
@@ -75,6 +95,12 @@ class KeptBackCheck:
         self._hashes: dict[int, FileHashes] = {}
         self._matching_rows_by_file: dict[int, _MatchingRows] = {}
         self._folder_rows: dict[Path, list[tuple[Path, KeptBackFile]]] = {}
+        self._former_paths: Mapping[Path, Path] = {}
+        self._renamed = RenamedFolders()
+        self._templates = TemplateFinder()
+        self._waiting_files_by_folder: dict[Path, list[Path]] = {}
+        self._outgoing_pictures: dict[bytes, set[str]] = {}
+        """The audiences that this import gives to each content because a note shows it."""
         self._new_rows: list[KeptBackFile] = []
         self._released_files: list[tuple[FileHashes, str, tuple[bytes, ...]]] = []
         self._released_folders: set[tuple[Path, bytes]] = set()
@@ -84,23 +110,23 @@ class KeptBackCheck:
             else []
         )
 
-    def look_up_files(self, db: sqlite3.Connection) -> None:
+    def look_up_files(
+        self, db: sqlite3.Connection, left_out: Sequence[FoundFile], former_paths: Mapping[Path, Path]
+    ) -> None:
         """Find the table's rows that match each file.
 
-        Call this right after the files are read, since the files may change on disk.
+        Call this right after the files are read, since the files may change on disk. `former_paths` says
+        where the new files of a moved folder lay, and the folders above them.
         """
-        has_rows = has_kept_back_files(db)
+        self._former_paths = former_paths
+        self._renamed = self._find_renamed_folders(db, left_out)
+        has_rows = has_kept_back_files(db) or bool(self._renamed)
         has_items = has_sources(db)
         for number, scanned in self._files_on_disk() if has_rows or has_items else ():
             match = _MatchingRows(list(self._rows_for_exposed_items(db, scanned)) if has_items else [])
             if (has_rows or match.rows) and (hashes := hash_file(scanned.file.path)) is not None:
                 self._hashes[number] = hashes
-                match.rows += find_kept_back_rows(
-                    db, hashes, scanned.file.content or b"", is_new=scanned.source is None
-                )
-                match.folders = (
-                    self._ancestor_folder_rows(db, scanned.file.path.parent) if scanned.source is None else []
-                )
+                self._add_stored_rows(db, scanned, hashes, match)
             if match.rows or match.folders:
                 self._matching_rows_by_file[number] = match
 
@@ -116,6 +142,8 @@ class KeptBackCheck:
 
         Call this after links are resolved, since only then are the attachments' audiences known.
         """
+        for scanned in self._scan.files.values() if self._matching_rows_by_file else ():
+            self._note_outgoing_picture(scanned)
         self._check_files(db, attachments=True)
         for number, scanned in self._scan.files.items():
             if not scanned.is_kept_back:
@@ -123,17 +151,77 @@ class KeptBackCheck:
 
     @property
     def has_changes(self) -> bool:
-        return bool(self._new_rows or self._released_files or self._released_folders)
+        has_releases = bool(self._released_files or self._released_folders)
+        return has_releases or bool(self._new_rows or self._renamed or self._waiting_files_by_folder)
 
     def save(self, db: sqlite3.Connection, now: int) -> None:
         """Write the decisions into the table of kept-back files."""
+        self._renamed.save(db, now)
         for hashes, audience, contents in self._released_files:
             release_kept_back(db, hashes.path_hash, audience, hashes.identity, contents)
         blocked_folders = {folder for path in self._paths_awaiting_approval for folder in path.parents}
         for folder, path_hash in self._released_folders:
             if folder not in blocked_folders:
                 release_kept_back(db, path_hash, PRIVATE)
+                forget_kept_folder(db, path_hash)
         remember_kept_back(db, self._new_rows, now)
+        waiting_folders = []
+        for folder, files in self._waiting_files_by_folder.items():
+            is_top = self._waiting_files_by_folder.keys().isdisjoint(folder.parents)
+            waiting_folders.append(
+                describe_folder(folder, FolderRole.TOP if is_top else FolderRole.INNER, files)
+            )
+        remember_kept_folders(db, waiting_folders, now, are_complete=False)
+
+    def _find_renamed_folders(self, db: sqlite3.Connection, left_out: Sequence[FoundFile]) -> RenamedFolders:
+        files = [scanned for _, scanned in self._files_on_disk() if scanned.stored_source is None]
+        paths = [scanned.file.path for scanned in files]
+        old_paths = {scanned.file.path: scanned.source.path for scanned in files if scanned.source}
+        roots = self._scan.named_paths
+        selection = self._selection
+        if selection is None or not selection.keeps_audience:
+            return RenamedFolderSearch(db, roots, paths, old_paths, left_out).run()
+        if not paths:
+            return RenamedFolders()
+        old_paths = {**selection.renamed, **old_paths}
+        search = RenamedFolderSearch(db, roots, [*paths, *selection.later_files], old_paths, left_out)
+        return search.run(due_files=paths)
+
+    def _add_stored_rows(
+        self, db: sqlite3.Connection, scanned: ScannedFile, hashes: FileHashes, match: _MatchingRows
+    ) -> None:
+        path = scanned.file.path
+        body_digest = scanned.file.content or b""
+        match.rows += find_kept_back_rows(db, hashes, body_digest, is_new=scanned.source is None)
+        match.is_from_template = bool(match.rows) and has_template_text(
+            db, hashes, body_digest, self._templates
+        )
+        if match.is_from_template:
+            match.rows = without_short_templates(match.rows, hashes)
+        if scanned.source is None or scanned.source.path != path:
+            match.rows += self._rows_from_other_path(db, path, hashes)
+            match.folders = self._ancestor_folder_rows(db, path.parent)
+
+    def _rows_from_other_path(
+        self, db: sqlite3.Connection, path: Path, hashes: FileHashes
+    ) -> list[KeptBackFile]:
+        """List the rows that a file or folder has brought along when a folder was renamed or moved."""
+        if path in self._former_paths and path not in self._renamed.rows:
+            for row in find_kept_back(db, hash_path(self._former_paths[path]), None):
+                extent = Extent.FILE if row.extent == Extent.FILE else Extent.FOLDER
+                self._renamed.rows[path] = hashes.to_kept_back_row(row.reason, row.audience, extent)
+        return [self._renamed.rows[path]] if path in self._renamed.rows else []
+
+    def _note_outgoing_picture(self, scanned: ScannedFile) -> None:
+        audience = scanned.rules.decide(scanned.old_audience)[0]
+        content = scanned.file.content
+        if not (content and scanned.rules.embedding_audiences) or scanned.is_retracted or scanned.is_doubted:
+            return
+        match = self._matching_rows_by_file.get(scanned.number, _MatchingRows())
+        if not match.folders and not any(
+            self._is_restricted_by(row, scanned, audience) for row in match.rows
+        ):
+            self._outgoing_pictures.setdefault(content, set()).add(audience)
 
     def _files_on_disk(self) -> Iterator[tuple[int, ScannedFile]]:
         return (
@@ -151,12 +239,15 @@ class KeptBackCheck:
         if scanned.source is not None and scanned.source.file.content == content:
             return
         duplicates = sources_with_content(db, content) if content and not scanned.is_blank else []
+        places_and_sources = [(b"", duplicate) for duplicate in duplicates]
         if scanned.source is None and scanned.stored_source is not None:
-            duplicates.append(scanned.stored_source)
-        for duplicate in duplicates:
-            audience = audience_of_source(db, duplicate)
-            if audience is not None and (audience == PRIVATE or self._is_in_named_paths(duplicate)):
-                yield KeptBackFile(b"", b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0)
+            places_and_sources.append((hash_path(scanned.file.path), scanned.stored_source))
+        for place, source in places_and_sources:
+            audience = audience_of_source(db, source)
+            if audience is not None and (audience == PRIVATE or self._is_in_named_paths(source)):
+                yield KeptBackFile(
+                    place, b"", None, None, Reason.TWIN, audience, Extent.FILE, False, False, 0
+                )
 
     def _is_in_named_paths(self, source: Source) -> bool:
         return any(source.path.is_relative_to(root) for root in self._scan.named_paths)
@@ -170,6 +261,7 @@ class KeptBackCheck:
                 )
                 if (hashes := hash_file(folder)) is not None:
                     rows = find_kept_back(db, hashes.path_hash, hashes.identity)
+                    rows += self._rows_from_other_path(db, folder, hashes)
                     folder_rows += [(folder, row) for row in rows if row.extent != Extent.FILE]
             self._folder_rows[folder] = folder_rows
         return self._folder_rows[folder]
@@ -191,22 +283,23 @@ class KeptBackCheck:
                 self._released_files.append((hashes, audience, (hashes.content, scanned.file.content or b"")))
                 self._released_folders.update((folder, row.place) for folder, row in match.folders)
             else:
-                self._keep_back(scanned, hashes, causes)
+                self._keep_back(scanned, hashes, match, causes)
 
     def _is_restricted_by(self, row: KeptBackFile, scanned: ScannedFile, audience: str) -> bool:
         is_widened = scanned.rules.may_widen and scanned.old_audience not in (None, audience)
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
-        if row.reason in _REASONS_FROM_EXISTING_ITEMS and (scanned.rules.embedding_audiences or is_widened):
+        if row.reason in REASONS_FROM_EXISTING_ITEMS and (scanned.rules.embedding_audiences or is_widened):
             return False
         return widens_audience(row.audience, audience, self._scan.people)
 
     def _is_already_shared(self, db: sqlite3.Connection, scanned: ScannedFile, audience: str) -> bool:
-        """Tell whether the file's readers have its content already."""
+        """Tell whether the file's readers have its content already, or get it with a note."""
         if scanned.source is not None and scanned.source.digest == scanned.file.digest:
             return True
         content = b"" if scanned.is_blank else scanned.file.content
         duplicates = sources_with_content(db, content) if content else []
-        audiences = (audience_of_source(db, duplicate) or PRIVATE for duplicate in duplicates)
+        audiences = {audience_of_source(db, duplicate) or PRIVATE for duplicate in duplicates}
+        audiences.update(self._outgoing_pictures.get(content or b"", ()))
         return any(not widens_audience(shared_with, audience, self._scan.people) for shared_with in audiences)
 
     def _has_consent(
@@ -237,15 +330,25 @@ class KeptBackCheck:
         self.shared_by_script.append(FileNote(format_path(scanned.file.path), note))
         return True
 
-    def _keep_back(self, scanned: ScannedFile, hashes: FileHashes, causes: Sequence[KeptBackFile]) -> None:
+    def _keep_back(
+        self, scanned: ScannedFile, hashes: FileHashes, match: _MatchingRows, causes: Sequence[KeptBackFile]
+    ) -> None:
         scanned.is_kept_back = True
         self._paths_awaiting_approval.append(scanned.file.path)
         self.kept_back.append(FileNote(format_path(scanned.file.path), REASON_MESSAGES[causes[0].reason]))
         # Beyond the limit, the rows that matched go on holding the files.
-        if (
-            len(self.kept_back) <= MAX_FOLDER_ENTRIES
-            and (row := build_lasting_row(hashes, causes)) is not None
-        ):
+        if len(self.kept_back) > MAX_FOLDER_ENTRIES:
+            return
+        path = scanned.file.path
+        for folder in {folder for folder, row in match.folders if row.reason != Reason.TEMPLATE}:
+            self._waiting_files_by_folder.setdefault(folder, []).append(path)
+        row = build_lasting_row(
+            hashes,
+            causes,
+            is_template=self._templates.is_template(path),
+            is_from_template=match.is_from_template,
+        )
+        if row is not None:
             self._new_rows.append(row)
 
     def _remember_if_fewer_readers(self, number: int, scanned: ScannedFile) -> None:
@@ -269,45 +372,4 @@ class KeptBackCheck:
 
 
 def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:
-    return any(row.reason in _REASONS_FROM_EXISTING_ITEMS and row.audience == PRIVATE for row in causes)
-
-
-def find_kept_back_rows(
-    db: sqlite3.Connection, hashes: FileHashes, body_digest: bytes = b"", *, is_new: bool
-) -> list[KeptBackFile]:
-    """Find the rows in the table of kept-back files that match a file.
-
-    `body_digest` is the digest of the file's text without its front matter.
-    """
-    rows = []
-    for row in find_kept_back(
-        db, hashes.path_hash, hashes.identity, hashes.content, body_digest if hashes.content else b""
-    ):
-        has_content = (
-            bool(row.content)
-            and row.content in (hashes.content, body_digest)
-            and not hashes.is_older_than(row)
-        )
-        has_identity = row.identity is not None and row.identity == hashes.identity
-        if row.reason == Reason.NARROWER and row.place == hashes.path_hash and not is_new:
-            # Its item says who reads it now.
-            has_identity = False
-        has_path = row.holds_place and row.place == hashes.path_hash
-        if row.extent == Extent.FILE and (has_content or has_identity or has_path):
-            rows.append(row)
-    return rows
-
-
-def build_lasting_row(hashes: FileHashes, causes: Iterable[KeptBackFile]) -> KeptBackFile | None:
-    """Build a row for a file that needs consent, so that it still does after an edit or a renaming.
-
-    `causes` are the rows that the file matched. Return None if all of them are ignored templates, whose
-    copies are meant to be filled in.
-    """
-    non_template_rows = [row for row in causes if row.reason != Reason.TEMPLATE]
-    if not non_template_rows:
-        return None
-    cause = min(non_template_rows, key=lambda row: row.audience != PRIVATE)
-    return hashes.to_kept_back_row(
-        Reason.TWIN if cause.reason in _REASONS_FROM_EXISTING_ITEMS else cause.reason, cause.audience
-    )
+    return any(row.reason in REASONS_FROM_EXISTING_ITEMS and row.audience == PRIVATE for row in causes)

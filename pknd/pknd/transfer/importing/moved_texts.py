@@ -7,17 +7,22 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Container, Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from pkn_system import system
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.reading import capture_file
 from pknd.library.contents.fingerprints import phrases
 from pknd.library.sources.carry_over import parse_stored_text
-from pknd.library.sources.files import is_distinctive
+from pknd.library.sources.files import is_distinctive, snapshot_file
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get_record, time_of
 from pknd.storage.store.sources.source_files import Source, source_at, sources_with_content
 from pknd.transfer.importing.file_hashes import read_file_head
+from pknd.transfer.importing.kept_back_rows import folders_to_remember, single_files_to_remember
 
 _MIN_KEPT_PHRASE_FRACTION = 0.5
 """The fraction of its published phrases that a file must keep to count as edited rather than replaced.
@@ -29,6 +34,8 @@ _MAX_DUPLICATES = 20
 
 Content that is more common is probably a blank form.
 """
+_MAX_COMPARED_IGNORED_FILES = 200
+"""The most ignored files to read in the search for one moved text. Those that changed last come first."""
 
 
 def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path, bytes]) -> dict[Path, Path]:
@@ -67,6 +74,68 @@ def find_moves(db: sqlite3.Connection, files: BlockFiles, contents: Mapping[Path
     return moves
 
 
+def find_moves_into_ignored(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    changed: Iterable[Source],
+    left_out: Sequence[FoundFile],
+    vacated: Container[Path],
+) -> dict[Path, Path]:
+    """Find the texts that moved to an ignored path, and whose old path another text has taken. Blocking.
+
+    Map each new path to the old path. `changed` has the last publications of the changed files. For a path in
+    `vacated`, any ignored file with the old text counts. For other paths, a backup must be ruled out.
+    """
+    if not any(found.remember_as for found in left_out):
+        return {}
+    replaced = [source for source in changed if not _is_edited(db, files, source)]
+    ignored_files = _list_ignored_files(left_out) if replaced else []
+    moves: dict[Path, Path] = {}
+    for source in replaced:
+        published_at_ns = (time_of(db, source.record) or 0) * 1_000_000
+        paths = (
+            path
+            for changed_at_ns, path in ignored_files[:_MAX_COMPARED_IGNORED_FILES]
+            if path.suffix == source.path.suffix and path not in moves
+            # A renaming changes a file's ctime.
+            if source.path in vacated or (changed_at_ns > published_at_ns and _was_renamed(db, path, source))
+        )
+        for path in paths:
+            if source_at(db, path) is None and _has_published_content(db, files, source, path):
+                moves[path] = source.path
+                break
+    return moves
+
+
+def published_text(db: sqlite3.Connection, files: BlockFiles, source: Source) -> str:
+    """Return the text that was last published from a file. It is empty if the store has no such text."""
+    version = get_record(db, source.record)
+    parsed = None if version is None else parse_stored_text(db, files, version.record)
+    return "" if parsed is None else (parsed.text or "").strip()
+
+
+def _list_ignored_files(left_out: Sequence[FoundFile]) -> list[tuple[int, Path]]:
+    """List the ignored files that can be read, each with its ctime, the latest first."""
+    found = []
+    for entry in (*single_files_to_remember(left_out), *folders_to_remember(left_out)):
+        if entry.read_content:
+            with suppress(OSError):
+                found.append((os.lstat(entry.path).st_ctime_ns, Path(entry.path)))
+    return sorted(found, reverse=True)
+
+
+def _has_published_content(db: sqlite3.Connection, files: BlockFiles, source: Source, path: Path) -> bool:
+    if text := published_text(db, files, source):
+        return _has_most_of(text, path)
+    try:
+        return (
+            bool(source.file.content)
+            and snapshot_file(path, capture_file(path)).content == source.file.content
+        )
+    except (DomainError, OSError):
+        return False
+
+
 def _find_duplicates(db: sqlite3.Connection, content: bytes) -> list[Source]:
     duplicates = sources_with_content(db, content) if content else []
     return duplicates if len(duplicates) <= (_MAX_DUPLICATES if is_distinctive(content) else 1) else []
@@ -89,12 +158,13 @@ def _was_renamed(db: sqlite3.Connection, path: Path, source: Source) -> bool:
 
 def _is_edited(db: sqlite3.Connection, files: BlockFiles, source: Source) -> bool:
     """Tell whether a published file was merely edited: it still has most of its published text."""
-    version = get_record(db, source.record)
-    published_content = None if version is None else parse_stored_text(db, files, version.record)
-    if published_content is None or not published_content.text:
-        return False
-    text = read_file_head(source.path).decode("utf-8", "replace")
-    old_phrases = set(phrases(published_content.text))
+    old_text = published_text(db, files, source)
+    return bool(old_text) and _has_most_of(old_text, source.path)
+
+
+def _has_most_of(old_text: str, path: Path) -> bool:
+    text = read_file_head(path).decode("utf-8", "replace")
+    old_phrases = set(phrases(old_text))
     if not old_phrases:
-        return published_content.text.strip() in text
+        return old_text in text
     return len(old_phrases.intersection(phrases(text))) >= _MIN_KEPT_PHRASE_FRACTION * len(old_phrases)

@@ -15,7 +15,7 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import field, replace
 from pathlib import Path
 
-from pkn_protocol.control.steps import Notice, NoticeCode, joined
+from pkn_protocol.control.steps import Notice, joined
 from pkn_protocol.control.work import FailedFile, FileNote, ImportRequest
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import Cid
@@ -28,7 +28,6 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import find_read_error, unreadable_error
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
-from pknd.formats.capture.syntax.conflicts import has_conflict_marks
 from pknd.library.contents.fingerprints import FingerprintIndex
 from pknd.library.contents.payloads import retains_location
 from pknd.library.contents.saved_files import SavedFiles
@@ -71,10 +70,10 @@ from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_items_outside
 from pknd.transfer.importing.content_cache import ContentCache
 from pknd.transfer.importing.converted_exports import ConvertedExports
-from pknd.transfer.importing.file_hashes import read_file_head
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.known_entries import KnownBookmarks
-from pknd.transfer.importing.moved_texts import find_moves
+from pknd.transfer.importing.merge_conflicts import find_merge_conflict
+from pknd.transfer.importing.moved_texts import find_moves, find_moves_into_ignored
 from pknd.transfer.importing.outside_notes import find_published_embeds, links_in_left_out_notes
 from pknd.transfer.importing.own_exports import ListedFile, OwnExports, ReadFile, SeparateCopy
 from pknd.transfer.importing.returning_files import ExportMatch
@@ -90,10 +89,6 @@ _UNLINKED_FILE_OMISSION = OmissionKind(
     "you can share each by itself",
 )
 
-MERGE_CONFLICT_NOTICE = Notice(
-    "it has the marks of a merge conflict; resolve that, and it goes out by itself",
-    code=NoticeCode.MERGE_CONFLICT,
-)
 MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 
 
@@ -191,7 +186,11 @@ class ImportScan:
 
     It has only the moves where another file has the old path now, or had the new path before.
     """
+    moved_to_ignored: list[tuple[Source, Path]] = field(default_factory=list)
+    """Published files that have moved to an ignored path, while another file has their old path."""
     is_followed: bool = False
+    may_have_conflicts: Container[Path] = ()
+    """Files that the user has agreed to publish even with the marks of a merge conflict."""
     bookmarks: KnownBookmarks | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     vault_folders: VaultFolders = field(default_factory=VaultFolders)
@@ -236,12 +235,17 @@ class ImportScan:
         return self.own_exports is None or not self.own_exports.is_listed(db, path)
 
     def detect_moved_texts(
-        self, db: sqlite3.Connection, files: BlockFiles, known_moves: Mapping[Path, Path]
+        self,
+        db: sqlite3.Connection,
+        files: BlockFiles,
+        known_moves: Mapping[Path, Path],
+        left_out: Sequence[FoundFile],
+        vacated: Container[Path],
     ) -> None:
         """Find the texts that moved to other files, and assign their items to those files.
 
         Call this after all files are read. `known_moves` has the moves that the scan of a followed folder has
-        already found.
+        already found, and `vacated` the paths that it has seen empty.
         """
         if not (known_moves or any(file.stored_source for file in self.files.values())):
             return
@@ -264,16 +268,34 @@ class ImportScan:
             if path in changed and path not in self.moves and old_path not in self._old_paths_of_moved_texts:
                 self.moves[path] = old_path
                 self._old_paths_of_moved_texts.add(old_path)
-        files_to_reread = {}
+        stayed = {
+            path: source
+            for path in changed.keys() - self._old_paths_of_moved_texts
+            if (source := self.files[numbers[path]].stored_source) is not None
+        }
+        for path, old_path in find_moves_into_ignored(db, files, stayed.values(), left_out, vacated).items():
+            self.moved_to_ignored.append((stayed[old_path], path))
+            self._old_paths_of_moved_texts.add(old_path)
+        self._matched_source_paths |= self._old_paths_of_moved_texts
+        numbers_to_reread = []
         for path, number in numbers.items():
             source = self.files[number].source
             if path in self.moves or (source is not None and source.path in self._old_paths_of_moved_texts):
-                files_to_reread[path] = number
-                self.postpone(number)
-                self.items.pop(number, None)
-                self._hidden_hrefs.pop(number, None)
-        self._matched_source_paths |= self._old_paths_of_moved_texts
-        self._read_files(db, files, files_to_reread, files_to_reread)
+                numbers_to_reread.append(number)
+        self.reread(db, files, numbers_to_reread)
+        for source, _ in self.moved_to_ignored:
+            if source.path in vacated and numbers[source.path] in self.files:
+                # The new file has nothing to do with the note that left long before.
+                self.files[numbers[source.path]].stored_source = None
+
+    def reread(self, db: sqlite3.Connection, files: BlockFiles, numbers: Iterable[int]) -> None:
+        """Read files again, now that it is known where they have moved from. Blocking."""
+        number_by_path = {self.path(number): number for number in numbers}
+        for number in number_by_path.values():
+            self.postpone(number)
+            self.items.pop(number, None)
+            self._hidden_hrefs.pop(number, None)
+        self._read_files(db, files, number_by_path, number_by_path)
 
     def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell whether a file is one of the user's own, and not an upload or an entry of an export."""
@@ -321,13 +343,9 @@ class ImportScan:
             # file of a team's export, whose original stays with the old team.
             is_team_file = path in self.team_files.by_path
             may_have_moved = not (is_uploaded(stable_path) or is_team_file)
-            if (
-                self.is_followed
-                and _is_in_conflict(path, parsed)
-                and not (stored_source and stored_source.digest == file.digest)
-            ):
+            if conflict := self._find_conflict(db, files, path, file, parsed, stored_source):
                 self._merge_conflict_paths.add(path)
-                self.failed.append(FailedFile(format_path(path), MERGE_CONFLICT_NOTICE))
+                self.failed.append(FailedFile(format_path(path), conflict))
                 continue
             if isinstance(exported, ListedFile):
                 self._add_listed_file(number, ReadFile(path, file, parsed, stored_source), hrefs, exported)
@@ -457,6 +475,20 @@ class ImportScan:
         if source is not None:
             self._matched_source_paths.add(source.path)
             self.items[number] = source.item
+
+    def _find_conflict(
+        self,
+        db: sqlite3.Connection,
+        files: BlockFiles,
+        path: Path,
+        file: SourceFile,
+        parsed: ParsedContent,
+        stored_source: Source | None,
+    ) -> Notice | None:
+        if not self.is_followed or path in self.may_have_conflicts:
+            return None
+        source = stored_source or self._find_renamed_source(db, file.path)
+        return find_merge_conflict(db, files, path, file, parsed, source, self.people)
 
     def _audience_rules_for(
         self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None, path: Path
@@ -835,18 +867,6 @@ def begin_scan(
 def _limit_to_copy(rules: AudienceRules, copy: SeparateCopy) -> AudienceRules:
     limit = clamp_audience(copy.audience, [rules.saved_from or copy.audience])
     return replace(rules, saved_from=limit, saved_reason=copy.reason)
-
-
-def _is_in_conflict(path: Path, parsed: ParsedContent) -> bool:
-    """Tell whether a file has the markers of a merge conflict.
-
-    The file itself is searched where needed, since the parsed text lacks the front matter.
-    """
-    if parsed.text is None:
-        return False
-    has_complete_text = parsed.data is not None and parsed.media_type != "text/markdown"
-    text = parsed.text if has_complete_text else read_file_head(path).decode("utf-8", "replace")
-    return has_conflict_marks(text, is_note=path.name.lower().endswith(NOTE_SUFFIXES))
 
 
 def _is_plain_text(path: Path) -> bool:

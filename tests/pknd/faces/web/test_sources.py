@@ -15,6 +15,7 @@ from tests.support.feed_texts import entry, rss
 from tests.support.folders import KALE, write
 from tests.support.inside import Inside
 from tests.support.page import KEY, Browser, anna, browser
+from tests.support.settling import settle
 from tests.support.site import serving, told
 
 __all__ = ["anna", "browser"]
@@ -91,3 +92,22 @@ async def test_a_kept_back_file_is_named_and_shared_in_one_step(
         "/folders", do="share", path=str(notes), **{"file-1": html.unescape(boxes["file-1"])}
     )
     assert "1 file came in" in page and "<code>due.md" in page and "<code>day.md" not in page
+
+
+@pytest.mark.slow
+async def test_conflict_marks_go_out_only_if_they_are_ticked(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    notes = write(tmp_path / "notes", {"code.md": "# Code\n", "text.md": "# Text\n"})
+    await browser.send("/folders", do="follow", path=str(notes))
+    marks = "<<<<<<< HEAD\na\n=======\nb\n>>>>>>> phone\n"
+    write(notes, {"code.md": f"# Code\n\n```\n{marks}```\n", "text.md": f"# Text\n\n{marks}"})
+    await browser.send("/folders", do="follow", path=str(notes))
+    await settle(seconds=90)
+    _, page = await browser.get("/folders")
+    boxes = {
+        name: html.unescape(path) for name, path in re.findall(r'name="(file-\d+)" value="([^"]*)">', page)
+    }
+    assert len(boxes) == 2
+    _, page = await browser.send("/folders", do="share", path=str(notes), **boxes)
+    assert "2 files came in" in page and "merge conflict" not in page

@@ -9,8 +9,10 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.items import PublishRequest
+from pkn_system import system
 from pknd.storage.store.sources import kept_back
 from pknd.transfer.importing import kept_back_rows
+from tests.support.failing_reads import failing
 from tests.support.folders import imported, write
 from tests.support.following import following
 from tests.support.inside import Inside, until_so
@@ -247,3 +249,98 @@ async def test_a_change_of_equal_size_and_time_is_noticed(tmp_path, filler):
         path.chmod(0o600)
         await garden.rests()
         assert await garden.versions("lock.bin") == 2
+
+
+@pytest.mark.slow
+async def test_new_marks_in_code_wait_until_they_are_resolved_or_meant(tmp_path):
+    files = {name: f"# {name.title()[:-3]}\n\n```\nmake\n```\n" for name in ("deploy.md", "git.md", "raw.md")}
+    async with following(tmp_path, files) as garden:
+        conflicted = {name: text.replace("make\n", CONFLICT) for name, text in files.items()}
+        conflicted["deploy.md"] += "![](plan.png)\n"
+        write(garden.folder, {**conflicted, "raw.md": "# Raw\n\n" + CONFLICT, "plan.png": PICTURE})
+        await garden.rests()
+        assert await garden.kept() == {"deploy.md", "git.md"}
+        assert await garden.shared() == {"Deploy", "Git", "Raw"}
+        assert [await garden.versions(title) for title in ("Deploy", "Git", "Raw")] == [1, 1, 1]
+        for name in ("git.md", "raw.md"):
+            await garden.share(name)
+            append(garden.folder / name, "\nThese marks are meant.\n")
+        write(garden.folder, {"deploy.md": files["deploy.md"] + "![](plan.png)\n"})
+        await until_so("the picture", garden.shared, {"Deploy", "Git", "Raw", "plan.png"})
+        await garden.rests()
+        assert [await garden.versions(title) for title in ("Git", "Raw")] == [3, 3]
+        assert not await garden.kept() and not (await garden.state()).failed
+
+
+@pytest.mark.slow
+async def test_a_note_from_a_template_goes_out_once_it_is_filled_in(tmp_path):
+    forms = {
+        name: f"---\ntags: {name}\n---\n## Agenda of the {name}\n\n## Decisions\n\n## Next steps\n"
+        for name in ("book", "call", "trip")
+    }
+    files = {
+        ".pknignore": "journal/\nVorlagen/\nDailyTemplates/\n",
+        ".obsidian/templates.json": '{"folder": "Vorlagen"}',
+        "Vorlagen/Buch.md": forms["book"],
+        "DailyTemplates/call.md": forms["call"],
+        "DailyTemplates/short.md": "![[Films.base]]\n",
+        "Templates/trip.md": forms["trip"],
+        "journal/Contemplate moving.md": MONDAY,
+        "films.md": "![[Films.base]]\n",
+    }
+    async with following(tmp_path, files) as garden:
+        assert not await garden.kept()
+        write(garden.folder, {f"journal/{name}.md": text for name, text in forms.items()})
+        await garden.rests()
+        copies = {**{f"{name}.md": text for name, text in forms.items()}, "copy.md": MONDAY}
+        write(garden.folder, copies)
+        await garden.rests()
+        write(garden.folder, {name: f"{text}\nFilled in for {name}.\n" for name, text in copies.items()})
+        await garden.rests()
+        assert await garden.kept() == {"copy.md"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_at_once", [False, True])
+async def test_a_new_note_is_no_version_of_one_that_moved_into_an_ignored_folder(tmp_path, is_at_once):
+    async with following(tmp_path, {**JOURNAL, "Untitled.md": "---\nprivate: true\n---\n" + BANK}) as garden:
+        await garden.rests()
+        append(garden.folder / "Untitled.md", "One more line.\n")
+        (garden.folder / "Untitled.md").rename(garden.folder / "journal/bank.md")
+        if not is_at_once:
+            await garden.rests()
+        write(garden.folder, {"Untitled.md": SOUP})
+        await garden.rests()
+        assert await garden.versions("Bank") == 1
+        assert await garden.kept() == ({"Untitled.md"} if is_at_once else set())
+        assert ("Soup" in await garden.shared()) != is_at_once
+
+
+@pytest.mark.slow
+async def test_a_rewritten_note_keeps_its_item_beside_an_ignored_backup(tmp_path):
+    async with following(tmp_path, JOURNAL) as garden:
+        shutil.copy(garden.folder / "bread.md", garden.folder / "journal")
+        (write(garden.folder, {"saved": SOUP}) / "saved").replace(garden.folder / "bread.md")
+        await garden.rests()
+        assert await garden.versions("Soup") == 2
+
+
+@pytest.mark.slow
+async def test_an_ignored_file_in_the_cloud_waits_once_it_is_downloaded(tmp_path, monkeypatch):
+    in_cloud = {"pay.csv"}
+    entry_mark = system.entry_mark
+    monkeypatch.setattr(
+        system, "entry_mark", lambda entry: "cloud" if entry.name in in_cloud else entry_mark(entry)
+    )
+    files = {"bread.md": BREAD, ".pknignore": "*.csv\n", "pay.csv": "a,1\n", ".bonus.csv.icloud": "stub"}
+    with failing(tmp_path / "notes") as reads:
+        async with following(tmp_path, files) as garden:
+            write(garden.folder, {".pknignore": ""})
+            await garden.rests()
+            assert reads["pay.csv"] == 1  # The test has opened it to write it.
+            in_cloud.clear()
+            for name in ("pay.csv", ".bonus.csv.icloud"):
+                (garden.folder / name).unlink()
+            write(garden.folder, {"pay.csv": "a,1\n", "bonus.csv": "b,2\n"})
+            await garden.rests()
+            assert await garden.kept() == {"pay.csv", "bonus.csv"}

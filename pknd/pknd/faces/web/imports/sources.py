@@ -25,7 +25,9 @@ from pkn_protocol.control.feeds import (
 )
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest, ShareKeptRequest
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.work import ImportRequest, Progress
+from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.usual_readers import choose_default_readers
 from pknd.faces.web.editors.draft_forms import parse_tags
@@ -221,9 +223,31 @@ async def _show_folders(request: web.Request, **context: Any) -> web.Response:
     # A folder's plan is shown first, so its form may preselect the only team even where a text's would not.
     if len(circles := set(await _writable_circle_names(face)) - face.teams_of_two().keys()) == 1:
         context["preselected"] = circles.pop()
-    return face.render(
-        request, "folders.html", folders=(await face.transfer.folders.list_folders()).folders, **context
-    )
+    folders = (await face.transfer.folders.list_folders()).folders
+    waiting = {folder.path: _list_waiting_files(folder) for folder in folders}
+    return face.render(request, "folders.html", folders=folders, waiting=waiting, **context)
+
+
+@value_class
+class _WaitingFile:
+    """A file or folder that the user can agree to share."""
+
+    path: str
+    note: str
+    is_ticked: bool
+
+
+def _list_waiting_files(folder: FollowedFolder) -> list[_WaitingFile]:
+    """List the files that wait for a yes. A merge conflict is mostly resolved, so it is not ticked."""
+    kept_back = [
+        _WaitingFile(file.path, file.note, is_ticked=not NoticeCode.MERGE_CONFLICT.matches(file.note))
+        for file in folder.kept_back
+    ]
+    return kept_back + [
+        _WaitingFile(file.path, "it would go out with the marks of its merge conflict", is_ticked=False)
+        for file in folder.failed
+        if NoticeCode.MERGE_CONFLICT.matches(file.error)
+    ]
 
 
 async def _plan_folder(face: Face, fields: _Fields) -> dict[str, object]:

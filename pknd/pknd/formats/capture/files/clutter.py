@@ -211,6 +211,14 @@ def cloud_placeholder_names(name: str) -> tuple[str, ...]:
     return f".{name}.icloud", *(name + suffix for suffix in _CLOUD_PLACEHOLDER_SUFFIXES)
 
 
+def name_behind_placeholder(name: str) -> str | None:
+    """Return the name of the file that a cloud placeholder stands for, or None for any other name."""
+    stem = name.rpartition(".")[0]
+    if name.endswith(".icloud"):
+        stem = stem.removeprefix(".")
+    return stem if stem and name in cloud_placeholder_names(stem) else None
+
+
 def file_clutter_reason(name: str) -> str | None:
     """Return why an import skips a file of this name, or None."""
     if _MERGE_TOOL_COPY.search(name):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from collections.abc import Set as AbstractSet
+from dataclasses import replace
 from enum import Enum, auto
 from pathlib import Path
 from typing import Protocol
@@ -24,6 +25,7 @@ from pknd.formats.capture.files.clutter import (
     file_clutter_reason,
     folder_clutter_reason,
     is_mac_package,
+    name_behind_placeholder,
 )
 from pknd.formats.capture.files.ignore_rules import IgnoreRules, read_parent_rules
 from pknd.formats.capture.files.reading import format_path
@@ -65,6 +67,7 @@ class FoundFile:
     remember_as: ExclusionScope | None = None
     """How to remember the skipped path so that it stays unpublished. None if the path is not remembered."""
     is_kept_back: bool = False  # It is skipped only because it was kept back before.
+    is_placeholder: bool = False  # It is only in the cloud, and reading it would download it.
 
 
 def unreadable_file(path: Path, root: Path, cause: OSError) -> FoundFile:
@@ -163,6 +166,7 @@ class _SkipReason:
     is_secret: bool = False
     is_newly_skipped: bool = False
     remember_as: ExclusionScope | None = None
+    is_placeholder: bool = False
 
     def to_found_file(self, path: Path, root: Path) -> FoundFile:
         return FoundFile(
@@ -172,6 +176,7 @@ class _SkipReason:
             is_secret=self.is_secret,
             is_newly_skipped=self.is_newly_skipped,
             remember_as=self.remember_as,
+            is_placeholder=self.is_placeholder,
         )
 
 
@@ -364,18 +369,20 @@ class _FolderWalker:
         if self._is_force_included(entry.path):
             return None
         file_attribute = system.entry_mark(entry)
-        # This comes first, since the check for secrets would download the file. Notes are read anyway: they
-        # are small, and say who may see a picture.
+        is_wanted = is_requested or entry.path in self.named_paths
+        reason = (
+            None if is_wanted else _skip_reason_by_rules(entry, rules, is_hidden=file_attribute == "hidden")
+        )
+        # The check for secrets would download the file. Notes are read anyway: they are small, and say who
+        # may see a picture.
         if (
             file_attribute == "cloud"
             and entry.path not in self.named_paths
             and not entry.name.lower().endswith(NOTE_SUFFIXES)
         ):
-            return _SkipReason(PLACEHOLDER_REASON)
-        is_wanted = is_requested or entry.path in self.named_paths
-        reason = (
-            None if is_wanted else _skip_reason_by_rules(entry, rules, is_hidden=file_attribute == "hidden")
-        )
+            if reason is None or reason.remember_as is None:
+                reason = _SkipReason(PLACEHOLDER_REASON)
+            return replace(reason, is_placeholder=True)
         try:
             if (secret := find_secret_in_file(entry.path, entry.name)) is not None:
                 return _SkipReason(secret, is_secret=True, remember_as=ExclusionScope.FILE)
@@ -395,6 +402,10 @@ def _skip_reason_by_rules(
         return _SkipReason(
             f"by {ignore_file}", is_newly_skipped=is_newly_skipped, remember_as=ExclusionScope.FILE
         )
+    if real_name := name_behind_placeholder(entry.name):
+        real_path = entry.path.removesuffix(entry.name) + real_name
+        if rules.excluding_file(real_path, is_folder=False):
+            return _SkipReason(PLACEHOLDER_REASON, remember_as=ExclusionScope.FILE, is_placeholder=True)
     clutter = None if ignore_file == "" else file_clutter_reason(entry.name)
     if clutter is None and (entry.name.startswith(".") or is_hidden):
         clutter = HIDDEN

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 
 from pknd.formats.capture.syntax.code import without_code
 
@@ -26,6 +27,11 @@ def has_conflict_marks(text: str, *, is_note: bool = True) -> bool:
     return _has_all_marks(text) and (
         not is_note or _OPENING_OR_CLOSING_MARK.search(without_code(text)) is not None
     )
+
+
+def count_conflict_marks(text: str) -> Counter[str]:
+    """Count the lines that open or close a conflict, in code too."""
+    return Counter(mark.strip() for mark in _OPENING_OR_CLOSING_MARK.findall(text.removeprefix("\ufeff")))
 
 
 def _has_all_marks(text: str) -> bool:

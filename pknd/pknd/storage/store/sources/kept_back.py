@@ -36,6 +36,8 @@ class Reason(StrEnum):
     TEMPLATE = "template"  # An ignored file whose copies are meant to be filled in.
     NARROWER = "narrower"  # It is published for fewer readers than the files around it.
     TWIN = "twin"  # It had the content, identity or path of such a file.
+    RENAMED = "renamed"  # It is or lies in a folder that has the files of a kept-back folder.
+    DOUBTED = "doubted"  # It is or lies in a folder that appeared when a kept-back folder vanished.
 
 
 class Extent(StrEnum):
@@ -181,13 +183,15 @@ def release_published(db: sqlite3.Connection, files: Iterable[tuple[Path, bytes,
 
 
 def copy_kept_back(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Copy the table `kept_back` to another database, if both have it."""
-    table_query = "SELECT 1 FROM sqlite_master WHERE name = 'kept_back'"
-    if source.execute(table_query).fetchone() and target.execute(table_query).fetchone():
-        target.executemany(
-            "INSERT OR REPLACE INTO kept_back VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            source.execute("SELECT * FROM kept_back"),
-        )
+    """Copy the tables of kept-back files and folders to another database, as far as both have them."""
+    query = "SELECT count(*) FROM pragma_table_info(?)"
+    for table in ("kept_back", "kept_folder"):
+        column_count = source.execute(query, (table,)).fetchone()[0]
+        if column_count and target.execute(query, (table,)).fetchone()[0]:
+            target.executemany(
+                f"INSERT OR REPLACE INTO {table} VALUES ({', '.join('?' * column_count)})",  # noqa: S608
+                source.execute(f"SELECT * FROM {table}"),  # noqa: S608
+            )
 
 
 def _select_rows(db: sqlite3.Connection, where: str, *values: bytes | None) -> list[KeptBackFile]:

@@ -110,6 +110,11 @@ def source_paths_below(db: sqlite3.Connection, folder: Path) -> set[bytes]:
     return {path for (path,) in rows}
 
 
+def has_sources_below(db: sqlite3.Connection, folder: Path) -> bool:
+    query = "SELECT 1 FROM source WHERE path >= ? AND path < ? LIMIT 1"
+    return db.execute(query, _path_range_below(folder)).fetchone() is not None
+
+
 def sources_below(db: sqlite3.Connection, folder: Path) -> list[Source]:
     """List the sources below a folder, including deleted files."""
     return _select_sources(db, "path >= ? AND path < ?", *_path_range_below(folder))

@@ -1,0 +1,140 @@
+"""Table of the files in kept-back folders, by which such a folder is recognised under another name.
+
+Like the table of kept-back files, it has only hashes.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+from enum import StrEnum
+from itertools import islice
+from pathlib import Path
+from typing import NamedTuple
+from unicodedata import normalize
+
+from pknd.storage.store.sources.kept_back import HASH_BYTES, hash_path
+
+MAX_FOLDERS = 20_000
+"""Limit on the rows of table `kept_folder`. Vanished folders are deleted first, and then the oldest."""
+MAX_MEMBERS = 10_000
+"""Limit on the files that are remembered for one folder. Files that it no longer has are forgotten first."""
+
+
+class FolderRole(StrEnum):
+    """How a folder is kept back."""
+
+    TOP = "top"  # As a whole. If it vanishes without a trace, the new folders are in doubt.
+    INNER = "inner"  # As a whole, but it is hidden or lies in another such folder.
+    PARTIAL = "partial"  # Only its members are kept back, each by a rule of its own.
+
+
+class KeptFolder(NamedTuple):
+    """A folder with kept-back files."""
+
+    place: bytes
+    """The hash of the path."""
+    parents: tuple[bytes, ...]
+    """The hashes of the paths above it, the outermost first. They show where to look for the folder."""
+    role: str
+    members: tuple[bytes, ...]
+    """The hashes of its files' relative paths, the latest first. A checkout may bring earlier files back."""
+    current_count: int
+    """The number of leading members that it had at the last look."""
+    is_gone: bool = False
+    """Whether it has vanished, and pkn has looked for it among the folders that appeared at that moment."""
+
+    @property
+    def current_members(self) -> tuple[bytes, ...]:
+        return self.members[: self.current_count]
+
+
+_COLUMNS = ", ".join(KeptFolder._fields)
+
+
+def hash_member(relative_path: str) -> bytes:
+    # Git and sync programs may change how accents are stored.
+    return hash_path(normalize("NFC", relative_path).casefold())
+
+
+def describe_folder(folder: Path, role: FolderRole, files: Iterable[Path]) -> KeptFolder:
+    """Build the row for a folder that has `files`, at any depth."""
+    parents = tuple(map(hash_path, reversed(folder.parents)))
+    depth = len(folder.parts)
+    members = tuple(hash_member("/".join(file.parts[depth:])) for file in islice(files, MAX_MEMBERS))
+    members = tuple(dict.fromkeys(members))
+    return KeptFolder(hash_path(folder), parents, role, members, len(members))
+
+
+def list_kept_folders(db: sqlite3.Connection) -> list[KeptFolder]:
+    return _select_folders(db, "1")
+
+
+def list_expected_folders(db: sqlite3.Connection) -> list[KeptFolder]:
+    """List the folders that were there at the last look, without their members."""
+    rows = db.execute("SELECT place, parents, role FROM kept_folder WHERE NOT is_gone")
+    return [KeptFolder(place, _split(parents), role, (), 0) for place, parents, role in rows]
+
+
+def merge_kept_folders(
+    db: sqlite3.Connection, folders: Iterable[KeptFolder], *, are_complete: bool = True
+) -> list[KeptFolder]:
+    """Add the stored members to folders that exist. Omit the folders whose rows say all this already.
+
+    If `are_complete` is false, the folders have only some of their current files.
+    """
+    merged = []
+    for folder in folders:
+        stored = next(iter(_select_folders(db, "place = ?", folder.place)), None)
+        if stored is None:
+            merged.append(folder)
+            continue
+        current = dict.fromkeys(folder.current_members)
+        if not are_complete and not stored.is_gone:
+            current.update(dict.fromkeys(stored.current_members))
+        # A folder stays kept back as a whole when its rule gives way to rules for single files.
+        role = stored.role if folder.role == FolderRole.PARTIAL else folder.role
+        if stored.is_gone or role != stored.role or current.keys() != set(stored.current_members):
+            members = tuple(current | dict.fromkeys(stored.members))[:MAX_MEMBERS]
+            merged.append(folder._replace(role=role, members=members, current_count=len(current)))
+    return merged
+
+
+def remember_kept_folders(
+    db: sqlite3.Connection, folders: Collection[KeptFolder], now: int, *, are_complete: bool = True
+) -> None:
+    """Store folders that exist, and delete rows beyond the limit."""
+    if not folders:
+        return
+    db.executemany(
+        f"REPLACE INTO kept_folder ({_COLUMNS}, seen) VALUES (?, ?, ?, ?, ?, 0, ?)",  # noqa: S608
+        [
+            (row.place, b"".join(row.parents), row.role, b"".join(row.members), row.current_count, now)
+            for row in merge_kept_folders(db, folders, are_complete=are_complete)
+        ],
+    )
+    db.execute(
+        "DELETE FROM kept_folder WHERE place IN"
+        " (SELECT place FROM kept_folder ORDER BY is_gone, seen DESC LIMIT -1 OFFSET ?)",
+        (MAX_FOLDERS,),
+    )
+
+
+def mark_folders_gone(db: sqlite3.Connection, places: Iterable[bytes]) -> None:
+    db.executemany("UPDATE kept_folder SET is_gone = 1 WHERE place = ?", [(place,) for place in places])
+
+
+def forget_kept_folder(db: sqlite3.Connection, place: bytes) -> None:
+    db.execute("DELETE FROM kept_folder WHERE place = ?", (place,))
+
+
+def _select_folders(db: sqlite3.Connection, where: str, *values: bytes) -> list[KeptFolder]:
+    rows = db.execute(f"SELECT {_COLUMNS} FROM kept_folder WHERE {where}", values)  # noqa: S608
+    return [
+        KeptFolder(place, _split(parents), role, _split(members), current_count, bool(is_gone))
+        for place, parents, role, members, current_count, is_gone in rows
+    ]
+
+
+def _split(hashes: bytes) -> tuple[bytes, ...]:
+    return tuple(hashes[start : start + HASH_BYTES] for start in range(0, len(hashes), HASH_BYTES))

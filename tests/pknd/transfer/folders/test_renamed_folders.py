@@ -1,0 +1,159 @@
+"""A kept-back folder is known by its files, and the files of a moved folder by their relative paths."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from pknd.transfer.importing import kept_back_rows
+from tests.support.folders import imported, write
+from tests.support.following import Garden, following
+from tests.support.inside import Inside
+
+pytestmark = pytest.mark.slow
+
+BREAD = "# Bread\n\nBake it for forty minutes in a hot oven, and let it cool on a rack.\n"
+SOUP = "# Soup\n\nSweat two leeks in butter, add stock, and simmer for half an hour.\n"
+MONDAY = "# Monday\n\nMy neighbour is insufferable, and so is his dog, which barks all night.\n"
+BANK = "# Bank\n\nThe mortgage is refused, and we have to look for a smaller flat by June.\n"
+JOURNAL = {"Journal/monday.md": MONDAY, "Journal/2026/bank.md": BANK}
+VAULT = {"bread.md": BREAD, ".pknignore": "Journal/\nbuild/\n", **JOURNAL}
+SIBLING = {"Home/Recipes/soup.md": SOUP}
+
+
+def diary(more: str = "") -> dict[str, str]:
+    return {name.replace("Journal", "Home/Diary"): text + more for name, text in JOURNAL.items()}
+
+
+async def kept_after(tmp_path: Path, before: dict, removed: list[str], added: dict) -> dict[str, str]:
+    """Import a folder, change it, and import it again. Return the files that wait, with the reasons."""
+    notes = write(tmp_path / "notes", before)
+    async with (ann := Inside("Ann", tmp_path)).running():
+        await imported(ann, notes)
+        for name in removed:
+            shutil.rmtree(notes / name)
+        write(notes, added)
+        plan = await imported(ann, notes, share_kept=False, dry_run=True)
+        summary = await imported(ann, notes, share_kept=False)
+    assert plan["kept_back"] == summary["kept_back"]
+    return {Path(file["path"]).relative_to(notes).as_posix(): file["note"] for file in summary["kept_back"]}
+
+
+@pytest.mark.parametrize(
+    ("removed", "added", "waiting"),
+    [
+        pytest.param(["Journal"], diary("Edited.\n"), "Home/Diary/", id="renamed and all edited"),
+        pytest.param([], diary(), "Home/Diary/", id="copied"),
+        pytest.param(["Journal/2026"], {"Home/Diary/bank.md": "Edited."}, "Home/Diary/", id="subfolder"),
+        pytest.param(["Journal"], {"Home/Diary/other.md": "Other."}, "Home/", id="no match"),
+        pytest.param(["build"], {}, None, id="generated"),
+        pytest.param(["Journal"], {".trash/Journal/monday.md": MONDAY}, None, id="in the trash"),
+        pytest.param([], {"Home/Diary/monday.md": "Work."}, None, id="only a name"),
+    ],
+)
+async def test_only_the_folder_with_the_files_waits(tmp_path, removed, added, waiting):
+    added = {**added, **SIBLING, "Home/Diary/new.md": "# New\n", "Home/top.md": "# Top\n"}
+    kept = await kept_after(tmp_path, {**VAULT, "build/new.md": "# Built\n"}, removed, added)
+    assert kept.keys() == {name for name in added if waiting and name.startswith(waiting)}
+    assert all(("may be that folder" in note) == (waiting == "Home/") for note in kept.values())
+
+
+@pytest.mark.parametrize("rule", ["Journal/*", "/Journal/**/*.md"])
+async def test_a_folder_whose_files_are_ignored_one_by_one_is_known_too(tmp_path, rule):
+    added = {**diary("Edited.\n"), **SIBLING}
+    kept = await kept_after(tmp_path, {**VAULT, ".pknignore": rule}, ["Journal"], added)
+    assert kept.keys() == diary().keys()
+
+
+async def test_a_folder_that_is_too_large_to_list_is_known_by_some_files(tmp_path, monkeypatch):
+    monkeypatch.setattr(kept_back_rows, "MAX_FOLDER_ENTRIES", 4)
+    days = [f"{day}.md" for day in range(9)]
+    added = {f"Diary/{day}": f"Edited {day}" for day in days}
+    before = {**VAULT, **{f"Journal/{day}": f"Day {day}" for day in days}}
+    assert (await kept_after(tmp_path, before, ["Journal"], {**added, **SIBLING})).keys() == added.keys()
+
+
+async def test_files_that_join_a_shared_folder_wait_one_by_one(tmp_path):
+    added = {**diary("Edited.\n"), "Home/Diary/new.md": "# New\n"}
+    kept = await kept_after(tmp_path, {**VAULT, "Home/Diary/soup.md": SOUP}, ["Journal"], added)
+    assert kept.keys() == diary().keys()
+
+
+async def test_a_renamed_folder_waits_with_its_later_files_until_a_yes(tmp_path):
+    async with following(tmp_path, VAULT) as garden:
+        notes = garden.folder
+        shutil.rmtree(notes / "Journal")
+        write(notes, {**diary("Edited.\n"), **SIBLING})
+        await garden.rests()
+        write(notes, {"Home/Diary/tuesday.md": "# Tuesday\n", "Home/tea.md": "# Tea\n"})
+        await garden.rests()
+        assert await garden.kept() == {*diary(), "Home/Diary/tuesday.md"}
+    shutil.rmtree(notes / "Home/Diary")
+    write(notes, {"Log/tuesday.md": "# Tuesday\n\nEdited.\n", "Log/friday.md": "# Friday\n"})
+    async with garden.one.running():
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Soup", "Tea"}
+        for name in await garden.kept():
+            await garden.share(name)
+        write(notes, {"Log/sunday.md": "# Sunday\n"})
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Soup", "Tea", "Tuesday", "Friday", "Sunday"}
+
+
+async def test_a_note_that_was_shared_before_opens_no_renamed_folder(tmp_path):
+    async with following(tmp_path, {**VAULT, "soup.md": SOUP}) as garden:
+        (garden.folder / "soup.md").rename(garden.folder / "Journal/soup.md")
+        await garden.rests()
+        shutil.rmtree(garden.folder / "Journal")
+        added = {**diary(), "Home/Diary/soup.md": SOUP + "Too salty.\n", "Home/Diary/new.md": "# New\n"}
+        write(garden.folder, added)
+        await garden.rests()
+        assert await garden.kept() == added.keys()
+
+
+async def test_a_folder_that_appears_later_is_not_in_doubt(tmp_path):
+    async with following(tmp_path, VAULT) as garden:
+        shutil.rmtree(garden.folder / "Journal")
+        await garden.rests()
+        write(garden.folder, {**SIBLING, **diary(), "Home/Diary/new.md": "# New\n"})
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Soup"}
+
+
+async def test_the_files_of_a_moved_vault_keep_their_items_and_go_on_waiting(tmp_path):
+    files = {
+        **VAULT,
+        "soup.md": SOUP,
+        "tea.md": "# Tea\n",
+        "plans/flat.md": "---\ndraft: true\n---\n# Flat\n",
+    }
+    old = write(tmp_path / "old", files)
+    async with (ann := Inside("Ann", tmp_path)).running():
+        garden = Garden(ann, tmp_path / "new")
+        await imported(ann, old)
+        before = await garden.items()
+        shutil.copytree(old, garden.folder)
+        shutil.rmtree(old)
+        changes = {"plans/flat.md": "# Flat\n\nRewritten.\n", "tea.md": "# Tea\n\nGreen.\n", ".pknignore": ""}
+        write(garden.folder, {**changes, **dict.fromkeys(JOURNAL, "Rewritten."), "Journal/new.md": "New."})
+        await garden.follow()
+        after = await garden.items()
+        assert {title: item.item for title, item in after.items()} == {
+            title: item.item for title, item in before.items()
+        }
+        assert await garden.shared() == {"Bread", "Soup", "Tea"}
+        assert (await garden.versions("Flat"), await garden.versions("Tea")) == (2, 2)
+        assert await garden.kept() == {*JOURNAL, "Journal/new.md"}
+
+
+async def test_names_alone_keep_a_note_private_and_make_none_public(tmp_path):
+    old = write(tmp_path / "old/notes", {"bank.md": BANK, "soup.md": SOUP, "bread.md": BREAD})
+    async with (ann := Inside("Ann", tmp_path)).running():
+        await imported(ann, old / "bank.md", audience="private")
+        await imported(ann, old / "soup.md", audience="public")
+        await imported(ann, old)
+        shutil.rmtree(old)
+        new = write(tmp_path / "new/notes", {"bank.md": BANK + "More.\n", "soup.md": "# Other\n"})
+        assert (await imported(ann, new))["by_audience"] == {"private": 1, "trusted": 1}
