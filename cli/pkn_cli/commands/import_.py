@@ -153,6 +153,7 @@ def import_paths(
         request = _choose_ignored_files(app, request, should_ask=should_ask)
     if should_ask and not dry_run:
         request = replace(request, share_kept=False)
+    was_plan_shown = False
     if dry_run or should_ask:
         reply = run_import(app, replace(request, dry_run=True, widen=True), "counting")
         plan = read(ImportSummary, reply)
@@ -176,11 +177,12 @@ def import_paths(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
         changes_placement = plan.moved or plan.continued or request.folder_names is not None
-        # Only a real import notes that the user was told.
-        has_one_time_notice = plan.left and any(file.corrected for file in plan.ignored)
-        if not (plan.imported or plan.feeds or plan.bundles or changes_placement or has_one_time_notice):
+        # Only a real import remembers what it left out, and notes that the user was told.
+        has_files_to_remember = plan.kept_back or any(file.note != HIDDEN for file in plan.ignored)
+        if not (plan.imported or plan.feeds or plan.bundles or changes_placement or has_files_to_remember):
             report_import(app, reply, "imported", should_ask=True, pages=request.pages)
             return
+        was_plan_shown = bool(plan.imported or plan.feeds or plan.bundles or changes_placement)
         if plan.imported or plan.feeds or plan.moved or plan.continued:
             show_plan(app, plan, absolute_paths, pages=request.pages)
             _print_first_lines(app, [f"{short_path(file.path)}: {file.note}" for file in plan.notes])
@@ -191,7 +193,7 @@ def import_paths(
         app,
         run_import(app, replace(request, widen=yes), "importing"),
         "imported",
-        plan_was_shown=should_ask,
+        plan_was_shown=was_plan_shown,
         should_ask=should_ask,
         pages=request.pages,
     )

@@ -52,11 +52,14 @@ def test_a_title_goes_with_a_heading_that_had_moved_down(anna):
 @pytest.mark.slow
 @pytest.mark.needs("bash")
 def test_a_repeated_import_asks_on_a_terminal(anna, tmp_path):
-    files = {".gitignore": "journal\n", "journal/day.md": "# Insufferable\n", "rye.md": "# Rye\n"}
-    notes = write(tmp_path / "notes", files)
+    notes = write(tmp_path / "notes", {"rye.md": "# Rye\n"})
     anna.pkn("import", str(notes), "--no-folder-names")
-    (notes / ".gitignore").unlink()
+    write(notes, {".gitignore": "journal\n", "journal/day.md": "# Insufferable\n"})
     with interactive("bash", anna.home) as terminal:
+        # An import with nothing new remembers the journal too.
+        os.write(terminal, f"pkn import {notes}; echo status $?\n".encode())
+        assert "1 path left out" in read_until(terminal, r"status \d")
+        (notes / ".gitignore").unlink()
         for answers in (["n"], ["y", "y"]):
             assert not anna.query("insufferable")
             os.write(terminal, f"pkn import {notes}; echo status $?\n".encode())
