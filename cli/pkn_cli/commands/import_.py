@@ -536,7 +536,8 @@ def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb
     earlier_items = [
         earlier_item
         for earlier_item in summary.left
-        if not (earlier_item.moves or (should_ask and _has_too_many_readers(earlier_item)))
+        if earlier_item.now == "nobody"
+        or not (earlier_item.moves or (should_ask and _has_too_many_readers(earlier_item)))
     ]
     # The daemon tells only once of files that are left out now.
     limit = len(earlier_items) if any(item.now == "nobody" for item in earlier_items) else _MAX_FILE_LINES
@@ -544,7 +545,7 @@ def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb
         app,
         [
             f"{short_path(item.path)} is {_describe_new_audience(item)}, but its earlier item is still for "
-            f"{_describe_audience(item.audience)}; to retract that: {typed('retract {}', item_ref(item.id))}"
+            f"{_describe_audience(item.audience)}; {_advise_on_earlier_item(item)}"
             for item in earlier_items
         ],
         limit,
@@ -568,6 +569,13 @@ def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb
             for file in summary.gone
         ],
     )
+
+
+def _advise_on_earlier_item(item: LeftItem) -> str:
+    retraction = f"to retract that: {typed('retract {}', item_ref(item.id))}"
+    if item.now != "nobody":
+        return retraction
+    return f"to make it private: {typed('move {} --to private', item_ref(item.id))}; {retraction}"
 
 
 def _print_first_lines(app: App, lines: list[str], limit: int = _MAX_FILE_LINES) -> None:

@@ -106,7 +106,7 @@ class IgnoredFile:
     note: str
     secret: bool = False
     corrected: bool = False
-    """Whether releases up to 0.6 imported this file, which is ignored now.
+    """Whether an earlier release imported this file, which is ignored now.
 
     If the file's item is still shared, `ImportSummary.left` reports that once.
     """
