@@ -26,7 +26,7 @@ from bench.dealt import NOW, dealt
 from bench.report import Figure, Skipped
 from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
-from pknd.finding.search.matching.answer_candidates import find_answering_notes
+from pknd.finding.search.matching.answer_candidates import AnswerSearch
 from pknd.finding.search.meaning.indexer import first_passage, split_sentences
 from pknd.finding.search.meaning.ranking import Calibration, QueryEmbedding
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, pack_vector
@@ -198,8 +198,8 @@ def _suggester(
 
     def suggest(question: str) -> list[str]:
         wanted = ItemFilter(now=NOW)
-        hits = find_answering_notes(
-            db, IndexReader(db), question, "en", wanted, lambda _: True, meaning_of(question)
+        hits = AnswerSearch(db, IndexReader(db), question, "en", meaning_of(question)).find_notes(
+            wanted, lambda _: True
         )
         return [names[hit.stored.record.id] for hit in hits]
 

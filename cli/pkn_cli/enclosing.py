@@ -41,6 +41,7 @@ def answer_with_note(
     text = text_from_arguments(words, "text") if words else ""
     preview = app.client.call(PREVIEW_ENCLOSURE.of(item), preview_request)
     omitted_parts = preview.left_out
+    source = preview.note
     if edit:
         edited_preview_request = PreviewRequest(text=text_from_editor(preview.text, allow_unchanged=True))
         preview = app.client.call(PREVIEW_ENCLOSURE.of(preview.about), edited_preview_request)
@@ -68,7 +69,7 @@ def answer_with_note(
                 ErrorCode.UNCONFIRMED, "this was the preview, and nothing was sent", "to send it, add --yes"
             )
         confirm("Send this copy?", otherwise="nothing was sent")
-    request = EncloseRequest(preview.text, text, for_readers=bool(for_readers))
+    request = EncloseRequest(preview.text, text, for_readers=bool(for_readers), note=source)
     print_remark(app, app.call_for_result(ENCLOSE.of(preview.about), request), "answer")
 
 

@@ -112,7 +112,7 @@ def _drop_old_versions(app: App, item: str, *, ask: bool) -> None:
             app.note(
                 f"signatures on these versions can no longer be proven; to keep the proof: {export_command}"
             )
-        if detail.conversation is not None:
+        if detail.conversation or detail.sent_copies or detail.origin:
             for warning in app.client.call(PLAN_DROP.of(item)).warnings:
                 app.note(sanitized(warning))
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")

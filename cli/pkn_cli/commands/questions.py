@@ -13,7 +13,7 @@ from pkn_cli.output.amounts import count, format_age
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
-from pkn_cli.output.referrals import next_command
+from pkn_cli.output.referrals import next_commands, solved_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_protocol.control.questions import (
@@ -74,7 +74,8 @@ def _print_row(question: Question) -> None:
     if width := terminal_width():
         title = clip(title, max(width - display_width(f"{reference}    {details_text}"), _MIN_TITLE_WIDTH))
     click.echo(f"{accent(reference)}  {title}  {dim(details_text)}")
-    for line in filter(None, (_format_hint(question), next_command(question))):
+    solved = solved_line(question.solved) if question.solved else ""
+    for line in filter(None, (solved, _format_hint(question), *next_commands(question))):
         click.echo(dim(f"  {sanitized(line)}"))
 
 
@@ -82,8 +83,8 @@ def _format_hint(question: Question) -> str:
     if question.act not in (PASS_ON, SEND_NOTE):
         return question.hint
     notes = question.passing.because if question.passing and question.act == PASS_ON else ()
-    titles = " and ".join(f'"{note.title}"' for note in notes)
-    return f"A guess: {question.hint}" + (f" (wrote {titles})" if titles else "")
+    reasons = " and ".join(f'{note.verb} "{note.title}"' for note in notes)
+    return f"A guess: {question.hint}" + (f" ({reasons})" if reasons else "")
 
 
 def _print_outcome(app: App, question: Question, outcome: str) -> None:

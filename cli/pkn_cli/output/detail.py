@@ -21,14 +21,15 @@ from pkn_cli.output.references import (
     name_of,
     relationship_labels,
     version_ref,
-    with_first_writer,
 )
 from pkn_cli.output.referrals import (
     conversation_lines,
+    credit_owner,
     name_with_speaker,
     origin_lines,
     passing_lines,
     question_state_lines,
+    sent_copy_lines,
 )
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sign_offs import sign_off_lines
@@ -141,11 +142,7 @@ def _header_lines(item: ItemDetail) -> Iterator[str]:
     is_own = item.trust is Trust.SELF
     parts = [
         reference,
-        with_first_writer(
-            item.begun_by,
-            sanitized(item.feed or "") or name_with_speaker(item.speaker, name_of(item, own=is_own)),
-        )
-        + (f", {key_ref(item.author)}" if item.author_claimed and not is_own else ""),
+        _name_writers(item) + (f", {key_ref(item.author)}" if item.author_claimed and not is_own else ""),
         "" if is_own else relationship_labels(item)[0],
         ago(item.time) if item.dated is None else format_date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
@@ -157,6 +154,7 @@ def _header_lines(item: ItemDetail) -> Iterator[str]:
         "" if item.duration_ms is None else format_play_time(item.duration_ms),
         "" if item.pages is None else count(item.pages, "page"),
         sanitized(item.audience),
+        sanitized(item.other_readers),
         "" if item.folder == "/" else sanitized(item.folder[1:]) + "/",
         "" if item.attached_to is None else f"attached to {title_of(item.attached_to.title)}",
         *(f"#{sanitized(tag)}" for tag in item.tags),
@@ -175,6 +173,7 @@ def _header_lines(item: ItemDetail) -> Iterator[str]:
         *question_state_lines(item.conversation),
         *forwarding_lines,
         *origin_lines(item.origin),
+        *sent_copy_lines(item.sent_copies),
     ):
         yield from _wrap_to_terminal(line)
     if item.url:
@@ -194,6 +193,14 @@ def _header_lines(item: ItemDetail) -> Iterator[str]:
         yield from _wrap_to_terminal(f"moved to the trash{trashed_by_text}, {ago(item.trashed)}")
     if item.size and not item.have_payload:
         yield from _wrap_to_terminal(_describe_content_location(item))
+
+
+def _name_writers(item: ItemDetail) -> str:
+    """Name the first writer, and then the last editor if that is another person."""
+    editor = sanitized(item.feed or "") or name_of(item, own=item.trust is Trust.SELF)
+    if item.begun_by is None:
+        return credit_owner(item, editor)
+    return f"{credit_owner(item, name_of(item.begun_by, own=item.begun_by.own))}, changed by {editor}"
 
 
 def format_play_time(duration_ms: int) -> str:
@@ -385,6 +392,8 @@ def _note_lines(
     yield from (f"{margin}{dim('│')} {line}".rstrip(" ") for line in visible_lines)
     if hidden_count := len(lines) - len(visible_lines):
         yield margin + dim(f"│ {count(hidden_count, 'more line')}")
+    for remark in filter(None, (sanitized(note.caption), *map(describe_verdict, note.verdicts))):
+        yield from (margin + dim(line) for line in _wrap_to_terminal(remark))
 
 
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:

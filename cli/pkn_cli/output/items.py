@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pkn_cli.output.amounts import ago, format_age, format_date, size
-from pkn_cli.output.references import author_name, item_ref, name_of, with_first_writer
-from pkn_cli.output.referrals import name_with_speaker
+from pkn_cli.output.references import author_name, item_ref, name_of
+from pkn_cli.output.referrals import credit_owner
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.kinds import Kind, Trust
@@ -18,9 +18,11 @@ def author_of(item: ItemSummary) -> str:
     """Return the name to show as an item's author.
 
     For an entry of a feed, this is the feed's name. For any other item, it is the name of the person who
-    signed the item. If the signer only forwarded somebody's words, it is `SPEAKER, through SIGNER`.
+    signed the item. If the signer only forwarded or kept somebody's words, that person comes first.
     """
-    return sanitized(item.feed or "") or name_with_speaker(item.speaker, signer_of(item))
+    if item.feed:
+        return sanitized(item.feed)
+    return signer_of(item) if item.begun_by else credit_owner(item, signer_of(item))
 
 
 def signer_of(item: ItemSummary) -> str:
@@ -36,7 +38,10 @@ def age_of(item: ItemSummary) -> str:
 
 def writers_of(item: ItemSummary) -> str:
     """Name the first writer, and then the last editor if that is another person."""
-    return with_first_writer(item.begun_by, author_of(item))
+    if item.begun_by is None:
+        return author_of(item)
+    owner = credit_owner(item, name_of(item.begun_by, own=item.begun_by.own))
+    return f"{owner}, changed by {author_of(item)}"
 
 
 def ref_of(item: ItemSummary) -> str:

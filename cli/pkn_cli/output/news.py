@@ -8,7 +8,7 @@ from pkn_cli.output.amounts import format_age
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import author_of, ref_of, signer_of, title_of, writers_of
 from pkn_cli.output.references import audience_label, author_name, relationship_labels
-from pkn_cli.output.referrals import name_with_speaker, passing_lines
+from pkn_cli.output.referrals import credit_owner, name_with_speaker, passing_lines
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
@@ -110,16 +110,15 @@ def _is_rating_summary(line: NewsLine) -> bool:
 
 
 def _actor_name(line: NewsLine) -> str:
+    """Name the person who acted. All entries of a bundle have the same speaker."""
     source = line.by or line.comment or line.shared
     if source is None:
-        speaker = line.item.speaker
-        name = signer_of(line.item)
-    else:
-        speaker = line.comment.speaker if line.comment and not line.by else None
-        name = author_name(source.author, source.author_name, claimed=source.author_claimed, own=source.own)
-    if speaker and line.count == 1:
-        return f"{name_with_speaker(speaker, name)},"
-    return sanitized(line.item.feed) if line.item.feed and source is None else name
+        if line.item.speaker:
+            return f"{credit_owner(line.item, signer_of(line.item))},"
+        return sanitized(line.item.feed or "") or signer_of(line.item)
+    name = author_name(source.author, source.author_name, claimed=source.author_claimed, own=source.own)
+    speaker = line.comment.speaker if line.comment and not line.by else None
+    return f"{name_with_speaker(speaker, name)}," if speaker else name
 
 
 def _list_news_details(line: NewsLine) -> list[str]:
@@ -128,6 +127,8 @@ def _list_news_details(line: NewsLine) -> list[str]:
         line.item.kind,
         format_age(line.event_time or (line.item.time if remark is None else remark.time)),
     ]
+    if line.state in ("solved", "closed") and line.count == 1:
+        detail_parts.insert(1, line.state)
     if line.event and line.count > 1:
         detail_parts.insert(0, f"and {line.count - 1:,} more")
     if line.shared is not None or (line.reason is NewsReason.MATCH and line.count > 1):

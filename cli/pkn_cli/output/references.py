@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Protocol
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
-from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.control.summaries import ItemSummary
 
 if TYPE_CHECKING:
     from pkn_protocol.control.items import ItemDetail
@@ -102,15 +102,6 @@ class Authored(Protocol):
 def name_of(authored: Authored, *, own: bool) -> str:
     """Name the author of an item or a remark."""
     return author_name(authored.author, authored.author_name, claimed=authored.author_claimed, own=own)
-
-
-def with_first_writer(first_writer: Contributor | None, editor: str) -> str:
-    """Return the last editor's name, preceded by the first writer's if that is another person."""
-    return (
-        editor
-        if first_writer is None
-        else f"{name_of(first_writer, own=first_writer.own)}, changed by {editor}"
-    )
 
 
 def person_name(petname: str | None, name: str | None) -> str:

@@ -2,20 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
 
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.questions import ANSWER, PASS_ON, READ, SEND_NOTE, Question
-from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing
-from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.control.referrals import Conversation, MatchingNote, NoteOrigin, Passing, SentCopy
+from pkn_protocol.control.summaries import Contributor, ItemSummary, kept_note_credit
+
+if TYPE_CHECKING:
+    # `pkn query` starts without loading the shapes of items.
+    from pkn_protocol.control.items import ItemDetail
 
 
 def name_with_speaker(speaker: str | None, author: str) -> str:
     """Return `SPEAKER, through AUTHOR` if the author relays another person's words; else the author."""
     return f"{sanitized(speaker)}, through {author}" if speaker else author
+
+
+def credit_owner(item: ItemSummary | ItemDetail, owner: str) -> str:
+    """Name an item's owner, after the person whose words the owner only passed on or kept."""
+    if item.speaker and item.kept_by:
+        return kept_note_credit(sanitized(item.speaker), sanitized(item.carrier or ""), owner)
+    return name_with_speaker(item.speaker, owner)
 
 
 def question_state_lines(conversation: Conversation | None) -> Iterator[str]:
@@ -25,6 +37,8 @@ def question_state_lines(conversation: Conversation | None) -> Iterator[str]:
         yield "closed by its asker"
     elif conversation.state == "solved":
         yield sanitized(f"solved by {conversation.solved_by}") if conversation.solved_by else "solved"
+        if conversation.note_withdrawn:
+            yield "the note of that answer was withdrawn"
     elif conversation.edited_solution and conversation.own:
         command = typed("comment {} --solved", item_ref(conversation.edited_solution))
         yield f"the solution was edited, which ended your mark; to mark it again: {command}"
@@ -35,6 +49,8 @@ def question_state_lines(conversation: Conversation | None) -> Iterator[str]:
 
 def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
     """Yield lines for a note that was sent with an answer: which question it answers, and how to reply."""
+    if origin and origin.withdrawn:
+        yield "it was taken back; the person who kept it can no longer delete it, but an admin can erase it"
     if origin is None or origin.question is None or origin.comment is None:
         return
     yield f"it came with an answer to {item_ref(origin.question)}"
@@ -46,8 +62,22 @@ def origin_lines(origin: NoteOrigin | None) -> Iterator[str]:
         yield sanitized(f"to reply to {origin.reply_name}: {command}")
 
 
-def next_command(question: Question) -> str:
-    """Return the hint that names the user's next step for a listed question, such as `to answer: COMMAND`."""
+def sent_copy_lines(copies: Iterable[SentCopy]) -> Iterator[str]:
+    """Yield a line for each answer with which the user sent a copy of a note."""
+    for copy in copies:
+        command = typed("retract {}", item_ref(copy.answer))
+        yield sanitized(f'{copy.fate_in_words}, as your answer to "{copy.title}"; to take it back: {command}')
+
+
+def next_commands(question: Question) -> Iterator[str]:
+    """Yield the hints that name the user's next steps for a listed question, such as `to answer: COMMAND`."""
+    if command := _main_command(question):
+        yield command
+    if question.can_pass_on and question.act != PASS_ON:
+        yield f"to pass it on: {typed('share {} --to NAME --onward', item_ref(question.item))}"
+
+
+def _main_command(question: Question) -> str:
     reference = item_ref(question.item)
     passing = question.passing or Passing()
     if question.act == SEND_NOTE and passing.notes:
@@ -68,6 +98,10 @@ def _recipient_argument(person: Contributor) -> str:
     return name if name.isalpha() and not person.author_claimed else person.author
 
 
+def solved_line(question: MatchingNote) -> str:
+    return sanitized(f'a similar question is solved: "{question.title}" ({item_ref(question.id)})')
+
+
 def passing_lines(passing: Passing | None, reference: str, *, own: bool = False) -> Iterator[str]:
     """Yield lines about forwarding a question to other people.
 
@@ -79,16 +113,17 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
         yield sanitized(f"{passing.asker} gets no more answers: {passing.problem}")
     elif passing.asker is not None and not own:
         yield sanitized(f"to answer {passing.readers_in_words}: {typed('answer {} --onward', reference)}")
+    yield from map(solved_line, passing.solved[:1])
+    if passing.recipients:
+        yield sanitized(f"you passed it on to {', '.join(passing.recipients)}")
     for note in passing.notes:
         next_step = f"; to see what would go: {typed('answer {} --with {}', reference, item_ref(note.id))}"
         yield sanitized(
             f'a guess: your note "{note.title}" may answer it{next_step if passing.takes_notes else ""}'
         )
-    if passing.recipients:
-        yield sanitized(f"you passed it on to {', '.join(passing.recipients)}")
-    elif passing.allowed and own:
+    if passing.allowed and own:
         yield f"its readers may pass it on to {passing.reach_in_words}"
-    elif passing.allowed and not passing.may_know:
+    elif passing.allowed and not passing.may_know and not passing.recipients:
         yield f"to pass it on to {passing.reach_in_words}: {typed('share {} --to NAME --onward', reference)}"
     for person in passing.may_know:
         name = person.author_name
@@ -98,7 +133,7 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
         else:
             next_step = f"you may not pass it on; to ask in your own words: {typed('ask --to {}', recipient)}"
         reasons = "".join(
-            f' (wrote "{note.title}")' for note in passing.because if note.author == person.author
+            f' ({note.verb} "{note.title}")' for note in passing.because if note.author == person.author
         )
         yield sanitized(f"a guess: {name} may know{reasons}; {next_step}")
     if passing.disclosure and not passing.recipients:

@@ -85,9 +85,10 @@ from pknd.library.reading.renderings import RenderingCache
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.reading.trash import list_trash
 from pknd.library.references import exact_ref, find_item, find_record, is_old_id, resolve_trashed_title
-from pknd.library.remarks.answer_notes import warn_of_outdated_copies
 from pknd.library.remarks.comment_pages import find_page_number
+from pknd.library.remarks.note_warnings import warn_of_outdated_copies
 from pknd.library.remarks.service import RemarkService
+from pknd.library.remarks.unanswered import list_unanswered
 from pknd.library.remarks.verdicts import find_texts_to_review
 from pknd.library.remarks.views import describe_comments, with_remark_details
 from pknd.library.sign_offs.ledger import read_sign_off_status
@@ -388,11 +389,9 @@ class Items:
 
         def collect_warnings(db: sqlite3.Connection) -> tuple[str, ...]:
             file_notes = warn_of_source_file(db, base_version.record.item_id, file, is_suggested=is_suggested)
-            copy_warnings = warn_of_outdated_copies(db, self._people.view, signed_draft.record)
             return (
                 *content_warnings(parsed),
                 *file_notes,
-                *copy_warnings,
                 *warn_of_kind_change(db, signed_draft.record),
             )
 
@@ -454,7 +453,11 @@ class Items:
             # Strangers' items follow all others, so a cursor says in which part the list continues.
             strangers = tuple(item_counts_by_author(db).keys() - view.known_people)
             store_filter = replace(_build_store_filter(db, list_filter, view, self._env), strangers=strangers)
-            read = partial(find_texts_to_review, view=view) if list_filter.unconfirmed else list_items
+            read: Callable[..., list[StoredRecord]] = list_items
+            if list_filter.unanswered:
+                read = partial(list_unanswered, view=view)
+            elif list_filter.unconfirmed:
+                read = partial(find_texts_to_review, view=view)
             before = _parse_cursor(
                 list_filter.cursor and list_filter.cursor.removeprefix(_STRANGERS_CURSOR_PREFIX)
             )
@@ -733,6 +736,8 @@ class Items:
             warnings += (
                 () if record.item is None else warn_of_concurrent_versions(db, self._env.store.files, record)
             )
+            if record.item is not None and not unchanged:
+                warnings += warn_of_outdated_copies(db, self._people.view, record)
             return warnings if unchanged else warnings + self.mentions.check_published(db, record)
 
         warnings = await self._env.store.read(collect_warnings)
@@ -771,7 +776,6 @@ def _build_store_filter(
         dated_from=checked_period(list_filter.dated_from, env.now()),
         dated_until=checked_period(list_filter.dated_until, env.now()),
         feeds=not list_filter.mine,
-        unanswered=list_filter.unanswered,
         attachments=list_filter.attachments,
         in_transit=list_filter.attachments,
         owner=view.me if list_filter.mine and author is None else None,

@@ -11,7 +11,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS, Record
-from pkn_protocol.records.referrals import is_enclosure
+from pkn_protocol.records.referrals import is_enclosure, referral_in
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.audience_changes import (
@@ -127,8 +127,9 @@ def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -
     # An item whose title is the id of a missing item must not be found in that item's place.
     is_id = without_address(ref).strip().lower().startswith((_CID_PREFIX, "pkn:"))
     matches = [] if is_id else items_with_title(db, " ".join(ref.split()), trashed=trashed)
-    # An enclosure, the copy of a note that was sent as an answer, has that note's title.
-    matches = [match for match in matches if not is_enclosure(match.record)] or matches
+    # An enclosure, the copy of a note that was sent as an answer, has that note's title. So has a referral.
+    originals = [match for match in matches if not (is_enclosure(match.record) or referral_in(match.record))]
+    matches = originals or matches
     if len(matches) > 1:
         raise DomainError(
             ErrorCode.AMBIGUOUS,

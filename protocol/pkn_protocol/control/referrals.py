@@ -14,11 +14,17 @@ _READERS_TEMPLATES = {
 
 @dataclass(frozen=True, slots=True)
 class MatchingNote:
-    """A note that may answer a question."""
+    """A note that may answer a question, or a similar question that is solved."""
 
     id: str
     title: str
     author: str
+    solved: bool = False
+    """Whether this is a question. In `Passing.because`, `author` then wrote its solution."""
+
+    @property
+    def verb(self) -> str:
+        return "solved" if self.solved else "wrote"
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +44,7 @@ class Passing:
     asker: str | None = None
     readers: str | None = None
     because: tuple[MatchingNote, ...] = ()
-    """The best matching note of each person in `may_know`."""
+    """The best matching note or solved question of each person in `may_know`."""
     notes: tuple[MatchingNote, ...] = ()
     """The user's own notes that may answer the question, including private notes."""
     takes_notes: bool = False
@@ -50,6 +56,8 @@ class Passing:
     """The reason why the user's answer would not reach the `asker`."""
     disclosure: str = ""
     """A sentence that says what the asker learns if the user forwards the question."""
+    solved: tuple[MatchingNote, ...] = ()
+    """Earlier questions that are like this one, and are solved."""
 
     @property
     def recipients(self) -> tuple[str, ...]:

@@ -86,7 +86,10 @@ def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
     shown = anna.run("show", question).stdout
     assert "Bea, through Carla" in shown and "megohmmeter" in shown and "Bea answers" not in shown
     [copy] = comments(dora, question)
-    assert copy["note"]["notice"] == "Bea sent Anna a note. Only Anna and Carla can read it"
+    assert (
+        copy["note"]["notice"] == "Bea sent Anna a note. Anna and Carla can read it,"
+        " and Anna may keep it for the readers of the question"
+    )
     assert "Try this" not in carla.run("news").stdout
     assert not dora.files_with(b"megohmmeter") and not carla.titles("megohmmeter", "--local")
     assert bea.titles("megohmmeter", "--local") == ["Repair log"]

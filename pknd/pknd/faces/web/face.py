@@ -40,6 +40,7 @@ from pknd.faces.web.common.words import (
     as_former_member,
     as_sentence,
     build_speaker,
+    credit_item,
     credit_speaker,
     describe_audience,
     format_calendar_day,
@@ -61,6 +62,8 @@ from pknd.storage.store.changes import ChangeNotifier, Topic
 COOKIE = web.RequestKey("cookie", str)
 """The request's key for the browser's session cookie. It is set only if the cookie is valid."""
 UNREAD_COUNT = web.RequestKey("unread", int)
+OWN_TURN_COUNT = web.RequestKey("own_turns", int)
+"""The number of questions that wait for the user."""
 RENDERED_TEMPLATE = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
 """The name and the context of the template that answered the request, for the sidebar."""
 TREE_STAMP = web.RequestKey("stamp", int)
@@ -156,8 +159,12 @@ class KnownPeople:
         return replace(person, note="connected") if person.note in self._two_person_team_labels else person
 
     def speaker(self, item: ItemSummary) -> Speaker:
-        """Describe the author of an item. For a forwarded item, describe the original writer."""
-        return credit_speaker(item.speaker, self._author_speaker(item))
+        """Describe the author of an item. For a forwarded item, describe the original writer.
+
+        Another person's edit of a forwarded item is that person's own.
+        """
+        author = self._author_speaker(item)
+        return author if item.begun_by else credit_item(item, author)
 
     def _author_speaker(self, item: ItemSummary) -> Speaker:
         if item.feed:
@@ -197,7 +204,7 @@ class KnownPeople:
         has_left = (
             person is not None and item.audience in person.former_circles and person.trust is Trust.NONE
         )
-        return credit_speaker(item.speaker, as_former_member(writer, item.audience) if has_left else writer)
+        return credit_item(item, as_former_member(writer, item.audience) if has_left else writer)
 
     def speaker_by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
         """Describe the person with the id `author`, such as the writer of a comment.
@@ -497,6 +504,7 @@ class Face:
             on_phone=ON_PHONE in request.app,
             admitted=COOKIE in request,
             unread=request.get(UNREAD_COUNT, 0),
+            own_turns=request.get(OWN_TURN_COUNT, 0),
             token=context.pop("token", None) or self.gate.form_token(request.get(COOKIE, "")),
             **context,
         )

@@ -37,6 +37,7 @@ from pknd.finding.news.addressed import (
     other_remark_versions,
 )
 from pknd.finding.news.events import NewsEvent, detect_event, detect_late_version
+from pknd.finding.news.kept_notes import detect_note_event
 from pknd.finding.news.questions import NewItems
 from pknd.finding.news.watched_changes import WatchedChanges, WatchEffect
 from pknd.finding.search.matching.answering import is_enclosed
@@ -244,10 +245,8 @@ class NewsCollector:
                 news += [FoundNews(arrival.seq, arrival.rowid, None, watch_numbers)] if watch_numbers else []
                 continue
             is_deletion_or_placement = arrival.kind in (DROP, PLACE)
-            if not arrival.is_shown and (late := detect_late_version(db, arrival, view.me)) is not None:
-                news.append(
-                    FoundNews(arrival.seq, arrival.rowid, Reason.VERSION, event=late.name, actor=late.actor)
-                )
+            if not arrival.is_shown:
+                news += _news_of_unshown_record(db, arrival, view)
             if not (arrival.is_shown or is_deletion_or_placement) or arrival.author in blocked_people:
                 continue
             try:
@@ -376,6 +375,16 @@ class NewsCollector:
         if reason is Reason.VERSION and is_near and (version := get_by_rowid(db, arrival.rowid)) is not None:
             return None if is_accepted_change(db, version, view.me) else reason
         return reason
+
+
+def _news_of_unshown_record(
+    db: sqlite3.Connection, arrival: QueuedArrival, view: PeopleView
+) -> list[FoundNews]:
+    """Find the news of a late version, or of a status about a kept note."""
+    event = detect_late_version(db, arrival, view.me) or detect_note_event(db, arrival, view)
+    if event is None:
+        return []
+    return [FoundNews(arrival.seq, arrival.rowid, Reason.VERSION, event=event.name, actor=event.actor)]
 
 
 def _news_for_event(

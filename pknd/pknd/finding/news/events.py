@@ -14,6 +14,7 @@ from pkn_protocol.control.news import (
     ERASURE_LATE,
     KEPT,
     KEPT_AFTER_MOVE,
+    KEPT_AFTER_WITHDRAWAL,
     LATE,
     MOVED,
     MOVED_AWAY,
@@ -61,7 +62,11 @@ def detect_event(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -
         return None
     if not arrival.is_later_version:
         copy = kept_copy_of(db, arrival.item) if arrival.author == me else None
-        return None if copy is None else NewsEvent(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
+        if copy is None:
+            return None
+        if copy.was_withdrawn:
+            return NewsEvent(KEPT_AFTER_WITHDRAWAL, me)
+        return NewsEvent(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
     if arrival.is_join or (stored := get_by_rowid(db, arrival.rowid)) is None:
         return None
     record = stored.record

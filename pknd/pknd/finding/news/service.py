@@ -28,6 +28,7 @@ from pkn_protocol.control.sign_offs import ReadRequest, ToRead
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.pages.state import ItemState
+from pkn_protocol.questions.state import QuestionStatus, question_status_of
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
@@ -65,6 +66,7 @@ from pknd.storage.store.news.unread import (
     unseen_news,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
+from pknd.storage.store.records.conversations import read_side
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.records.places import is_blank_front_page
 from pknd.storage.store.records.remarks import current_remark
@@ -334,7 +336,8 @@ class NewsFeed:
     ) -> NewsLine:
         """Build the display line of an unread entry. For a question, add who may know the answer."""
         line = _build_line(db, self._env.store.files, entry, count, view, holders)
-        question = get_by_rowid(db, entry.rowid) if line.item.kind == "question" and count == 1 else None
+        is_waiting = bool(line.state) and QuestionStatus(line.state).is_unresolved
+        question = get_by_rowid(db, entry.rowid) if is_waiting and count == 1 else None
         return line if question is None else replace(line, passing=self._describe_forwarding(db, question))
 
     def _find_audience(self, circle: str | None) -> str | None:
@@ -458,7 +461,7 @@ def _build_line(
         reason = NewsReason.PUBLISHED
     remark = NO_REMARK
     mention_line = ""
-    if entry.piece.remark:
+    if entry.piece.remark and not event:
         remark = describe_remark(db, latest_remark := current_remark(db, stored), versions, view)
         # A short comment is shown whole.
         if is_mention and remark.comment and len(remark.comment.text) > _SHORT_COMMENT_CHARS:
@@ -480,9 +483,13 @@ def _build_line(
         mention_line = mention_line_in_page(
             db, files, view, [version for version in heads if mentions_user(version, view.me)]
         )
+    summary = summary_of(db, stored, view, holders)
+    if stored.record.item is not None and not (event or entry.piece.remark):
+        # An edit of a kept note or a referral is the editor's own.
+        summary = replace(summary, speaker=None, kept_by=None, carrier=None)
     line = NewsLine(
         reason,
-        summary := summary_of(db, stored, view, holders),
+        summary,
         count,
         entry.piece.changed,
         entry.piece.watches
@@ -503,6 +510,7 @@ def _build_line(
         new_folder=reason is NewsReason.PUBLISHED
         and not (event or entry.piece.changed)
         and is_blank_front_page(db, state.item),
+        state=question_status_of(read_side(db, state.item), view).value if state.kind == "question" else "",
     )
     if event:
         actor = entry.piece.author

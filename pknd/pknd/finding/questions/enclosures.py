@@ -15,7 +15,13 @@ from pkn_protocol.questions.thread import ThreadEntry
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import MAX_PICTURES, MAX_TOTAL_PICTURE_BYTES, is_enclosure, is_kept_note
+from pkn_protocol.records.referrals import (
+    MAX_PICTURES,
+    MAX_TOTAL_PICTURE_BYTES,
+    automatic_fields,
+    is_enclosure,
+    stated_speaker,
+)
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.finding.questions.public_names import public_name
@@ -34,7 +40,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted, kept_notes
+from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.remarks import remarks_by_author
 from pknd.storage.store.records.states import current_version, state_of
@@ -110,7 +116,7 @@ class Enclosures:
         """Sign a copy of a received enclosure for the readers of its question. Raises DomainError."""
         post = answer.post
         signed_drafts = await self._sign_copy(
-            note, post.author, audience, post.record.item_id, answer.speaker
+            note, post.author, audience, post.record.item_id, stated_speaker(post.record)
         )
         if not signed_drafts:
             raise DomainError(
@@ -121,7 +127,7 @@ class Enclosures:
         return [replace(copy, draft=draft), *pictures]
 
     def check_obsolete(self, db: sqlite3.Connection, stored: StoredRecord) -> tuple[bool, set[Cid]]:
-        """Tell whether one of the user's enclosures or kept notes should now be deleted.
+        """Tell whether one of the user's enclosures should now be deleted.
 
         Also return the ids of the items on which the answer depends.
         """
@@ -140,28 +146,24 @@ class Enclosures:
             return True, dependencies
         if any(is_deleted(db, question) for question in questions if question):
             return True, dependencies
-        if is_kept_note(stored.record):
-            copies = [copy.record.item_id for copy in kept_notes(db, body.derived_from or note, me)]
-            has_question_ended = body.answers is not None and has_ended(db, body.answers)
-            # Two devices may have kept it at once.
-            is_duplicate = note in copies[1:]
-            return has_question_ended or is_duplicate, dependencies.union(copies)
         if commented_item is None:
             return False, dependencies
         return not _is_enclosed(db, note, Cid(commented_item), me), dependencies
 
-    async def delete(self, note: Cid) -> None:
-        """Retract a note together with its attached pictures."""
+    async def delete(self, note: Cid, *reports: UnsignedRecord) -> None:
+        """Retract a note together with its attached pictures. `reports` are stored in the same commit."""
 
         def plan(db: sqlite3.Connection) -> list[UnsignedRecord]:
             version = current_version(db, note)
             if version is None:
                 return []
-            drafts = [retraction_draft(version.record.audience, note)]
+            drafts = [*reports, retraction_draft(version.record.audience, note, extra=automatic_fields())]
             for file in plan_attachments(db, [note], self._publisher.people):
                 if file.new_audience is None:
                     item = file.stored.record.item_id
-                    drafts.append(retraction_draft(file.audience, item, *file.preconditions))
+                    drafts.append(
+                        retraction_draft(file.audience, item, *file.preconditions, extra=automatic_fields())
+                    )
             return drafts
 
         await self._publisher.commit_plan(plan)

@@ -12,13 +12,16 @@ from pkn_protocol.control.questions import KeepRequest
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.questions.duties import ReportDuty
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import solution_of
 from pkn_protocol.questions.thread import ThreadEntry, thread_of
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.referrals import SOLVED
+from pkn_protocol.records.referrals import KEPT, SOLVED
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import Enclosures
+from pknd.finding.questions.statuses import report_draft
+from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased, same_result
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft
@@ -59,24 +62,26 @@ class KeptNotes:
         """Mark the answer `ref` as the solution and copy its note in one commit, unless already done."""
         plan = await self._store.read(partial(self._plan_keeping, ref=ref))
         audience = plan.side.audience or ""
-        signed_drafts: list[SignedDraft] = []
+        records: list[SignedDraft | UnsignedRecord] = []
         if plan.existing_copy is None:
             signed_drafts = await self._enclosures.sign_kept_copy(
                 plan.note, plan.answer, audience, plan.preconditions
             )
             note = signed_drafts[0].record
+            report = ReportDuty(plan.side, KEPT, audience, (plan.answer.post.comment_id, note.id))
+            records = [*signed_drafts, report_draft(report)]
         else:
             note = plan.existing_copy.record
         solution = solution_of(plan.side)
         is_marked_already = solution and solution.comment_id == plan.answer.post.comment_id
         if is_marked_already and not request.text:
-            if signed_drafts:
-                await self._publisher.commit(signed_drafts)
-            remark = self._remark_service.build_reply(note, plan.question, unchanged=not signed_drafts)
+            if records:
+                await self._publisher.commit(records)
+            remark = self._remark_service.build_reply(note, plan.question, unchanged=not records)
         else:
             solved_mark_request = CommentRequest(request.text, mark=SOLVED, onward=request.onward)
             remark = await self._remark_service.comment(
-                cid_text(plan.answer.post.comment_id), solved_mark_request, extra_versions=signed_drafts
+                cid_text(plan.answer.post.comment_id), solved_mark_request, extra_records=records
             )
         readers = describe_audience(self._publisher.people, audience)
         notice = f"the note {body_of(note).title!r} is kept for {readers}"

@@ -11,7 +11,10 @@ import sqlite3
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from functools import partial
+from hashlib import blake2b
 from typing import NamedTuple
+
+from cachetools import LRUCache
 
 from pkn_protocol.amounts import size
 from pkn_protocol.control.enclosures import EnclosedPicture, EncloseRequest, EnclosurePreview, PreviewRequest
@@ -56,6 +59,8 @@ from pknd.storage.store.records.audience_changes import current_item_id
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import current_version, state_of
 
+_MAX_REMEMBERED_PREVIEWS = 64
+"""A preview is sent within minutes, or never."""
 _KEEP_FOR_READERS_NOTICE = (
     "{0} can then keep the note, under your name, for all who read the question, also for later readers."
     " Deleting your answer may not reach every copy."
@@ -135,6 +140,8 @@ class NoteAnswers:
         self._remarks = remarks
         self._enclosures = enclosures
         self._online_people = online_people
+        self._previewed_sources = LRUCache[bytes, Cid](_MAX_REMEMBERED_PREVIEWS)
+        """The note behind each recent preview, by `_preview_key`. Clients up to 0.8 do not name it again."""
 
     async def preview(self, ref: str, request: PreviewRequest) -> EnclosurePreview:
         """Return the text and pictures that would be sent, and their readers. Nothing is written."""
@@ -145,11 +152,14 @@ class NoteAnswers:
             )
         text = request.text or ""
         targets: Mapping[str, str] = {}
+        source = None
         if request.note:
-            text, targets = await self._read_own_note(request.note, request.section)
+            source, text, targets = await self._read_own_note(request.note, request.section)
         if request.text and request.section:
             text = await asyncio.to_thread(snapshot_markdown, text, MARKDOWN, "", request.section)
         note = await self._clean_note(text, targets)
+        if source:
+            self._previewed_sources[_preview_key(addressee, note.text)] = source
         readers = [self._people.view.name(addressee.person)[0]]
         if addressee.other_side:
             readers.insert(0, addressee.name)
@@ -162,6 +172,7 @@ class NoteAnswers:
             note.picture_previews,
             note.omissions,
             addressee.delay_warning,
+            note=cid_text(source) if source else None,
         )
         if not addressee.can_be_kept:
             return preview
@@ -183,7 +194,10 @@ class NoteAnswers:
         signed_drafts = await self._enclosures.sign(
             note.text, note.pictures, addressee.person, parse_cid(addressee.question)
         )
-        signed_enclosure = SignedEnclosure(signed_drafts, for_readers=request.for_readers)
+        source = self._previewed_sources.get(_preview_key(addressee, note.text))
+        if request.note:
+            source = item_id_in_link(f"pkn:{request.note}") or source
+        signed_enclosure = SignedEnclosure(signed_drafts, source, for_readers=request.for_readers)
         return await self.write_comment(ref, addressee, request.text, signed_enclosure)
 
     async def write_comment(
@@ -231,8 +245,8 @@ class NoteAnswers:
             " since a team's mailbox carries nothing that is for one person."
         )
 
-    async def _read_own_note(self, ref: str, section: str | None) -> tuple[str, Mapping[str, str]]:
-        """Return the text of one of the user's notes, and the items that its links lead to."""
+    async def _read_own_note(self, ref: str, section: str | None) -> tuple[Cid, str, Mapping[str, str]]:
+        """Return the id and text of one of the user's notes, and the items that its links lead to."""
         note = await self._items.show(ref, fetch=False, timeout_s=0)
         if not await self._store.read(lambda db: is_own_work(db, parse_cid(note.item), self._people.view.me)):
             problem = f"{note.title!r} belongs to a team, or has another person's words"
@@ -246,7 +260,7 @@ class NoteAnswers:
             )
         media_type = "text/plain" if note.document_text else note.media_type or MARKDOWN
         markdown = await asyncio.to_thread(snapshot_markdown, text, media_type, note.title, section)
-        return markdown, note.targets
+        return parse_cid(note.item), markdown, note.targets
 
     async def _clean_note(self, text: str, targets: Mapping[str, str]) -> _CleanedNote:
         """Remove hidden comments, petnames and local links from a text, and choose the pictures to send."""
@@ -321,6 +335,11 @@ class NoteAnswers:
             sizes[picture.rowid],
             is_cleanable(data),
         )
+
+
+def _preview_key(addressee: Addressee, text: str) -> bytes:
+    """Hash a preview, so that no text stays in memory after an erasure."""
+    return blake2b(f"{addressee.question} {text}".encode(errors="replace")).digest()
 
 
 def _reason_cannot_enclose(view: PeopleView, person: AuthorId, other_side: OtherSide | None) -> str | None:

@@ -3,46 +3,44 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import NamedTuple
 
-from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.questions import (
     ANSWER,
     GROUP_TITLES,
     HELP,
-    OTHERS,
     PASS_ON,
     READ,
     SEND_NOTE,
     WAIT,
-    YOURS,
     Question,
     QuestionFilter,
     Questions,
 )
-from pkn_protocol.control.referrals import Conversation, Passing
+from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.questions.facts import Side
 from pkn_protocol.questions.state import answers_on, closing_marks, question_status_of
-from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
-from pkn_protocol.records.referrals import CLOSED
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.referrals import CLOSED, MAX_RECIPIENTS, may_pass_on
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
+from pknd.finding.questions.next_steps import describe_outcome, next_step_as_asker, next_step_as_helper
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
-from pknd.library.remarks.answer_notes import warn_of_lost_notes
 from pknd.library.remarks.conversation import describe_conversation
+from pknd.library.remarks.note_warnings import warn_of_note_copies
 from pknd.library.remarks.service import RemarkService
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.records import states
 from pknd.storage.store.records.conversations import question_of, read_side
 from pknd.storage.store.records.lookup import (
@@ -62,8 +60,10 @@ _MAX_HINTED_QUESTIONS = 200
 """Number of questions in a list for which matching notes and experts are searched, the last active first."""
 _MAX_HINTED_HOME_QUESTIONS = 12
 """The limit that replaces `_MAX_HINTED_QUESTIONS` on a home page, which is opened far more often."""
-_MAX_CACHED_AUDIENCES = 8
+_MAX_CACHED_LISTS = 8
 _CACHE_INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE)
+_HINT_TOPICS = (Topic.STATES, Topic.EMBEDDED, Topic.SETTINGS)
+"""The changes, beside those of the index, that may alter which notes and people the hints name."""
 _LAST_ACTIVITY_SQL = (
     "(SELECT max(min(post.time, post.received)) FROM record AS post WHERE post.item = record.item"  # noqa: S608
     " AND post.kind IN ('question', 'comment') AND post.shown AND (post.audience NOT NULL"
@@ -91,10 +91,16 @@ class QuestionList:
         self._publisher = publisher
         self._remark_service = remarks
         self._describe_forwarding = describe_passing
-        self._waiting_questions_cache = Memo(_MAX_CACHED_AUDIENCES)
+        self._waiting_questions_cache = Memo(_MAX_CACHED_LISTS)
+        self._lists_cache = Memo(_MAX_CACHED_LISTS)
+        self._is_turn_by_guess: dict[str, bool] = {}
+        """For each question that has had a search, whether the user can help with a note or a person."""
 
     async def list_questions(self, question_filter: QuestionFilter) -> Questions:
         """List the questions by group. If the limit cuts the list, those that still wait are kept first."""
+        store = self._env.store
+        cache_stamp = (self._cache_stamp(*_HINT_TOPICS), await store.read(index_change_count))
+        cache_slot: Slot[Questions] = self._lists_cache.slot(question_filter, stamp=cache_stamp)
 
         def load_questions(db: sqlite3.Connection) -> Questions:
             rows = []
@@ -106,7 +112,29 @@ class QuestionList:
             shown = sorted(rows[: question_filter.limit], key=lambda row: groups.index(row.group))
             return Questions(tuple(shown), len(rows) - len(shown))
 
-        return await self._env.store.read(load_questions)
+        if cache_slot.value is not None:
+            return cache_slot.value
+        return cache_slot.store(await store.read(load_questions))
+
+    async def count_own_turns(self, *, is_thorough: bool) -> int:
+        """Count the rows that wait for the user, for the sidebar of every view.
+
+        Some rows do so only by a guess. The last guess for each counts, so that no write starts the searches
+        again. Unless `is_thorough`, only a few questions that have had no search yet get one.
+        """
+        waiting = await self.list_waiting()
+        for item in self._is_turn_by_guess.copy().keys() - {row.item for row in waiting}:
+            self._is_turn_by_guess.pop(item, None)
+        open_rows = [
+            row for row in waiting[:_MAX_HINTED_QUESTIONS] if row.act == ANSWER and not row.needs_user
+        ]
+        unsearched = [row for row in open_rows if row.item not in self._is_turn_by_guess]
+        if not is_thorough:
+            unsearched = unsearched[:_MAX_HINTED_HOME_QUESTIONS]
+        if unsearched:
+            await self._env.store.read(lambda db: self._add_hints(db, unsearched))
+        guessed_count = sum(self._is_turn_by_guess.get(row.item, False) for row in open_rows)
+        return guessed_count + sum(row.needs_user for row in waiting)
 
     async def list_waiting(self, audience: str | None = None) -> list[Question]:
         """List the waiting questions, without searching for notes or experts.
@@ -114,7 +142,7 @@ class QuestionList:
         The result is cached, because open web pages ask for it after every write.
         """
         store = self._env.store
-        cache_stamp = (store.changes.count(*_CACHE_INVALIDATING_TOPICS), self._env.now() // _HOUR_MS)
+        cache_stamp = self._cache_stamp()
         cache_slot: Slot[list[Question]] = self._waiting_questions_cache.slot(audience, stamp=cache_stamp)
 
         def load_question_rows(db: sqlite3.Connection) -> list[Question]:
@@ -133,15 +161,8 @@ class QuestionList:
         waiting = await self.list_waiting(audience)
         candidates = sorted(waiting, key=_urgency_key)[:_MAX_HINTED_HOME_QUESTIONS]
 
-        def with_hints(db: sqlite3.Connection) -> Iterator[Question]:
-            for question in candidates:
-                item = parse_cid(question.item)
-                version = states.current_version(db, item)
-                if version:
-                    listed = _ListedQuestion(version, read_side(db, item), question.active)
-                    yield self._build_row(db, listed, with_hints=True)
-
-        rows = await self._env.store.read(lambda db: sorted(with_hints(db), key=_urgency_key))
+        hinted = await self._env.store.read(lambda db: self._add_hints(db, candidates))
+        rows = sorted(hinted, key=_urgency_key)
         # The user has done their part for the others.
         return [row for row in rows if row.conversation.own or row.act != WAIT][:limit]
 
@@ -180,9 +201,23 @@ class QuestionList:
         def load_warnings(db: sqlite3.Connection) -> tuple[str, ...]:
             view = self._publisher.people
             item = find_item(db, ref).record.item_id
-            return tuple(warn_of_lost_notes(db, view, item))
+            return tuple(warn_of_note_copies(db, view, item))
 
         return await self._env.store.read(load_warnings)
+
+    def _cache_stamp(self, *more_topics: Topic) -> tuple[int, int]:
+        change_count = self._env.store.changes.count(*_CACHE_INVALIDATING_TOPICS, *more_topics)
+        return change_count, self._env.now() // _HOUR_MS
+
+    def _add_hints(self, db: sqlite3.Connection, questions: Iterable[Question]) -> list[Question]:
+        """Build rows again, now with the searches for notes and experts."""
+        rows = []
+        for question in questions:
+            item = parse_cid(question.item)
+            if version := states.current_version(db, item):
+                listed = _ListedQuestion(version, read_side(db, item), question.active)
+                rows.append(self._build_row(db, listed, with_hints=True))
+        return rows
 
     def _read_question(self, db: sqlite3.Connection, ref: str) -> Side:
         record = find_item(db, ref).record
@@ -248,32 +283,40 @@ class QuestionList:
         passing = None
         if is_waiting and with_hints:
             passing = self._describe_forwarding(db, listed.version)
-        answers = answers_on(conversation_side, view)
         if not is_waiting:
-            hint = _describe_outcome(conversation)
-            action = ""
+            step = describe_outcome(conversation)
         elif conversation.own:
-            hint, action = _next_step_as_asker(conversation, len(answers))
+            step = next_step_as_asker(view, conversation_side, conversation)
         else:
-            has_answered = any(post.author == view.me and not post.comment.speaker for post in answers)
-            hint, action = _next_step_as_helper(passing or Passing(), conversation, has_answered=has_answered)
+            referrals = [read_side(db, parse_cid(referral)) for referral in conversation.referrals]
+            step = next_step_as_helper(view, conversation_side, referrals, passing or Passing())
+        if with_hints:
+            self._is_turn_by_guess[cid_text(conversation_side.item)] = step.act in (SEND_NOTE, PASS_ON)
+        can_pass_on = (
+            is_waiting
+            and not conversation.own
+            and may_pass_on(listed.version.record, conversation_side.owner)
+            and len(conversation.referrals) < MAX_RECIPIENTS
+        )
         asker, go_between = _name_asker_and_go_between(view, listed, is_own=conversation.own)
         state = states.state_of(db, conversation_side.item)
         return Question(
             cid_text(conversation_side.item),
             state.text_merge.title,
             conversation.state,
-            _choose_group(conversation_side, action, view.me, is_own=conversation.own),
+            step.group,
             asker,
             go_between,
             audience_label(view, conversation_side.audience or PUBLIC),
             state.created_at,
             listed.last_activity,
-            len(answers),
-            hint,
-            action,
+            len(answers_on(conversation_side, view)),
+            step.hint,
+            step.act,
             conversation,
             passing,
+            can_pass_on,
+            passing.solved[0] if passing and passing.solved else None,
         )
 
 
@@ -305,52 +348,6 @@ def _name_asker_and_go_between(
     return owner, None
 
 
-def _choose_group(side: Side, action: str, me: AuthorId, *, is_own: bool) -> str:
-    if is_own:
-        return YOURS
-    is_for_me = side.referral is not None or only_member(side.audience or "") == me
-    can_help = action in (SEND_NOTE, PASS_ON) or (is_for_me and action == ANSWER)
-    return HELP if can_help else OTHERS
-
-
 def _urgency_key(question: Question) -> tuple[bool, ...]:
     """Sort answers to read first, then the questions that the user can help with, and mere waiting last."""
     return question.act != READ, question.group != HELP, question.act == WAIT
-
-
-def _describe_outcome(conversation: Conversation) -> str:
-    if conversation.solved_by and conversation.state != CLOSED:
-        return f"Solved by {conversation.solved_by}"
-    return "You skipped it" if conversation.skipped else ""
-
-
-def _next_step_as_asker(conversation: Conversation, answer_count: int) -> tuple[str, str]:
-    """Return the hint and the suggested action for one of the user's own questions."""
-    if conversation.edited_solution:
-        return "The solution was edited, which ended your mark", READ
-    if answer_count:
-        return count(answer_count, "answer"), READ
-    return ". ".join(referral.words for referral in conversation.progress), WAIT
-
-
-def _next_step_as_helper(
-    passing: Passing, conversation: Conversation, *, has_answered: bool
-) -> tuple[str, str]:
-    """Return the hint and the suggested action for another person's question."""
-    if has_answered:
-        return "You answered", WAIT
-    if passing.problem:
-        return f"{passing.asker} gets no more answers: {passing.problem}", WAIT
-    if passing.notes:
-        action = SEND_NOTE if passing.takes_notes else ANSWER
-        return f'Your note "{passing.notes[0].title}" may answer it', action
-    if conversation.referrals:
-        hint = "You passed it on"
-        if passing.recipients:
-            hint += " to " + ", ".join(passing.recipients)
-        return hint, WAIT
-    if passing.may_know:
-        names = " and ".join(person.author_name for person in passing.may_know)
-        action = PASS_ON if passing.allowed else ANSWER
-        return f"{names} may know", action
-    return "", ANSWER

@@ -17,6 +17,7 @@ from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.duties import CopyDuty, Duty, ForbidDuty, ReportDuty, RetractDuty, plan_duties
 from pkn_protocol.questions.facts import Post
+from pkn_protocol.questions.state import kept_reports
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.referrals import (
@@ -24,7 +25,7 @@ from pkn_protocol.records.referrals import (
     MAX_ANSWER_BYTES,
     PASSED_ON,
     REPLY_SEPARATOR,
-    STATUS_TEXTS,
+    automatic_fields,
     forbidding_fields,
     is_enclosure,
     is_kept_note,
@@ -32,21 +33,20 @@ from pkn_protocol.records.referrals import (
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.questions.enclosures import DEBOUNCE_SECONDS, Enclosures
+from pknd.finding.questions.kept_upkeep import plan_kept_note
 from pknd.finding.questions.public_names import public_name
+from pknd.finding.questions.statuses import report_draft
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.links.public_ids import with_public_ids
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import (
-    Precondition,
     WriteConflict,
     not_ended_or_erased,
     same_result,
 )
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft
-from pknd.library.remarks.answer_notes import may_write
 from pknd.library.remarks.service import audience_of_remark
-from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import MAX_CONVERSATION_ITEMS, Topic
@@ -72,20 +72,11 @@ class _RelayPlan(NamedTuple):
     alert: Alert | None = None
 
 
-def report_draft(report: ReportDuty, *preconditions: Precondition) -> UnsignedRecord:
-    """Draft the comment that reports a forwarded question's status."""
-    about = report.side.version.id if report.side.version else report.side.item
-    body = Comment(about, STATUS_TEXTS[report.status], base=report.base, status=report.status)
-    return UnsignedRecord(
-        "comment", report.audience, report.side.item, body=body, preconditions=preconditions
-    )
-
-
 class Relay:
     """Background task that writes the records which a go-between owes, and deletes obsolete enclosures.
 
-    Its "subjects" are the questions that the user passed on, and the notes that the user sent, relayed or
-    kept.
+    Its "subjects" are the questions that the user passed on, the notes that the user sent or relayed, and
+    the kept notes that the user can read.
     """
 
     def __init__(self, env: Environment, publisher: Publisher, enclosures: Enclosures) -> None:
@@ -96,7 +87,7 @@ class Relay:
         self._alerts: dict[Cid, Alert] = {}
 
     async def alerts(self) -> list[Alert]:
-        """List the kept notes that should be deleted, but are where the user can no longer write."""
+        """List the kept notes that were taken back, and that their keepers can no longer delete."""
         return list(self._alerts.values())
 
     async def run(self) -> None:
@@ -138,7 +129,7 @@ class Relay:
         me = self._env.keys.author
         rows = db.execute(
             "SELECT item FROM record INDEXED BY record_derived WHERE (is_enclosure OR is_derived)"  # noqa: S608
-            " AND (kind = 'question' OR (kind = 'note' AND author = ?))"
+            " AND (kind = 'question' OR (kind = 'note' AND (author = ? OR speaker NOT NULL)))"
             f" UNION SELECT item FROM record INDEXED BY record_mark WHERE {_OWN_RELAY_MARK_SQL}",
             (me, me),
         )
@@ -152,7 +143,13 @@ class Relay:
             if current and question_of(current.record):
                 questions = (question_of(version.record) for version in stored_versions(db, item))
                 subjects.update(question for question in questions if question)
-            elif self._find_own_note(db, item) or self._has_own_relay_mark(db, item):
+            elif note := self._find_note(db, item):
+                subjects.add(item)
+                question = body_of(note.record).answers
+                # The go-between tells the writer that her note was kept.
+                if question and is_kept_note(note.record) and self._has_own_relay_mark(db, question):
+                    subjects.add(question)
+            elif self._has_own_relay_mark(db, item):
                 subjects.add(item)
         return subjects
 
@@ -162,12 +159,13 @@ class Relay:
             return None
         return current_version(db, item)
 
-    def _find_own_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
-        """Return the item's current version if it is one of the user's enclosures or kept notes."""
-        current = self._find_own_version(db, item)
-        if current and (is_enclosure(current.record) or is_kept_note(current.record)):
+    def _find_note(self, db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
+        """Return the item's current version if it is a kept note, or one of the user's enclosures."""
+        current = current_version(db, item)
+        if current is None or is_kept_note(current.record):
             return current
-        return None
+        is_own_enclosure = is_enclosure(current.record) and owner_of(db, item) == self._env.keys.author
+        return current if is_own_enclosure else None
 
     def _has_own_relay_mark(self, db: sqlite3.Connection, item: Cid) -> bool:
         """Tell whether the user has written a relayed copy or a status on the item."""
@@ -200,9 +198,11 @@ class Relay:
             self._alerts[subject] = plan.alert
 
     def _plan_subject(self, db: sqlite3.Connection, subject: Cid) -> _RelayPlan:
-        note = self._find_own_note(db, subject)
+        note = self._find_note(db, subject)
+        if note and is_kept_note(note.record):
+            return self._plan_kept_note(db, note)
         if note:
-            return self._plan_note(db, note)
+            return self._plan_enclosure(db, note)
         return self._plan_question(db, subject)
 
     def _plan_question(self, db: sqlite3.Connection, question: Cid) -> _RelayPlan:
@@ -213,26 +213,32 @@ class Relay:
         sides = (conversation.question, *(referral.side for referral in conversation.referrals))
         return _RelayPlan(
             writes=[self._prepare_write(db, duty, question) for duty in duties],
-            dependencies={side.item for side in sides} | copied_originals(sides, keys.author),
+            dependencies={
+                *(side.item for side in sides),
+                *copied_originals(sides, keys.author),
+                *conversation.kept_notes.values(),
+                *(report.note for side in sides for report in kept_reports(side)),
+            },
             has_deletions=any(isinstance(duty, RetractDuty) for duty in duties),
         )
 
-    def _plan_note(self, db: sqlite3.Connection, note: StoredRecord) -> _RelayPlan:
-        """Plan the deletion of an obsolete note, or an alert if the user can no longer delete it."""
+    def _plan_enclosure(self, db: sqlite3.Connection, note: StoredRecord) -> _RelayPlan:
+        """Plan the deletion of one of the user's enclosures, if it is obsolete."""
         is_obsolete, dependencies = self._enclosures.check_obsolete(db, note)
         if not is_obsolete:
             return _RelayPlan([], dependencies)
-        view = self._publisher.people
-        audience = note.record.audience or ""
-        if may_write(view, audience):
-            delete = partial(self._enclosures.delete, note.record.item_id)
-            return _RelayPlan([delete], dependencies, has_deletions=True)
-        problem = (
-            f"the note {body_of(note.record).title!r} was taken back, but your copy stays with"
-            f" {describe_audience(view, audience)}, since you can no longer write there"
+        return _RelayPlan(
+            [partial(self._enclosures.delete, note.record.item_id)], dependencies, has_deletions=True
         )
-        hint = f"ask an admin to erase pkn:{cid_text(note.record.item_id)}"
-        return _RelayPlan([], dependencies, alert=Alert("kept-note-stays", problem, hint))
+
+    def _plan_kept_note(self, db: sqlite3.Connection, note: StoredRecord) -> _RelayPlan:
+        plan = plan_kept_note(db, self._publisher.people, note.record)
+        writes: list[_PreparedWrite] = []
+        if plan.must_delete:
+            writes.append(partial(self._enclosures.delete, note.record.item_id, *plan.reports))
+        elif plan.reports:
+            writes.append(partial(self._publisher.commit, plan.reports))
+        return _RelayPlan(writes, plan.dependencies, plan.must_delete, plan.alert)
 
     def _prepare_write(self, db: sqlite3.Connection, duty: Duty, question: Cid) -> _PreparedWrite:
         """Draft the record that a duty calls for, and return the call that commits it."""
@@ -247,7 +253,7 @@ class Relay:
                 audience = self._remark_audience(db, duty.side.item)
                 draft = retraction_draft(audience, duty.copy_id, extra=forbidding_fields(duty.original))
             case RetractDuty():
-                draft = retraction_draft(duty.audience, duty.record_id)
+                draft = retraction_draft(duty.audience, duty.record_id, extra=automatic_fields())
         return partial(self._publisher.commit, [draft])
 
     def _remark_audience(self, db: sqlite3.Connection, item: Cid) -> str:
@@ -276,6 +282,7 @@ class Relay:
             introduces=comment.introduces,
             for_readers=comment.for_readers and not is_reply,
             via=duty.via,
+            speaker_number=duty.speaker_number,
         )
 
     def _draft_copy(self, db: sqlite3.Connection, duty: CopyDuty, question: Cid) -> UnsignedRecord:

@@ -33,8 +33,8 @@ from pkn_protocol.records.referrals import (
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.finding.questions.public_names import public_name
-from pknd.finding.questions.relay import report_draft
-from pknd.finding.search.expert_search import ExpertSearch
+from pknd.finding.questions.statuses import report_draft
+from pknd.finding.search.expert_search import ExpertSearch, KnowingPerson
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.reader import ContentReader
@@ -91,15 +91,16 @@ class Referrals:
         if record.kind != "question" or not question.head:
             return None
         owner = owner_of(db, record.item_id)
-        own_notes: list[Record] = []
-        if owner != view.me:
-            own_notes = self._expert_search.find_answering_notes(db, question, own=True)
-        notes = _as_matching_notes(own_notes[:_MAX_SUGGESTED_NOTES])
+        guesses = self._expert_search.guess_answers(db, question)
+        notes = tuple(
+            _as_matching_note(note, note.author) for note in guesses.own_notes[:_MAX_SUGGESTED_NOTES]
+        )
+        solved = tuple(_as_matching_note(earlier, earlier.author) for earlier in guesses.solved)
         can_enclose_note = owner != view.me and owner in view.neighbours
         referral = referral_in(record)
         if referral is None:
-            forwarding_info = self._describe_forwarding(db, view, question, owner)
-            return replace(forwarding_info, notes=notes, takes_notes=can_enclose_note)
+            forwarding_info = self._describe_forwarding(db, view, question, owner, guesses.people)
+            return replace(forwarding_info, notes=notes, takes_notes=can_enclose_note, solved=solved)
         other_side = read_other_side(db, view, record, record.id)
         problem = other_side.problem if other_side else ""
         return Passing(
@@ -108,6 +109,7 @@ class Referrals:
             notes=notes,
             takes_notes=can_enclose_note and body_of(record).relays and not problem,
             problem=problem,
+            solved=solved,
         )
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
@@ -135,22 +137,24 @@ class Referrals:
         return await self._publish_referral(view, stored, state, audience, request.note)
 
     def _describe_forwarding(
-        self, db: sqlite3.Connection, view: PeopleView, question: StoredRecord, owner: AuthorId | None
+        self,
+        db: sqlite3.Connection,
+        view: PeopleView,
+        question: StoredRecord,
+        owner: AuthorId | None,
+        people: Iterable[KnowingPerson],
     ) -> Passing:
         """Describe to whom the user has forwarded a question, and who else may know the answer."""
         record = question.record
         audiences = list(self._own_referrals(db, record.item_id))
-        notes_by_expert: dict[AuthorId, Record] = {}
-        if owner != view.me:
-            notes = self._expert_search.find_answering_notes(db, question, own=False)
-            notes_by_expert = _choose_experts(view, notes, audiences)
+        notes_by_expert = _choose_experts(view, people, audiences)
         is_allowed = may_pass_on(record, owner)
         teams = [audience for audience in audiences if name_in(audience)]
         return Passing(
             is_allowed,
             _as_contributors(view, notes_by_expert),
             _as_contributors(view, (only_member(audience) for audience in audiences)),
-            because=_as_matching_notes(notes_by_expert.values()),
+            because=tuple(_as_matching_note(note, person) for person, note in notes_by_expert.items()),
             to_teams=body_of(record).relays,
             passed_to_teams=tuple(audience_label(view, team) for team in teams),
             disclosure=self._disclosure_notice(owner) if is_allowed else "",
@@ -249,16 +253,16 @@ def _find_allowed_audience(view: PeopleView, question: Record, asker: AuthorId |
 
 
 def _choose_experts(
-    view: PeopleView, notes: Iterable[Record], asked_audiences: Collection[str]
+    view: PeopleView, people: Iterable[KnowingPerson], asked_audiences: Collection[str]
 ) -> dict[AuthorId, Record]:
-    """Map the first authors of `notes` who have not been asked yet to their first note."""
+    """Map the first of `people` who have not been asked yet to their best evidence."""
     notes_by_expert: dict[AuthorId, Record] = {}
-    for note in notes:
+    for person, note in people:
         if len(notes_by_expert) >= _MAX_SUGGESTED_PEOPLE:
             break
-        was_asked = any(note.author in view.readers(audience) for audience in asked_audiences)
+        was_asked = any(person in view.readers(audience) for audience in asked_audiences)
         if not was_asked:
-            notes_by_expert.setdefault(note.author, note)
+            notes_by_expert.setdefault(person, note)
     return notes_by_expert
 
 
@@ -266,7 +270,7 @@ def _as_contributors(view: PeopleView, people: Iterable[AuthorId | None]) -> tup
     return tuple(Contributor(*identify_person(view, person), own=False) for person in people if person)
 
 
-def _as_matching_notes(notes: Iterable[Record]) -> tuple[MatchingNote, ...]:
-    return tuple(
-        MatchingNote(cid_text(note.item_id), body_of(note).title, did_key(note.author)) for note in notes
+def _as_matching_note(note: Record, writer: AuthorId) -> MatchingNote:
+    return MatchingNote(
+        cid_text(note.item_id), body_of(note).title, did_key(writer), solved=note.kind == "question"
     )

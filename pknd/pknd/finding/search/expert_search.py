@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, SolvedRequest, WhoRequest
 from pkn_protocol.control.query import QueryRequest, Suggestion
@@ -17,17 +17,19 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
-from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, RankedExpert, experts, may_know
-from pkn_protocol.search.rank import DAY_MS
+from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, WORD_THRESHOLD, RankedExpert, experts, may_know
+from pkn_protocol.search.rank import DAY_MS, Rank
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pkn_protocol.text.languages import guess_language
-from pknd.finding.search.far_experts import FarMatch, describe_far_experts, lead_matches
-from pknd.finding.search.matching.answer_candidates import find_answering_notes, find_similar_solved
+from pknd.base.memo import Memo, Slot
+from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_experts, lead_matches
+from pknd.finding.search.matching.answer_candidates import AnswerSearch
 from pknd.finding.search.matching.answering import shows_knowledge
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory
 from pknd.finding.search.matching.query_filters import may_find_leads, parse_request
 from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.solutions import Solution, solution_behind, solution_documents
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
@@ -39,6 +41,8 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_record
 from pknd.storage.store.records.places import folder_moves, place_of
@@ -56,6 +60,38 @@ All people to whom the same friend connects the user share one such limit.
 """
 _OWN_VERSION_HIT_ALLOWANCE = 4
 """Extra hits to ask for in a search for similar items, since the item's own versions match too."""
+_MAX_CACHED_GUESSES = 512
+"""Number of questions whose guesses are cached. It exceeds the number of hints in one list."""
+_NO_RANK = Rank(0.0, 1.0, 1.0, 1.0)
+_SOLUTION_RANK = Rank(WORD_THRESHOLD.score, 1.0, 1.0, 1.0)
+"""The rank of a solution that has most words of a question: that of the weakest note which may answer."""
+
+
+class KnowingPerson(NamedTuple):
+    """A person who may know an answer. The `evidence` is their note, or a question that they solved."""
+
+    person: AuthorId
+    evidence: Record
+
+
+class Guesses(NamedTuple):
+    """The results of the searches for one question, each list with the best first."""
+
+    own_notes: tuple[Record, ...]
+    """The user's notes that could be sent as an answer."""
+    people: tuple[KnowingPerson, ...]
+    """Friends and colleagues outside the question's team. A person may be listed several times."""
+    solved: tuple[Record, ...]
+    """Similar questions that are solved."""
+
+
+class _Credit(NamedTuple):
+    """A matching item that counts for a person. With a `speaker`, `person` is only her go-between."""
+
+    person: AuthorId
+    version: StoredRecord
+    rank: Rank
+    speaker: str | None = None
 
 
 class ExpertSearch:
@@ -79,6 +115,8 @@ class ExpertSearch:
         self._recent_hits = recent_hits
         self._matchers = matchers
         self._texts = ItemTextReader(env.store.files)
+        self._guesses_cache = Memo(_MAX_CACHED_GUESSES)
+        self._solutions_cache = Memo(1)
 
     async def find_experts(self, request: WhoRequest) -> Experts:
         """Find the people who published on the subject of a query.
@@ -97,54 +135,68 @@ class ExpertSearch:
         audience = find_audience(view, request.audience or PUBLIC)
         readers = None if audience == PUBLIC else view.readers(audience)
 
-        def find_hits(db: sqlite3.Connection) -> tuple[Sequence[LocalHit], tuple[Suggestion, ...]]:
-            if request.question:
-                people = view.neighbours - {view.me} if readers is None else readers
-                item_filter = ItemFilter(now=self._env.now())
-                lang = self._config.config.lang
-                hits = find_answering_notes(
-                    db,
-                    self._index_reader(db),
-                    request.query,
-                    lang,
-                    item_filter,
-                    lambda note: bool(people & _credited_writers(db, note, view)),
-                    question,
-                )
-                return hits, ()
-            # A correction may be a word of a private note.
-            query_request = QueryRequest(
-                request.query, limit=MAX_RANKED_MATCHES, as_typed=not request.private
-            )
-            matcher = self._build_matcher(db, view)
-            parsed_query, item_filter = parse_request(
-                matcher, view, query_request, self._env.now(), self._recent_hits.claimed_names
-            )
-            result = matcher.match(
-                parsed_query,
-                replace(item_filter, private=request.private),
-                MAX_RANKED_MATCHES,
-                embedding=question,
-            )
-            return result.hits, parsed_query.corrections
-
         def rank_experts(db: sqlite3.Connection) -> Experts:
-            hits, spelling_corrections = find_hits(db)
-            versions = {hit.stored.record.id: hit.stored for hit in hits}
-            ranked = [
-                person
-                for person in _rank_people(db, hits, view)
-                if readers is None or person.author in readers
-            ]
+            corrections: tuple[Suggestion, ...] = ()
+            if request.question:
+                credited = self._credit_answers(db, request, view, readers, question)
+            else:
+                credited, corrections = self._credit_matches(db, request, view, question)
+            credited = [credit for credit in credited if readers is None or credit.person in readers]
+            versions = {credit.version.record.id: credit.version for credit in credited}
+            ranked = _rank_people(credited)
             people = tuple(
                 _describe_expert(db, person.author, person.score, person.items, versions, view, holders)
                 for person in ranked[: request.limit]
             )
-            far_matches = self._match_leads(db, request, view)
+            far_matches = [*self._match_leads(db, request, view), *_match_far_solvers(credited)]
             far_people = describe_far_experts(db, far_matches, view, holders, request.limit)
-            return Experts(request.query, people, spelling_corrections if ranked else (), problem, far_people)
+            return Experts(request.query, people, corrections if credited else (), problem, far_people)
 
         return await self._env.store.read(rank_experts)
+
+    def _credit_answers(
+        self,
+        db: sqlite3.Connection,
+        request: WhoRequest,
+        view: PeopleView,
+        readers: frozenset[AuthorId] | None,
+        embedding: QueryEmbedding | None,
+    ) -> list[_Credit]:
+        """Credit the other people's notes and solutions that may answer the question in `request`."""
+        people = view.neighbours - {view.me} if readers is None else readers
+
+        def is_eligible(note: StoredRecord) -> bool:
+            if note.record.kind == "question":
+                return False
+            return any(credit.person in people for credit in _credit_version(db, note, view, _NO_RANK))
+
+        search = AnswerSearch(db, self._index_reader(db), request.query, self._config.config.lang, embedding)
+        credited = _credit_hits(db, search.find_notes(ItemFilter(now=self._env.now()), is_eligible), view)
+        solutions = (solution for solution in self._find_solutions(db, search) if solution.person in people)
+        return [*credited, *(_credit_solution(solution, _SOLUTION_RANK) for solution in solutions)]
+
+    def _credit_matches(
+        self, db: sqlite3.Connection, request: WhoRequest, view: PeopleView, embedding: QueryEmbedding | None
+    ) -> tuple[list[_Credit], tuple[Suggestion, ...]]:
+        """Credit the items and solutions that match a query. Also return the query's corrections."""
+        # A correction may be a word of a private note.
+        query_request = QueryRequest(request.query, limit=MAX_RANKED_MATCHES, as_typed=not request.private)
+        matcher = self._build_matcher(db, view)
+        parsed_query, item_filter = parse_request(
+            matcher, view, query_request, self._env.now(), self._recent_hits.claimed_names
+        )
+        item_filter = replace(item_filter, private=request.private)
+        hits = list(matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES, embedding=embedding).hits)
+        solution_docs = self._solution_documents(db)
+        if solution_docs and item_filter.kind in (None, "question"):
+            # Comments count for nobody, except for the answers that solved a question.
+            question_filter = replace(item_filter, kind="question")
+            result = matcher.match(parsed_query, question_filter, MAX_RANKED_MATCHES, in_comments=True)
+            for hit in result.hits:
+                comments = result.comments.get(hit.stored.record.item_id, ())
+                if any(comment.rowid in solution_docs for comment in comments):
+                    hits.append(hit)
+        return _credit_hits(db, hits, view), parsed_query.corrections
 
     def _match_leads(self, db: sqlite3.Connection, request: WhoRequest, view: PeopleView) -> list[FarMatch]:
         """Match the items of leads on their own, so that they change no rank of a known person."""
@@ -170,9 +222,8 @@ class ExpertSearch:
         holders = self._get_source_devices()
 
         def load_questions(db: sqlite3.Connection) -> Related:
-            questions = find_similar_solved(
-                db, self._index_reader(db), request.question, self._config.config.lang, self._env.now(), view
-            )
+            search = AnswerSearch(db, self._index_reader(db), request.question, self._config.config.lang)
+            questions = search.find_similar_solved(self._env.now(), view)
             return Related(tuple(summary_of(db, question, view, holders) for question in questions))
 
         return await self._env.store.read(load_questions)
@@ -243,61 +294,92 @@ class ExpertSearch:
         if not is_close and _count_recent_questions(db, question, view) >= _MAX_INDIRECT_QUESTIONS_PER_DAY:
             return False
         # A question in other words than the user's notes misses the threshold, and should still reach them.
-        ranked = _rank_people(
-            db, self._search_similar(self._build_matcher(db, view), question, MAX_RANKED_MATCHES), view
-        )
-        if may_know(ranked, view.me, record.author):
+        hits = self._search_similar(self._build_matcher(db, view), question, MAX_RANKED_MATCHES)
+        if may_know(_rank_people(_credit_hits(db, hits, view)), view.me, record.author):
             return True
-        if self._embedded_question(db, question) and self.find_answering_notes(db, question, own=True):
+        if self._embedded_question(db, question) and self.guess_answers(db, question).own_notes:
             return True
         # A friend of a friend may trouble only the experts themselves.
         return (
-            is_close
-            and may_pass_on(record, record.author)
-            and bool(self.find_answering_notes(db, question, own=False))
+            is_close and may_pass_on(record, record.author) and bool(self.guess_answers(db, question).people)
         )
 
-    def find_answering_notes(
-        self, db: sqlite3.Connection, question: StoredRecord, *, own: bool
-    ) -> list[Record]:
-        """List the notes that may answer a question, the best first.
+    def guess_answers(self, db: sqlite3.Connection, question: StoredRecord) -> Guesses:
+        """Find the notes, people and solved questions that may answer a question.
 
-        With `own`, list the user's own notes that could be sent as an answer. Without `own`, list the notes
-        of friends and colleagues who are not in the team where the question was asked.
-
-        If a page has several writers, the version returned is one written by such a friend or colleague.
+        The result is cached until the records, the index or the user's people change.
         """
+        changes = self._env.store.changes.count(Topic.PEOPLE, Topic.EMBEDDED, Topic.SETTINGS)
+        stamp = (
+            _newest_record_id(db),
+            index_change_count(db),
+            changes,
+            self._semantic_search.helps_suggestions,
+        )
+        cache_slot: Slot[Guesses] = self._guesses_cache.slot(question.record.id, stamp=stamp)
+        if cache_slot.value is not None:
+            return cache_slot.value
         view = self._people.view
         record = question.record
-        item = body_of(question.record)
+        item = body_of(record)
+        embedding = self._embedded_question(db, question)
+        search = AnswerSearch(db, self._index_reader(db), item.title, analysed_as(item), embedding)
+        similar = (stored.record for stored in search.find_similar_solved(self._env.now(), view))
+        solved = tuple(other for other in similar if other.item_id != record.item_id)
+        owner = owner_of(db, record.item_id)
+        if view.me in (record.author, owner):
+            return cache_slot.store(Guesses((), (), solved))
         others = view.trusted.union(*view.colleagues.values()) - view.members(record.audience or "")
-        people = ({view.me} if own else others) - {record.author, owner_of(db, record.item_id)}
+        people = self._find_people_who_may_know(db, search, others - {record.author, owner})
+        people = [person for person in people if person.evidence.item_id != record.item_id]
+        return cache_slot.store(Guesses(self._find_own_notes(db, search), tuple(people), solved))
 
-        def version_of(note: StoredRecord) -> Record | None:
-            if own:
-                is_text = note.record.kind in ("note", "page")
-                return note.record if is_text and is_own_work(db, note.record.item_id, view.me) else None
-            candidates = (folder_moves(db, note.record.id)[-1], get_record(db, note.record.item_id))
-            return next(
-                (version.record for version in candidates if version and version.record.author in people),
-                None,
+    def _find_own_notes(self, db: sqlite3.Connection, search: AnswerSearch) -> tuple[Record, ...]:
+        me = self._people.view.me
+
+        def is_sendable(note: StoredRecord) -> bool:
+            record = note.record
+            return (
+                record.kind in ("note", "page")
+                and shows_knowledge(record)
+                and is_own_work(db, record.item_id, me)
             )
 
+        item_filter = ItemFilter(now=self._env.now(), author=me, feeds=False, one_per_item=True)
+        return tuple(hit.stored.record for hit in search.find_notes(item_filter, is_sendable))
+
+    def _find_people_who_may_know(
+        self, db: sqlite3.Connection, search: AnswerSearch, people: Collection[AuthorId]
+    ) -> list[KnowingPerson]:
+        """List those of `people` who wrote a note that may answer, and then those who solved the like."""
         if not people:
             return []
-        item_filter = ItemFilter(
-            now=self._env.now(), author=view.me if own else None, feeds=False, one_per_item=True
-        )
-        hits = find_answering_notes(
-            db,
-            self._index_reader(db),
-            item.title,
-            analysed_as(item),
-            item_filter,
-            lambda note: bool(version_of(note)),
-            self._embedded_question(db, question),
-        )
-        return [version for hit in hits if (version := version_of(hit.stored))]
+        view = self._people.view
+
+        def find_writer(note: StoredRecord) -> KnowingPerson | None:
+            if not shows_knowledge(note.record):
+                solution = None if note.record.kind == "question" else solution_behind(db, view, note.record)
+                return _solver_among(solution, people)
+            # Of a page with several writers, the last editor and the first writer count.
+            for version in (folder_moves(db, note.record.id)[-1], get_record(db, note.record.item_id)):
+                if version and version.record.author in people:
+                    return KnowingPerson(version.record.author, version.record)
+            return None
+
+        item_filter = ItemFilter(now=self._env.now(), feeds=False, one_per_item=True)
+        hits = search.find_notes(item_filter, lambda note: bool(find_writer(note)))
+        writers = (find_writer(hit.stored) for hit in hits)
+        solvers = (_solver_among(solution, people) for solution in self._find_solutions(db, search))
+        return list(filter(None, (*writers, *solvers)))
+
+    def _find_solutions(self, db: sqlite3.Connection, search: AnswerSearch) -> list[Solution]:
+        return search.find_solutions(self._solution_documents(db), self._people.view)
+
+    def _solution_documents(self, db: sqlite3.Connection) -> dict[int, list[Cid]]:
+        cache_slot: Slot[dict[int, list[Cid]]] = self._solutions_cache.slot(None, stamp=_newest_record_id(db))
+        if cache_slot.value is not None:
+            return cache_slot.value
+        return cache_slot.store(solution_documents(db))
 
     def _embedded_question(self, db: sqlite3.Connection, question: StoredRecord) -> QueryEmbedding | None:
         return self._semantic_search.embedding_of_question(
@@ -326,14 +408,53 @@ class ExpertSearch:
         return matcher.match(ParsedQuery(query), item_filter, limit, rescore=False, embedding=question).hits
 
 
-def _rank_people(db: sqlite3.Connection, hits: Sequence[LocalHit], view: PeopleView) -> list[RankedExpert]:
-    """Rank people by the matching items that they wrote."""
-    # A page with several current versions counts once for each writer, by its best one.
-    best: dict[tuple[AuthorId, Cid], LocalHit] = {}
-    for hit in hits:
-        for writer in _credited_writers(db, hit.stored, view) if shows_knowledge(hit.stored.record) else ():
-            best.setdefault((writer, hit.stored.record.item_id), hit)
-    return experts((writer, hit.stored.record.id, hit.rank.score) for (writer, _), hit in best.items())
+def _credit_hits(db: sqlite3.Connection, hits: Iterable[LocalHit], view: PeopleView) -> list[_Credit]:
+    return [credit for hit in hits for credit in _credit_version(db, hit.stored, view, hit.rank)]
+
+
+def _credit_version(
+    db: sqlite3.Connection, version: StoredRecord, view: PeopleView, rank: Rank
+) -> list[_Credit]:
+    """Credit an item to its writers. A solved question and its answer's note count for the solver."""
+    if shows_knowledge(version.record):
+        return [_Credit(writer, version, rank) for writer in _credited_writers(db, version, view)]
+    solution = solution_behind(db, view, version.record)
+    return [_credit_solution(solution, rank)] if solution else []
+
+
+def _credit_solution(solution: Solution, rank: Rank) -> _Credit:
+    return _Credit(solution.person, solution.question, rank, solution.speaker)
+
+
+def _rank_people(credited: Iterable[_Credit]) -> list[RankedExpert]:
+    """Rank the people who are known by their keys."""
+    # An item with several matching versions or parts counts once for each writer, by its best one.
+    best: dict[tuple[AuthorId, Cid], _Credit] = {}
+    for credit in sorted(credited, key=lambda credit: -credit.rank.score):
+        if credit.speaker is None:
+            best.setdefault((credit.person, credit.version.record.item_id), credit)
+    return experts((credit.person, credit.version.record.id, credit.rank.score) for credit in best.values())
+
+
+def _match_far_solvers(credited: Iterable[_Credit]) -> list[FarMatch]:
+    """List the solutions whose writers are known only by a go-between's word."""
+    return [
+        FarMatch(FarWriter(None, credit.speaker, (credit.person,)), credit.version, credit.rank.text)
+        for credit in credited
+        if credit.speaker
+    ]
+
+
+def _solver_among(solution: Solution | None, people: Collection[AuthorId]) -> KnowingPerson | None:
+    if solution is None or solution.speaker or solution.person not in people:
+        return None
+    return KnowingPerson(solution.person, solution.question.record)
+
+
+def _newest_record_id(db: sqlite3.Connection) -> Cid | None:
+    """Return a stamp of the stored records. A deletion empties all caches, so it needs none."""
+    row = db.execute("SELECT id FROM record ORDER BY rowid DESC LIMIT 1").fetchone()
+    return Cid(row[0]) if row else None
 
 
 def _count_recent_questions(db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> int:

@@ -30,7 +30,7 @@ from pknd.library.deleting.plans import (
 from pknd.library.editing.copies import require_item_body
 from pknd.library.links.companion_files import companions_left_behind
 from pknd.library.publishing.attachments import plan_attachments
-from pknd.library.remarks.answer_notes import warn_of_lost_notes
+from pknd.library.remarks.note_warnings import warn_of_note_copies, warn_of_sent_copies
 from pknd.library.remarks.signature_files import build_signature_file
 from pknd.library.sources.files import find_source_path
 from pknd.library.versions.suggestions import find_open_suggestions
@@ -88,7 +88,7 @@ def describe_item_change(
     )
     yield from _describe_suggestions(db, [plan], people, now)
     if not is_copy:
-        yield from warn_of_lost_notes(db, people, item.id)
+        yield from warn_of_note_copies(db, people, item.id)
     if other_authors := {
         version.record.author for version in stored_versions(db, item.id) if version.shown
     } - {people.me}:
@@ -165,6 +165,8 @@ def describe_folder_move(
             f"{_format_titles(left_as_notices)}"
         )
     yield from _describe_suggestions(db, plans, people, now)
+    for plan in plans:
+        yield from warn_of_sent_copies(db, people, plan.item.id)
     items_with_files = [
         plan.item
         for plan in plans

@@ -27,7 +27,7 @@ from pknd.library.deleting.service import DeletionService
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_exact_title, find_item, find_record, is_old_id
-from pknd.library.remarks.answer_notes import warn_of_lost_notes
+from pknd.library.remarks.note_warnings import warn_of_note_copies
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
@@ -121,14 +121,14 @@ class OldVersions:
     async def preview_drop(self, ref: str) -> DropPlan:
         """Warn of the notes that would be deleted along with the old versions of a question.
 
-        These are notes that people sent as answers to the question.
+        These are notes that people sent as answers to the question. For a note, name its sent copies.
         """
         return await self._env.store.read(
             lambda db: DropPlan(self._warn_of_lost_notes(db, self._plan_drop(db, ref)[0]))
         )
 
     def _warn_of_lost_notes(self, db: sqlite3.Connection, plan: Erasure) -> tuple[str, ...]:
-        return tuple(warn_of_lost_notes(db, self._publisher.people, plan.state.item, plan.dropped))
+        return tuple(warn_of_note_copies(db, self._publisher.people, plan.state.item, plan.dropped))
 
     def _warn_of_quotes(self, db: sqlite3.Connection, items: list[StoredRecord]) -> list[str]:
         """Warn that suggestions and comments still quote lines of the deleted versions."""

@@ -60,7 +60,11 @@ from pknd.library.publishing.gate import TransactionStep
 from pknd.library.publishing.preconditions import WriteConflict, no_new_links, retry_on_conflict, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_exact_title, exact_ref, find_record
-from pknd.library.remarks.answer_notes import warn_of_lost_notes, warn_of_remaining_referral
+from pknd.library.remarks.note_warnings import (
+    warn_of_note_copies,
+    warn_of_original_answers,
+    warn_of_trashed_item,
+)
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.versions.editors import is_admin, is_own
 from pknd.social.circles.legacy.older_members import erasure_undo_warnings, older_members, remaining_erasures
@@ -311,7 +315,7 @@ class DeletionService:
         """Plan a delete request. Return (targets to trash or erase, targets to retract, warnings).
 
         The warnings name what stays, such as transcripts and the history of items that have moved. They also
-        name the notes that were received as answers and are deleted with their question.
+        name the notes of answers that are deleted too, and the sent copies that stay.
         """
         view = self._publisher.people
         deletions: dict[str, _ErasureTarget] = {}
@@ -374,7 +378,7 @@ class DeletionService:
         ]
         for stored in to_retract:
             remark = None if stored.record.is_item else [stored.record]
-            warnings += warn_of_lost_notes(db, view, stored.record.item_id, remark)
+            warnings += warn_of_note_copies(db, view, stored.record.item_id, remark)
         for item in (*erased, *retracted_items):
             for move_notice in earlier_notices(db, item):
                 state = state_of(db, move_notice.record.item_id)
@@ -469,11 +473,12 @@ def _build_warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Er
     warnings = list(dict.fromkeys(warning for erasure in plans for warning in erasure.warnings))
     for erasure in plans:
         if erasure.dropped:
-            warnings += warn_of_lost_notes(
+            warnings += warn_of_note_copies(
                 db, view, erasure.state.item, None if erasure.erases_whole_item else erasure.dropped
             )
+            warnings += warn_of_original_answers(view, erasure.dropped)
         elif erasure.moves_to_trash:
-            warnings += warn_of_remaining_referral(db, view, erasure.state.item)
+            warnings += warn_of_trashed_item(db, view, erasure.state.item)
     for circle in sorted({erasure.state.circle or "" for erasure in plans}):
         circle_plans = [erasure for erasure in plans if erasure.state.circle == circle]
         others_records = [

@@ -10,18 +10,20 @@ from pkn_protocol.pages.history import wording_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import plain_excerpt
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.library.links.companion_files import episode_of
-from pknd.library.remarks.answer_notes import speaker_of
+from pknd.library.remarks.answer_notes import keeper_and_carrier, speaker_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.conversations import sent_enclosures
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.supplied import copy_of
@@ -66,6 +68,9 @@ def summary_of(
     copy = None if record.audience or record.author in view.neighbours else copy_of(db, record.item_id)
     mutual_contacts = () if record.audience else view.leads.get(record.author, ())
     supplier = copy.supplier if copy else next(iter(mutual_contacts), None)
+    kept_by, carrier = keeper_and_carrier(db, view, record)
+    has_moved = bool(item.was or state.earlier_items)
+    is_source = record.author == view.me and bool(sent_enclosures(db, record.item_id, has_moved=has_moved))
     return ItemSummary(
         id=cid_text(record.id),
         item=cid_text(record.item_id),
@@ -89,6 +94,9 @@ def summary_of(
         feed=feed_title(db, episode_of(db, stored) or record) if record.author == view.me else None,
         has_page=has_page(record),
         speaker=speaker_of(db, record),
+        kept_by=kept_by,
+        carrier=carrier,
+        sent=is_source or is_enclosure(record),
         verified=True,
         doubted=record.author in view.doubted_authors,
         verdicts=verdicts_on(db, stored, view),

@@ -1,4 +1,4 @@
-"""Notes that are attached to answers: their state, their origin, and warnings before they are deleted.
+"""Notes that are attached to answers: their state and their origin.
 
 Such a note, an enclosure, is encrypted for one person. The asker can "keep" it, which publishes a copy for
 all readers of the question. A referral is a copy of a question that a go-between has forwarded to other
@@ -8,20 +8,28 @@ people.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator
 
 from pkn_protocol.control.comments import GONE, HERE, PRIVATE, WAITING, AnswerNote
-from pkn_protocol.control.referrals import NoteOrigin
+from pkn_protocol.control.referrals import NoteOrigin, SentCopy
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.questions.crossing import addressee_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.questions.crossing import addressee_of, find_up_thread
 from pkn_protocol.questions.facts import Post, Side
-from pkn_protocol.questions.state import forwarding_reports
-from pkn_protocol.questions.thread import ThreadEntry, thread_of
+from pkn_protocol.questions.state import kept_reports
+from pkn_protocol.questions.thread import ThreadEntry, speaker_labels
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
-from pkn_protocol.records.model import Comment, Item, Record
-from pkn_protocol.records.referrals import audience_kind_of, is_enclosure, is_kept_note, referral_in
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.referrals import (
+    WITHDRAWN,
+    audience_kind_of,
+    is_enclosure,
+    is_kept_note,
+    stated_speaker,
+)
+from pkn_protocol.teams.team import readers_of
 from pknd.library.remarks.onward import read_other_side
+from pknd.library.remarks.verdicts import verdicts_on
 from pknd.social.circles.read_only import has_reader_role
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import PeopleView
@@ -29,6 +37,7 @@ from pknd.storage.store.records.conversations import enclosing_comment, has_ende
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version, owner_of, state_of
+from pknd.storage.store.records.version_list import distinct_versions
 
 KEPT_NOTE_AUDIENCES = ("circle", "trusted")
 """The kinds of audience for which an asker may republish ("keep") a note that came with an answer."""
@@ -37,40 +46,161 @@ KEPT_NOTE_AUDIENCES = ("circle", "trusted")
 def describe_answer_note(
     db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry
 ) -> AnswerNote | None:
-    """Describe the note that came with an answer: readable, deleted, still on its way, or private."""
-    note = answer.enclosure
+    """Describe the note that came with an answer: readable, deleted, still on its way, or private.
+
+    Once the note is kept, all who read the kept note are shown that one.
+    """
     post = answer.post
-    if note is None:
+    if answer.enclosure is None:
         return None
-    kept_copy = next((copy for copy in kept_notes(db, note, side.owner) if copy.head and copy.shown), None)
-    readable_note = _find_enclosure(db, post) or kept_copy
-    if readable_note is not None:
+    kept_note = _kept_note_state(db, side, post)
+    if kept_note and kept_note.ended:
+        return AnswerNote(GONE, notice="An admin has erased the kept note")
+    if kept_note and kept_note.is_trashed:
+        return AnswerNote(GONE, notice="The kept note is in the trash")
+    if kept_note and (version := current_version(db, kept_note.item)):
+        return _describe_kept_note(db, view, side, post, version)
+    was_withdrawn = kept_note is not None and has_ended(db, kept_note.item)
+    if enclosure := find_enclosure(db, post):
+        caption = _caption_enclosure(db, view, side, post)
         return AnswerNote(
             HERE,
-            cid_text(readable_note.record.item_id),
-            body_of(readable_note.record).title,
+            cid_text(enclosure.record.item_id),
+            body_of(enclosure.record).title,
             for_readers=post.comment.for_readers,
-            can_keep=not kept_copy and not reason_cannot_keep(db, view, side, answer),
-            kept=cid_text(kept_copy.record.item_id) if kept_copy else None,
+            can_keep=not reason_cannot_keep(db, view, side, answer),
+            caption=f"{caption} The kept copy was withdrawn.".strip() if was_withdrawn else caption,
         )
-    if has_ended(db, note):
+    if was_withdrawn:
+        return AnswerNote(GONE, notice="The note was withdrawn")
+    if has_ended(db, answer.enclosure):
         return AnswerNote(GONE, notice="The note was deleted")
+    if kept_note:
+        notice = "The note was kept for the question's readers, and has not arrived yet"
+        return AnswerNote(WAITING, notice=notice, for_readers=True)
+    return _describe_absent_note(view, side, answer)
+
+
+def is_note_withdrawn(db: sqlite3.Connection, side: Side, answer: Post) -> bool:
+    """Tell whether an answer had a note that the question's readers have lost for good."""
+    if answer.comment.encloses is None or answer.comment.introduces:
+        return False
+    kept_note = _kept_note_state(db, side, answer)
+    return has_ended(db, kept_note.item if kept_note else answer.comment.encloses)
+
+
+def is_kept(db: sqlite3.Connection, side: Side, answer: Post) -> bool:
+    """Tell whether an answer's note is now kept. On a referral, only the go-between's status says so."""
+    if side.referral:
+        return any(report.answer == answer.comment_id for report in kept_reports(side))
+    kept_note = _kept_note_state(db, side, answer)
+    return kept_note is not None and not has_ended(db, kept_note.item)
+
+
+def describe_sent_copy(db: sqlite3.Connection, view: PeopleView, side: Side, answer: Post) -> SentCopy:
+    """Describe where the note of one of the user's own comments went."""
+    reader = _enclosure_reader(side, answer)
+    return SentCopy(
+        cid_text(side.item),
+        state_of(db, side.item).text_merge.title,
+        cid_text(answer.comment_id),
+        recipient_name(view, side, answer),
+        carrier=display_name(view, reader) if answer.comment.onward else None,
+        for_readers=answer.comment.for_readers,
+        kept=is_kept(db, side, answer),
+    )
+
+
+def is_taken_back(db: sqlite3.Connection, kept_note: Cid) -> bool:
+    """Tell whether a member has reported that a kept note should be gone."""
+    return any(post.comment.status == WITHDRAWN for post in read_side(db, kept_note).statuses)
+
+
+def _kept_note_state(db: sqlite3.Connection, side: Side, answer: Post) -> ItemState | None:
+    """Find the note that was last kept for an answer. It may have ended, or may not have arrived."""
+    if side.referral or answer.comment.encloses is None:
+        return None
+    if stored := kept_notes(db, answer.comment.encloses, side.owner):
+        return state_of(db, stored[0].record.item_id)
+    reported = [report.note for report in kept_reports(side) if report.answer == answer.comment_id]
+    if not reported:
+        return None
+    state = state_of(db, reported[-1])
+    # A stored note that `kept_notes` has refused is not this answer's note.
+    return state if state.ended or not state.heads else None
+
+
+def _describe_kept_note(
+    db: sqlite3.Connection, view: PeopleView, side: Side, answer: Post, version: StoredRecord
+) -> AnswerNote:
+    item = version.record.item_id
+    state = state_of(db, item)
+    edits = (stored.record for stored in reversed(distinct_versions(db, item)) if stored.shown)
+    editors = (edit.author for edit in edits if edit.id != item and not body_of(edit).joined)
+    editor_names = tuple(display_name(view, editor) for editor in dict.fromkeys(editors))
+    verdicts = verdicts_on(db, version, view)
+    sentences = ["Kept for all who read the question."]
+    if _is_own_answer(view, answer):
+        sentences = [_as_sentence(describe_sent_copy(db, view, side, answer).fate_in_words)]
+    if editor_names:
+        sentences.append(f"Edited by {', '.join(editor_names)}.")
+    if state.level:
+        sentences.append("An admin has erased words in it.")
+    if is_taken_back(db, item):
+        sentences.append("It was taken back, and only an admin can erase it now.")
+    return AnswerNote(
+        HERE,
+        cid_text(item),
+        state.text_merge.title,
+        for_readers=answer.comment.for_readers,
+        kept=cid_text(item),
+        caption=" ".join(sentences),
+        edited_by=editor_names,
+        has_erasures=bool(state.level),
+        verdicts=verdicts,
+    )
+
+
+def _caption_enclosure(db: sqlite3.Connection, view: PeopleView, side: Side, answer: Post) -> str:
+    """Say who else gets a note that the user has sent or received."""
+    is_for_one_person = not answer.comment.for_readers
+    if _is_own_answer(view, answer):
+        fate = _as_sentence(describe_sent_copy(db, view, side, answer).fate_in_words)
+        return (
+            f"{fate} Other readers of the question see only that a note went." if is_for_one_person else fate
+        )
+    is_asker = side.owner == view.me and side.referral is None
+    if is_asker and is_for_one_person and side.audience != "private":
+        return "It is for you only. Other readers of your question see only that a note came."
+    return ""
+
+
+def _describe_absent_note(view: PeopleView, side: Side, answer: ThreadEntry) -> AnswerNote:
+    """Describe a note that is still on its way to the user, or that is for other people."""
+    post = answer.post
     sender = view.name(post.author)[0]
     reader = _enclosure_reader(side, post)
     if view.me in (reader, post.author):
         sending_computer = "your other computer" if post.author == view.me else sender
         notice = f"The note arrives when {sending_computer} is online"
         return AnswerNote(WAITING, notice=notice, for_readers=post.comment.for_readers)
-    recipient = _recipient_name(view, side, post)
-    reader_names = (
-        [recipient, sender]
-        if answer.carrier
-        else list(dict.fromkeys((recipient, _display_name(view, reader))))
-    )
-    notice = (
-        f"{answer.speaker or sender} sent {recipient} a note. Only {' and '.join(reader_names)} can read it"
-    )
+    recipient = recipient_name(view, side, post)
+    other_reader = sender if answer.carrier else display_name(view, reader)
+    readers = " and ".join(dict.fromkeys((recipient, other_reader)))
+    notice = f"{answer.speaker or sender} sent {recipient} a note. "
+    if post.comment.for_readers:
+        notice += f"{readers} can read it, and {recipient} may keep it for the readers of the question"
+    else:
+        notice += f"Only {readers} can read it"
     return AnswerNote(PRIVATE, notice=notice, for_readers=post.comment.for_readers)
+
+
+def _is_own_answer(view: PeopleView, answer: Post) -> bool:
+    return answer.author == view.me and not answer.comment.speaker
+
+
+def _as_sentence(clause: str) -> str:
+    return f"{clause[0].upper()}{clause[1:]}."
 
 
 def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
@@ -86,18 +216,26 @@ def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, ans
     if audience_kind_of(side.audience) not in KEPT_NOTE_AUDIENCES or audience == "private":
         return "a note can be kept only for a team or for your trusted people"
     if not answer.post.comment.for_readers:
-        return f"{answer.speaker or _display_name(view, answer.post.author)} sent this note for you only"
+        return f"{answer.speaker or display_name(view, answer.post.author)} sent this note for you only"
     if not may_write(view, audience):
         return f"you cannot add notes to {describe_audience(view, audience)}"
     if side.has_ended or has_ended(db, answer.enclosure):
         return "the note was deleted"
-    if _find_enclosure(db, answer.post) is None:
-        return f"the note arrives when {_display_name(view, answer.post.author)} is online"
+    if find_enclosure(db, answer.post) is None:
+        return f"the note arrives when {display_name(view, answer.post.author)} is online"
     return ""
 
 
 def may_write(view: PeopleView, audience: str | None) -> bool:
     return audience not in view.left_circles and not has_reader_role(view, audience)
+
+
+def can_delete_kept_note(view: PeopleView, keeper: AuthorId, audience: str) -> bool:
+    """Tell whether the asker who kept a note may still write for its readers, as far as the user knows."""
+    if keeper == view.me:
+        return may_write(view, audience)
+    circle = view.circles.get(audience)
+    return circle is None or (keeper in view.members(audience) and keeper not in readers_of(circle))
 
 
 def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
@@ -106,16 +244,32 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
     Such an item is a forwarded question, a forwarded note, or an asker's copy of a note that came with an
     answer. Return None for any other item.
     """
-    item = version.body
-    if not isinstance(item, Item) or item.derived_from is None:
-        return None
-    if referral := referral_in(version):
-        return referral.asker
-    if not (is_enclosure(version) or is_kept_note(version)):
+    if speaker := stated_speaker(version):
+        return speaker
+    if not is_enclosure(version) or body_of(version).derived_from is None:
         return None
     # Release 0.7 named the writer only in the comment.
-    comment = None if item.speaker else enclosing_comment(db, version.item_id, version.author)
-    return comment.body.speaker if comment and isinstance(comment.body, Comment) else item.speaker
+    comment = enclosing_comment(db, version.item_id, version.author)
+    return stated_speaker(comment) if comment else None
+
+
+def keeper_and_carrier(
+    db: sqlite3.Connection, view: PeopleView, version: Record
+) -> tuple[str | None, str | None]:
+    """Name the asker who kept a note, and the go-between who brought it. Both are None for other items."""
+    if not is_kept_note(version):
+        return None, None
+    keeper = display_name(view, owner_of(db, version.item_id) or version.author)
+    answer = answer_of_kept_note(db, version)
+    if answer is None or not stated_speaker(answer):
+        return keeper, None
+    return keeper, display_name(view, answer.author)
+
+
+def answer_of_kept_note(db: sqlite3.Connection, version: Record) -> Record | None:
+    """Find the comment whose enclosure a kept note copies."""
+    links = body_of(version).links
+    return enclosing_comment(db, links[0]) if links else None
 
 
 def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> NoteOrigin | None:
@@ -126,18 +280,19 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     """
     if not (is_enclosure(version) or is_kept_note(version)):
         return None
-    item = body_of(version)
     speaker_name = speaker_of(db, version)
     sender = owner_of(db, version.item_id) or version.author
     if is_kept_note(version):
-        answer = enclosing_comment(db, item.links[0]) if item.links else None
+        answer = answer_of_kept_note(db, version)
+        _, forwarder_name = keeper_and_carrier(db, view, version)
     else:
         answer = enclosing_comment(db, version.item_id, sender)
+        forwarder_name = display_name(view, sender) if speaker_name else None
     question = current_version(db, answer.item_id) if answer else None
-    writer = speaker_name or _display_name(view, sender)
-    forwarder_name = _display_name(view, sender) if speaker_name else None
+    writer = speaker_name or display_name(view, sender)
+    is_withdrawn = is_kept_note(version) and is_taken_back(db, version.item_id)
     if answer is None or question is None:
-        return NoteOrigin(writer, forwarder_name, kept=is_kept_note(version))
+        return NoteOrigin(writer, forwarder_name, kept=is_kept_note(version), withdrawn=is_withdrawn)
     other_party = read_other_side(db, view, question.record, first_version_id(answer))
     can_reply = answer.author != view.me and not (speaker_name and other_party and other_party.problem)
     return NoteOrigin(
@@ -147,107 +302,12 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
         cid_text(first_version_id(answer)),
         kept=is_kept_note(version),
         reply_name=writer if can_reply else None,
+        withdrawn=is_withdrawn,
     )
 
 
-def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
-    """Warn the user, who edits a note that they sent with an answer, that its copies keep the old text."""
-    comment = enclosing_comment(db, version.item_id, view.me) if is_enclosure(version) else None
-    if comment is None or not isinstance(comment.body, Comment):
-        return ()
-    question = current_version(db, comment.item_id)
-    other_party = question and read_other_side(db, view, question.record, comment.body.about)
-    if other_party and comment.body.onward:
-        return (f"{other_party.name} keeps the earlier text until you delete your answer",)
-    if comment.body.for_readers:
-        return ("a copy for the question's readers keeps the earlier text until you delete your answer",)
-    return ()
-
-
-def warn_of_comment_on_note(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
-    """Warn that a comment on a forwarded note does not reach the note's original writer."""
-    speaker = speaker_of(db, version) if version.kind == "note" else None
-    return (f"{speaker} does not get it; reply to the answer that brought this note",) if speaker else ()
-
-
-def warn_of_lost_notes(
-    db: sqlite3.Connection, view: PeopleView, item: Cid, dropped: Collection[Record] | None = None
-) -> Iterator[str]:
-    """Yield a warning for each note from an answer that would be deleted together with the question `item`.
-
-    The asker's republished copies of such notes get warnings too. `item` may also be a forwarded copy of a
-    question.
-
-    The notes are deleted when the question is deleted or its audience changes. If only some of the question's
-    versions and comments are being deleted, pass those as `dropped`.
-    """
-    if state_of(db, item).kind != "question":
-        return
-    side = read_side(db, item)
-    for answer in thread_of(side).values():
-        if answer.enclosure is None or has_ended(db, answer.enclosure):
-            continue
-        deletion_text = "is deleted too" if dropped is None else _describe_deletion(side, answer, dropped)
-        if not deletion_text:
-            continue
-        is_for_me = side.owner == view.me and side.referral is None and answer.post.author != view.me
-        advice = "; to keep it, make a private copy first" if is_for_me else ""
-        yield f"{_note_label(db, view, side, answer)} {deletion_text}{advice}"
-        for kept_copy in kept_notes(db, answer.enclosure, side.owner):
-            yield _describe_kept_copy_deletion(view, side, kept_copy, deletion_text)
-
-
-def warn_of_remaining_referral(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Iterator[str]:
-    """Warn that the people to whom a friend forwarded a question still have it after it is trashed."""
-    if state_of(db, item).kind != "question" or (conversation_side := read_side(db, item)).referral:
-        return
-    for answer in thread_of(conversation_side).values():
-        if answer.enclosure and answer.carrier:
-            note = _note_label(db, view, conversation_side, answer)
-            yield f"the people to whom it was passed on keep the question, since {note} would go with it"
-            return
-
-
-def _describe_deletion(side: Side, answer: ThreadEntry, dropped: Collection[Record]) -> str:
-    """Return a phrase such as "is deleted too" if deleting the records `dropped` affects an answer's note.
-
-    Return "" if the note stays. The note goes if its answer is deleted. If the answer replies to a forwarded
-    question, the note also goes when the forwarded version of the question is deleted.
-    """
-    if answer.post.comment_id in map(first_version_id, (record for record in dropped if not record.is_item)):
-        return "is deleted too"
-    versions = {record.id for record in dropped if record.is_item}
-    if not versions or answer.carrier is None or side.referral is not None:
-        return ""
-    for progress in forwarding_reports(side):
-        if (progress.carrier, progress.referral) == (answer.carrier, answer.post.comment.via):
-            return "is deleted too" if progress.quoted_version in versions else ""
-    # Only the asker learns which version was quoted, and not from release 0.7.
-    return "may be deleted too"
-
-
-def _describe_kept_copy_deletion(
-    view: PeopleView, side: Side, kept_copy: StoredRecord, deletion_text: str
-) -> str:
-    audience = kept_copy.record.audience or ""
-    note = (
-        f"the note {body_of(kept_copy.record).title!r} that was kept for {describe_audience(view, audience)}"
-    )
-    if side.owner == view.me and not may_write(view, audience):
-        return f"{note} stays, since you can no longer write there; ask an admin to erase it"
-    return f"{note} {deletion_text}"
-
-
-def _note_label(db: sqlite3.Connection, view: PeopleView, side: Side, answer: ThreadEntry) -> str:
-    """Name an answer's note for a message, with its writer and its recipient."""
-    enclosure = _find_enclosure(db, answer.post)
-    note = f"the note {body_of(enclosure.record).title!r}" if enclosure else "a note"
-    writer = answer.speaker or _display_name(view, answer.post.author)
-    recipient = _recipient_name(view, side, answer.post)
-    return f"{note} from {writer}" if recipient == "you" else f"{note} that {writer} sent {recipient}"
-
-
-def _find_enclosure(db: sqlite3.Connection, post: Post) -> StoredRecord | None:
+def find_enclosure(db: sqlite3.Connection, post: Post) -> StoredRecord | None:
+    """Load the note that a comment's author has attached to the comment, if it is stored here."""
     enclosure = current_version(db, post.comment.encloses) if post.comment.encloses else None
     is_from_author = (
         enclosure is not None
@@ -270,17 +330,18 @@ def _enclosure_reader(side: Side, post: Post) -> AuthorId | None:
     return parent.author if parent else None
 
 
-def _recipient_name(view: PeopleView, side: Side, post: Post) -> str:
+def recipient_name(view: PeopleView, side: Side, post: Post) -> str:
     """Return the name of the final recipient of a comment's note."""
     if not post.comment.onward:
-        return _display_name(view, _enclosure_reader(side, post))
+        return display_name(view, _enclosure_reader(side, post))
     if side.referral:
         return side.referral.asker
-    parent = side.posts.get(post.comment.about)
-    return (parent and parent.comment.speaker) or "the answer's writer"
+    copy = find_up_thread(side, post.comment.about, lambda parent: parent.author != post.author)
+    name = speaker_labels(side).get(copy.comment_id) if copy else None
+    return name or "the answer's writer"
 
 
-def _display_name(view: PeopleView, person: AuthorId | None) -> str:
+def display_name(view: PeopleView, person: AuthorId | None) -> str:
     if person is None:
         return "the answer's writer"
     return "you" if person == view.me else view.name(person)[0]

@@ -17,11 +17,17 @@ from pkn_protocol.questions.state import (
     solution_choice_of,
     solution_of,
 )
-from pkn_protocol.questions.thread import ThreadEntry, duplicate_copies, strip_fallback_text, thread_of
+from pkn_protocol.questions.thread import (
+    ThreadEntry,
+    duplicate_copies,
+    speaker_labels,
+    strip_fallback_text,
+    thread_of,
+)
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.referrals import CLOSED
-from pknd.library.remarks.answer_notes import describe_answer_note
+from pknd.library.remarks.answer_notes import describe_answer_note, is_note_withdrawn
 from pknd.library.remarks.onward import OtherSide, describe_other_side, is_enclosure_recipient
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
@@ -51,7 +57,7 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         question_status_of(side, view).value,
         own=side.owner == view.me and side.referral is None,
         solution=cid_text(solution.comment_id) if solution else None,
-        solved_by=_format_answer_author(view, solution) if solution else None,
+        solved_by=_format_answer_author(view, side, solution) if solution else None,
         edited_solution=cid_text(edited_answer.comment_id) if edited_answer else None,
         progress=_keep_one_per_forwarder(forwardings),
         referrals=tuple(
@@ -59,6 +65,7 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         ),
         skipped=SKIPPED_QUESTION.of(side.item).exists(db),
         connected=side.referral is not None and _has_private_channel_with(view, side.referral.asker),
+        note_withdrawn=solution is not None and is_note_withdrawn(db, side, solution),
     )
 
 
@@ -151,7 +158,7 @@ def _describe_comment(
         reply_name=other_party.name if other_party and (can_reply or can_accept) else None,
         reply_problem=other_party.problem if other_party else "",
         introduces=can_accept,
-        connected=_has_private_channel_with(view, contribution.speaker),
+        connected=_has_private_channel_with(view, post.comment.speaker if contribution.speaker else None),
     )
 
 
@@ -190,9 +197,10 @@ def _does_post_stop_at_forwarder(other_party: OtherSide, post: Post) -> bool:
     return not post.comment.onward or other_party.crossing.obstacle is ForwardingObstacle.LIMIT
 
 
-def _format_answer_author(view: PeopleView, answer: Post) -> str:
+def _format_answer_author(view: PeopleView, side: Side, answer: Post) -> str:
     author = "you" if answer.author == view.me else view.name(answer.author)[0]
-    return f"{answer.comment.speaker}, through {author}" if answer.comment.speaker else author
+    speaker = speaker_labels(side).get(answer.comment_id)
+    return f"{speaker}, through {author}" if speaker else author
 
 
 def _keep_one_per_forwarder(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:

@@ -19,7 +19,8 @@ from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
-from pkn_protocol.records.hidden import Insertion
+from pkn_protocol.records.hidden import KIND as HIDDEN
+from pkn_protocol.records.hidden import Insertion, sent_from_fields
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Share, Tagging
 from pkn_protocol.records.quotes import (
@@ -53,8 +54,8 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record, find_with_state
-from pknd.library.remarks.answer_notes import warn_of_comment_on_note
 from pknd.library.remarks.conversation import warn_of_ended_mark
+from pknd.library.remarks.note_warnings import warn_of_comment_on_note
 from pknd.library.remarks.onward import onward_notices, read_other_side
 from pknd.library.remarks.quotes import QuoteService
 from pknd.library.remarks.resolving import first_of_thread, latest_mark_ids, thread_marks
@@ -85,6 +86,8 @@ class SignedEnclosure:
 
     versions: Sequence[SignedDraft]
     """The signed records: first the note, then its pictures."""
+    source: Cid | None = None
+    """The user's note that the enclosure was made from."""
     introduces: bool = False
     """Whether the note has an invitation link to a private channel between two people (a "team of two")."""
     for_readers: bool = False
@@ -93,6 +96,14 @@ class SignedEnclosure:
     @property
     def note(self) -> Cid:
         return self.versions[0].record.id
+
+    @property
+    def records(self) -> list[SignedDraft | UnsignedRecord]:
+        """The versions, and the private record that names the `source`."""
+        if self.source is None:
+            return [*self.versions]
+        fields = sent_from_fields(self.note, self.source)
+        return [*self.versions, UnsignedRecord(HIDDEN, PRIVATE, self.note, extra=fields, preconditions=())]
 
 
 class RemarkService:
@@ -118,12 +129,12 @@ class RemarkService:
         request: CommentRequest,
         enclosure: SignedEnclosure | None = None,
         *,
-        extra_versions: Sequence[SignedDraft] = (),
+        extra_records: Sequence[SignedDraft | UnsignedRecord] = (),
     ) -> Remark:
         """Post a comment or reply on the item `ref`.
 
         The comment can also resolve or reopen a thread, or give a verdict such as "out of date". If the
-        comment gives a verdict, `extra_versions` are stored in the same commit.
+        comment gives a verdict, `extra_records` are stored in the same commit.
         """
         text = request.text if request.mark is None else _prefix_with_mark(request.text, request.mark)
         text = validate_text(without_petnames(self._people.view, text), "comment")
@@ -162,7 +173,7 @@ class RemarkService:
             return await self._resolve_thread(state, target, Comment(about, text, mark=request.mark))
         if request.mark is None and request.quote is None:
             return await self._write(
-                state, target, "comment", body, extra_versions=enclosure.versions if enclosure else ()
+                state, target, "comment", body, extra_records=enclosure.records if enclosure else ()
             )
         base = request.base
         store = self._env.store
@@ -170,7 +181,7 @@ class RemarkService:
             item_text = await store.read(lambda db: merged_text(db, store.files, target))
             base = tuple(map(cid_text, item_text.ids)) if item_text else ()
         if request.mark is not None:
-            return await self._post_verdict(state, target, body, request.mark, base, extra_versions)
+            return await self._post_verdict(state, target, body, request.mark, base, extra_records)
         quoted_versions = await store.read(lambda db: _quoted_version_ids(db, target, base))
         return await self._write(
             state,
@@ -237,7 +248,7 @@ class RemarkService:
         body: Comment,
         mark: str,
         version_ids: Sequence[str],
-        extra_versions: Sequence[SignedDraft],
+        extra_records: Sequence[SignedDraft | UnsignedRecord],
     ) -> Remark:
         """Post a comment that gives a verdict on an item, such as "out of date"."""
         view = self._people.view
@@ -257,9 +268,9 @@ class RemarkService:
 
         verdict, recent = await self._env.store.read(plan_verdict)
         # Do not post the same verdict twice within a minute.
-        if recent is not None and recent.shown and recent.record.body == verdict and not extra_versions:
+        if recent is not None and recent.shown and recent.record.body == verdict and not extra_records:
             return self.build_reply(recent.record, target, unchanged=True)
-        return await self._write(state, target, "comment", verdict, extra_versions=extra_versions)
+        return await self._write(state, target, "comment", verdict, extra_records=extra_records)
 
     async def edit(self, state: ItemState, comment: StoredRecord, request: EditRequest) -> Published:
         """Change the text of one of the user's comments."""
@@ -450,7 +461,7 @@ class RemarkService:
         *,
         previous: Record | None = None,
         audience: str | None = None,
-        extra_versions: Sequence[SignedDraft] = (),
+        extra_records: Sequence[SignedDraft | UnsignedRecord] = (),
     ) -> Remark:
         """Check, sign and store a remark, and return the API reply with warnings for the user."""
         readers = audience
@@ -506,7 +517,7 @@ class RemarkService:
             kind, readers, state.item, replaces, body=body, hidden=hidden, preconditions=preconditions
         )
         try:
-            [(record, _)] = await self._publisher.commit([*extra_versions, draft])
+            *_, (record, _) = await self._publisher.commit([*extra_records, draft])
         except WriteConflict:
             if kind != "share":
                 await self._env.store.read(

@@ -20,11 +20,12 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.quotes import is_resolved, text_without_quote
 from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.library.links.mention_names import mentions_in
-from pknd.library.remarks.answer_notes import origin_of, speaker_of
+from pknd.library.remarks.answer_notes import keeper_and_carrier, origin_of, speaker_of
 from pknd.library.remarks.conversation import add_conversation_details, describe_conversation
 from pknd.library.remarks.erased_quotes import QuoteFilter
 from pknd.library.remarks.quotes import to_api_quote
 from pknd.library.remarks.resolving import thread_marks
+from pknd.library.remarks.sent_notes import describe_other_readers, list_sent_copies
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.library.versions.editors import controls_item
 from pknd.library.versions.history import identify_commenter, identify_person
@@ -141,11 +142,17 @@ def with_remark_details(
     }
     version = shown_versions[0].record
     is_question = version.kind == "question"
+    sent_copies = list_sent_copies(db, view, state.item) if state.owner == view.me else ()
+    kept_by, carrier = keeper_and_carrier(db, view, version)
     return replace(
         detail,
         conversation=describe_conversation(db, view, read_side(db, state.item)) if is_question else None,
         speaker=speaker_of(db, version),
         origin=origin_of(db, view, version),
+        kept_by=kept_by,
+        carrier=carrier,
+        sent_copies=sent_copies,
+        other_readers=describe_other_readers(db, view, version, sent_copies),
         mentions=mentions_in(view, detail.text, mentioned_people, shown_versions[0].record.audience),
         verdicts=verdicts_on(db, shown_versions[0], view, [stored.record.id for stored in shown_versions]),
     )

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta
 
 from pkn_protocol import amounts
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.control.summaries import ItemSummary, kept_note_credit
 from pkn_protocol.values import value_class
 
 _MONTHS = (
@@ -40,6 +42,8 @@ class Speaker:
     is_feed: bool = False
     carrier: Speaker | None = None
     """The person who forwarded this speaker's words, if any. Nobody else vouches for the speaker's name."""
+    relation: str = ", through"
+    """The words between the speaker's name and the name of the `carrier`."""
 
     @property
     def short_name(self) -> str:
@@ -67,6 +71,16 @@ def credit_speaker(name: str | None, author: Speaker) -> Speaker:
     forwarder_name = "you" if author.own else author.name
     note = author.note if author.distance == STRANGER_DISTANCE else ""
     return Speaker(name, f"{name}, through {forwarder_name}", max(author.distance, 1), note, carrier=author)
+
+
+def credit_item(item: ItemSummary, owner: Speaker) -> Speaker:
+    """Describe the original writer of an item whose `owner` may only have forwarded or kept it."""
+    writer = credit_speaker(item.speaker, owner)
+    if item.speaker is None or item.kept_by is None:
+        return writer
+    relation = kept_note_credit("", item.carrier, "").rstrip()
+    keeper_name = "you" if owner.own else owner.name
+    return replace(writer, name=kept_note_credit(item.speaker, item.carrier, keeper_name), relation=relation)
 
 
 def build_speaker(

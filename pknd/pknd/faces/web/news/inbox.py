@@ -9,7 +9,15 @@ from aiohttp.typedefs import Handler
 
 from pkn_protocol.control.news import MAX_LINES, News
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.face import COOKIE, FACE, IN_PLACE_HEADER, UNREAD_COUNT, digest, query_number
+from pknd.faces.web.face import (
+    COOKIE,
+    FACE,
+    IN_PLACE_HEADER,
+    OWN_TURN_COUNT,
+    UNREAD_COUNT,
+    digest,
+    query_number,
+)
 
 _ENTRIES_PER_PAGE = 50
 
@@ -24,9 +32,11 @@ def routes() -> list[web.RouteDef]:
 
 @web.middleware
 async def add_unread_count(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Count the unread inbox entries for the menu, if the request is for a complete view."""
+    """Count the unread inbox entries and waiting questions for the menu, before a whole view."""
     if COOKIE in request and _is_navigation(request):
         request[UNREAD_COUNT] = await _count_unread(request)
+        questions = request.app[FACE].finding.questions
+        request[OWN_TURN_COUNT] = await questions.count_own_turns(is_thorough=False)
     return await handler(request)
 
 
@@ -89,7 +99,7 @@ async def _stream_inbox_changes(request: web.Request) -> web.StreamResponse:
 
 
 async def _stream_unread_count(request: web.Request) -> web.StreamResponse:
-    """Stream the inbox's unread count to the browser whenever the store changes.
+    """Stream the menu's counts to the browser whenever the store changes.
 
     Each event also has `Face.revision` and the folder trees' change counter. From these, open views learn
     whether they are out of date.
@@ -98,7 +108,8 @@ async def _stream_unread_count(request: web.Request) -> web.StreamResponse:
 
     async def read_state() -> str:
         state = {"revision": face.revision(), "stamp": face.library.collections.change_count()}
-        return json.dumps({**state, "unread": await _count_unread(request)})
+        own_turns = await face.finding.questions.count_own_turns(is_thorough=True)
+        return json.dumps({**state, "unread": await _count_unread(request), "ownTurns": own_turns})
 
     return await send_changes(request, read_state)
 

@@ -112,6 +112,7 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         contents=text.outline,
         has_changed=has_changed_since_read and detail.versions > 1 and not (author.own or detail.moved_to),
         readers=await face.describe_readers(detail, known_people),
+        is_passing_on="passing" in request.query,
         is_tagging="tagging" in request.query,
         marks=await face.library.shelf.marks(detail.item),
         bell=await page_watch_button(face, detail.item),
@@ -188,12 +189,7 @@ async def _show_similar_pages(request: web.Request) -> web.StreamResponse:
         return await render_item_view(request, "linked.html", item, references=item.related, paging=None)
     listed_titles = {backlink.title for backlink in item.backlinks if not backlink.stranger}
     listed_titles |= {comment.note.title for comment in item.comments if comment.note}
-    referrals = item.conversation.referrals if item.conversation else ()
-    similar_items = [
-        related_item
-        for related_item in item.related
-        if related_item.title not in listed_titles and related_item.id not in referrals
-    ]
+    similar_items = [related_item for related_item in item.related if related_item.title not in listed_titles]
     return face.render(request, "item/similar.html", references=similar_items)
 
 
@@ -215,7 +211,9 @@ def _hash_item_view_parts(item: ItemDetail) -> tuple[str, str, str]:
         digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
         digest((item.comments, item.comment_count, item.verdicts, item.sign_offs, item.conversation)),
         digest((item.id, item.heads, item.shown, item.awaited, item.text_state, item.ratings, item.tags_by))
-        + digest((item.recordings, item.transcripts, len(item.spoken), item.passing)),
+        + digest(
+            (item.recordings, item.transcripts, len(item.spoken), item.passing, item.sent_copies, item.origin)
+        ),
     )
 
 

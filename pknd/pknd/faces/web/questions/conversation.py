@@ -7,9 +7,7 @@ from dataclasses import replace
 
 from markupsafe import Markup
 
-from pkn_protocol.control.discovering import SolvedRequest
 from pkn_protocol.control.items import ItemDetail, TextState
-from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import Face
@@ -38,25 +36,21 @@ class QuestionContext:
     """The rendered text of each note that was sent as an answer, by the note's item id."""
     referrals: tuple[ItemDetail, ...] = ()
     """The copies of the question that the user has forwarded to other people."""
-    solved: tuple[ItemSummary, ...] = ()
-    """Similar questions that are solved, listed while this question waits for an answer."""
     lost_notes: tuple[str, ...] = ()
-    """A warning for each note that would be deleted with the question."""
+    """The warnings about the notes of answers, in case the item is deleted."""
 
 
 async def load_question_context(face: Face, item: ItemDetail) -> QuestionContext:
     conversation = item.conversation
     if conversation is None:
-        return QuestionContext({})
+        has_copies = item.decides and (item.sent_copies or item.origin)
+        lost_notes = await face.finding.questions.lost_note_warnings(item.item) if has_copies else ()
+        return QuestionContext({}, lost_notes=lost_notes)
     note_ids = [comment.note.id for comment in item.comments if comment.note and comment.note.id]
     notes = await _load_details(face, note_ids[:_MAX_NOTES_SHOWN_INLINE], fetch=True)
-    solved: tuple[ItemSummary, ...] = ()
-    if conversation.waits:
-        solved = (await face.finding.expert_search.find_similar_solved(SolvedRequest(item.title))).items
     return QuestionContext(
         {note.item: await _note_text(face, note) for note in notes},
         tuple(await _load_details(face, list(conversation.referrals), fetch=False)),
-        solved,
         await face.finding.questions.lost_note_warnings(item.item) if item.decides else (),
     )
 

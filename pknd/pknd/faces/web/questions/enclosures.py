@@ -76,6 +76,7 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     answer_text = form_field(fields, "text")
+    source = form_field(fields, "note") or None
     problem = ""
     text, previewed_text = (form_field(fields, name).replace("\r\n", "\n") for name in ("enclosure", "shown"))
     if (section := form_field(fields, "section").strip()) or text != previewed_text:
@@ -83,7 +84,7 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
     elif form_field(fields, "send"):
         try:
             enclose_request = EncloseRequest(
-                text, answer_text, for_readers=form_field(fields, "send") == "readers"
+                text, answer_text, for_readers=form_field(fields, "send") == "readers", note=source
             )
             send_result = await face.finding.note_answers.send(request.match_info["item"], enclose_request)
             return face.redirect_with_warnings(request, f"/items/{send_result.item}", send_result.warnings)
@@ -91,7 +92,7 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
             problem = error.line()
     try:
         return await _show_preview(
-            request, PreviewRequest(text=text, section=section or None), answer_text, problem
+            request, PreviewRequest(text=text, section=section or None), answer_text, problem, source
         )
     except DomainError as error:
         # Show the user's edited copy and answer again, so that a refusal loses neither.
@@ -100,6 +101,7 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
             "questions/enclose.html",
             status=409,
             preview=None,
+            source=source,
             text=text,
             words=answer_text,
             problem=error.line(),
@@ -107,7 +109,11 @@ async def _send_enclosure(request: web.Request) -> web.StreamResponse:
 
 
 async def _show_preview(
-    request: web.Request, preview_request: PreviewRequest, answer_text: str = "", problem: str = ""
+    request: web.Request,
+    preview_request: PreviewRequest,
+    answer_text: str = "",
+    problem: str = "",
+    source: str | None = None,
 ) -> web.Response:
     face = request.app[FACE]
     preview = await face.finding.note_answers.preview(request.match_info["item"], preview_request)
@@ -119,6 +125,7 @@ async def _show_preview(
         request,
         "questions/enclose.html",
         preview=preview,
+        source=preview.note or source,
         rendered=rendered_preview.text,
         text=preview.text,
         words=answer_text,

@@ -7,9 +7,18 @@ from functools import partial
 
 from aiohttp import web
 
-from pkn_protocol.control.questions import GROUP_TITLES, HELP, READ, Question, QuestionFilter
+from pkn_protocol.control.questions import GROUP_TITLES, Question, QuestionFilter
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.face import FACE, Face, digest, form_field, local_address, query_number, redirect_to
+from pknd.faces.web.face import (
+    FACE,
+    OWN_TURN_COUNT,
+    Face,
+    digest,
+    form_field,
+    local_address,
+    query_number,
+    redirect_to,
+)
 
 _DEFAULT_ROWS = 100
 _MAX_ROWS = 1_000
@@ -32,10 +41,6 @@ async def urgent_questions(face: Face, audience: str | None = None) -> list[Ques
     return await face.finding.questions.list_most_urgent(audience, _ROWS_ON_HOME)
 
 
-def needs_user(question: Question) -> bool:
-    return question.act == READ or question.group == HELP
-
-
 async def questions_digest(face: Face) -> str:
     """Return a hash of the questions that wait for an answer, by which a view detects changes.
 
@@ -50,10 +55,13 @@ async def _show_questions(request: web.Request) -> web.StreamResponse:
     question_filter = QuestionFilter(all="all" in request.query, limit=limit)
     # The digest comes first, so that no change slips between the two.
     question_list_digest = await questions_digest(face)
+    found = await face.finding.questions.list_questions(question_filter)
+    # The list has renewed the guesses.
+    request[OWN_TURN_COUNT] = await face.finding.questions.count_own_turns(is_thorough=False)
     return face.render(
         request,
         "questions/list.html",
-        found=await face.finding.questions.list_questions(question_filter),
+        found=found,
         wanted=question_filter,
         groups=GROUP_TITLES,
         next_limit=min(2 * limit, _MAX_ROWS),

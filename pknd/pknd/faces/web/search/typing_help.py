@@ -72,13 +72,13 @@ async def _show_question_hints(request: web.Request) -> web.StreamResponse:
             QueryRequest(words, limit=2 * _MAX_HITS, scope=Scope.LOCAL, words_only=True, leads=False)
         )
     )
-    experts = (
-        await services.finding.expert_search.find_experts(
-            WhoRequest(words, audience=request.query.get("to"), question=True)
-        )
-    ).people
+    experts = await services.finding.expert_search.find_experts(
+        WhoRequest(words, audience=request.query.get("to"), question=True)
+    )
     people = [
-        expert for expert in experts if expert.trust is not Trust.SELF and (expert.distance or expert.circles)
+        expert
+        for expert in experts.people
+        if expert.trust is not Trust.SELF and (expert.distance or expert.circles)
     ]
     return face.render(
         request,
@@ -89,4 +89,5 @@ async def _show_question_hints(request: web.Request) -> web.StreamResponse:
             (expert, services.library.items.mentions.format_mention(expert.author))
             for expert in people[:_MAX_EXPERTS]
         ],
+        far_people=experts.friends_friends[:_MAX_EXPERTS],
     )

@@ -1,4 +1,4 @@
-// The unread count in menu and tab, and the event that a view may be out of date.
+// The counts in menu and tab, and the event that a view may be out of date.
 // Browsers open six connections to a host. So one tab listens to the daemon, and tells the others.
 import "./notifications.js";
 
@@ -18,6 +18,9 @@ function show(state) {
     count.firstChild.textContent = state.unread;
     document.title = state.unread ? `(${state.unread}) ${title}` : title;
   }
+  const ownTurns = document.querySelector("#own-turns");
+  ownTurns.hidden = !state.ownTurns;
+  if (ownTurns.firstChild.textContent !== `${state.ownTurns}`) ownTurns.firstChild.textContent = state.ownTurns;
   if (state.revision === document.body.dataset.revision) return;
   document.body.dataset.revision = state.revision;
   document.dispatchEvent(new CustomEvent("pkn:changed", { detail: run === shownRun ? state.stamp : null }));

@@ -23,7 +23,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, KnownPeople, form_field, redirect_to
 from pknd.faces.web.news.home import alerts_context, needs_personal_home, show_personal_home
 from pknd.faces.web.news.inbox import is_seen_by_user
-from pknd.faces.web.questions.listing import needs_user, urgent_questions
+from pknd.faces.web.questions.listing import urgent_questions
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.finding.news.people import describe_own_departure
@@ -107,8 +107,8 @@ async def _show_circle_home(
             for delivery in await face.network.deliveries.undelivered()
             if is_start_page or delivery.audience == circle.name
         ],
-        questions_for_you=[question for question in questions if needs_user(question)],
-        questions=[question for question in questions if not needs_user(question)],
+        questions_for_you=[question for question in questions if question.needs_user],
+        questions=[question for question in questions if not question.needs_user],
         **(await alerts_context(request) if is_start_page else {"alerts": ()}),
         **context,
         **await folder_context(face, tree_request, known_people),

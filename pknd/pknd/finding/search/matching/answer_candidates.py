@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cached_property
 from itertools import islice, takewhile
 from typing import NamedTuple
 
@@ -11,6 +12,8 @@ import numpy as np
 
 from pkn_protocol.number_sets import are_among
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.referrals import SOLVED
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.experts import (
     MEANING_THRESHOLD,
@@ -29,14 +32,17 @@ from pkn_protocol.search.query import BadQuery, Query, parse_query, straighten_q
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pknd.finding.search.matching.accents import with_accent_variants
-from pknd.finding.search.matching.answering import is_solved, shows_knowledge
+from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.local import LocalHit, filter_documents
+from pknd.finding.search.matching.solutions import Solution, find_solution
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.index.comments import comments_with_any
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Uint32Array
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, stored_from_row
+from pknd.storage.store.rows import select_in
 
 _MAX_MATCHES = 1_000
 """Maximum number of matches examined for one question.
@@ -49,6 +55,12 @@ _MAX_EMBEDDING_COMPARISONS = 64
 The question's nearest neighbours in the vector index are compared as well.
 """
 _MAX_SOLVED_QUESTIONS = 3
+_MAX_EXAMINED_SOLUTIONS = 20
+"""Number of the best solved questions whose writers are looked up. A hint names only two people."""
+_SELECT_MARKED_QUESTIONS = (
+    "SELECT rowid FROM record AS question WHERE EXISTS (SELECT 1 FROM record AS mark"  # noqa: S608
+    f" WHERE mark.item = question.item AND +mark.mark = '{SOLVED}') AND rowid IN"
+)
 _QUESTION_LENGTHS_SQL = (
     "SELECT doc, length FROM record JOIN document ON doc = record.rowid WHERE kind = 'question'"
 )
@@ -65,78 +77,127 @@ class _ParsedQuestion(NamedTuple):
     """For each term, the documents that contain it, except the documents that are questions."""
     question_docs: Uint32Array
     """The indexed documents that are questions."""
+    all_docs_by_term: Sequence[Uint32Array]
+    """For each term, the documents that contain it, also those that are questions."""
 
 
-def find_answering_notes(
-    db: sqlite3.Connection,
-    index: IndexReader,
-    title: str,
-    lang: str,
-    filters: ItemFilter,
-    is_eligible: Callable[[StoredRecord], bool],
-    embedding: Embedding | None = None,
-) -> list[LocalHit]:
-    """List the notes that pass `is_eligible` and may answer the question `title`, the best first.
+class _NoteScores(NamedTuple):
+    """The scores of the notes that may answer a question, by their numbers in the index."""
+
+    by_words: Mapping[int, float]
+    by_meaning: Mapping[int, float]
+    cosines: Mapping[int, float]
+
+
+class AnswerSearch:
+    """The searches for the notes and the solved questions that may answer one question.
 
     If the question's `embedding` is given, English notes that have vectors are scored by meaning. All other
-    notes are scored by the words that they share with the question.
+    notes are scored by the words that they share with the question. Use an instance within one database read.
     """
-    parsed = _parse_question(db, index, title, lang)
-    if parsed is None:
-        return []
-    matches = RankedMatches(db, parsed.query, parsed.statistics, index, plain=True)
-    total_weight = sum(parsed.statistics.weights())
-    relevant_matches = takewhile(
-        lambda match: match[1] >= MIN_RELEVANCE * total_weight, islice(matches, _MAX_MATCHES)
-    )
-    relevances = {doc: score / total_weight for doc, score in relevant_matches}
-    by_words = _scores_by_words(index, parsed, relevances)
-    cosines = (
-        embedding.cosines(db, [*by_words, *islice(relevances, _MAX_EMBEDDING_COMPARISONS)])
-        if embedding
-        else {}
-    )
-    by_meaning = {
-        doc: score_by_meaning(cosines[doc], score / total_weight)
-        for doc, score in (matches.scores_of(cosines) if cosines else {}).items()
-    }
 
-    def suggest_notes(scores: Mapping[int, float], threshold: Threshold) -> Iterator[LocalHit]:
-        notes = (
-            (LocalHit(note, score, True, Rank(score, 1.0, 1.0, 1.0)), score)
-            for note, score in _items_with_min_score(db, scores, threshold.score, filters)
-            if threshold_for(note) is threshold and shows_knowledge(note.record) and is_eligible(note)
+    def __init__(
+        self,
+        db: sqlite3.Connection,
+        index: IndexReader,
+        title: str,
+        lang: str,
+        embedding: Embedding | None = None,
+    ) -> None:
+        self._db = db
+        self._index = index
+        self._embedding = embedding
+        self._parsed = _parse_question(db, index, title, lang)
+
+    def find_notes(self, filters: ItemFilter, is_eligible: Callable[[StoredRecord], bool]) -> list[LocalHit]:
+        """List the notes that pass `is_eligible` and may answer the question, the best first."""
+        by_words, by_meaning, cosines = self._note_scores
+
+        def suggest_notes(scores: Mapping[int, float], threshold: Threshold) -> Iterator[LocalHit]:
+            notes = (
+                (_as_hit(note, score), score)
+                for note, score in _items_with_min_score(self._db, scores, threshold.score, filters)
+                if threshold_for(note) is threshold and is_eligible(note)
+            )
+            return take_near_best(notes, threshold.share_of_best)
+
+        def threshold_for(note: StoredRecord) -> Threshold:
+            is_english = analysed_as(body_of(note.record)) == SUGGESTION_LANGUAGE
+            return MEANING_THRESHOLD if is_english and note.rowid in cosines else WORD_THRESHOLD
+
+        return [*suggest_notes(by_meaning, MEANING_THRESHOLD), *suggest_notes(by_words, WORD_THRESHOLD)]
+
+    def find_similar_solved(self, now: int, view: PeopleView) -> list[StoredRecord]:
+        """List the solved questions that have most of the question's words, the best first."""
+        parsed = self._parsed
+        if parsed is None:
+            return []
+        docs_by_term = [np.intersect1d(docs, parsed.question_docs) for docs in parsed.all_docs_by_term]
+        covering_docs = find_covering_notes(parsed.statistics.weights(), docs_by_term)
+        marked_docs = [doc for (doc,) in select_in(self._db, _SELECT_MARKED_QUESTIONS, list(covering_docs))]
+        if not marked_docs:
+            return []
+        scores = RankedMatches(self._db, parsed.query, parsed.statistics, self._index).scores_of(marked_docs)
+        candidates = _items_with_min_score(self._db, scores, 0.0, ItemFilter(now=now, one_per_item=True))
+        solved = (question for question, _ in candidates if is_solved(self._db, question, view))
+        return list(islice(solved, _MAX_SOLVED_QUESTIONS))
+
+    def find_solutions(
+        self, questions_by_doc: Mapping[int, Sequence[Cid]], view: PeopleView
+    ) -> list[Solution]:
+        """List the solutions that have most of the question's words, the best first.
+
+        The words of the solved question, of its answer and of the answer's note count together.
+        `questions_by_doc` comes from `solution_documents`.
+        """
+        parsed = self._parsed
+        if parsed is None or not questions_by_doc:
+            return []
+        numbers: dict[Cid, int] = {}
+        numbers_by_term = []
+        for term, item_docs in zip(parsed.query.terms, parsed.all_docs_by_term, strict=True):
+            docs = np.concatenate((item_docs, comments_with_any(self._index, term.stems))).tolist()
+            questions = {question for doc in docs for question in questions_by_doc.get(doc, ())}
+            term_numbers = [numbers.setdefault(question, len(numbers)) for question in sorted(questions)]
+            numbers_by_term.append(np.array(term_numbers, np.uint32))
+        weights = parsed.statistics.weights()
+        covering_numbers = find_covering_notes(weights, numbers_by_term)
+        covered_weights = np.zeros(len(numbers))
+        for weight, number_array in zip(weights, numbers_by_term, strict=True):
+            covered_weights[number_array] += weight
+        ranked = sorted(
+            (question for question, number in numbers.items() if number in covering_numbers),
+            key=lambda question: -covered_weights[numbers[question]],
         )
-        return take_near_best(notes, threshold.share_of_best)
+        solutions = (find_solution(self._db, view, question) for question in ranked[:_MAX_EXAMINED_SOLUTIONS])
+        return list(filter(None, solutions))
 
-    def threshold_for(note: StoredRecord) -> Threshold:
-        is_english = analysed_as(body_of(note.record)) == SUGGESTION_LANGUAGE
-        return MEANING_THRESHOLD if is_english and note.rowid in cosines else WORD_THRESHOLD
-
-    return [*suggest_notes(by_meaning, MEANING_THRESHOLD), *suggest_notes(by_words, WORD_THRESHOLD)]
-
-
-def find_similar_solved(
-    db: sqlite3.Connection, index: IndexReader, title: str, lang: str, now: int, view: PeopleView
-) -> list[StoredRecord]:
-    """List the solved questions that have most of the words of the question `title`, the best first."""
-    parsed = _parse_question(db, index, title, lang)
-    if parsed is None:
-        return []
-    docs_by_term = [
-        np.intersect1d(index.documents_with_any(term.stems), parsed.question_docs)
-        for term in parsed.query.terms
-    ]
-    covering_notes = find_covering_notes(parsed.statistics.weights(), docs_by_term)
-    if not covering_notes:
-        return []
-    scores = RankedMatches(db, parsed.query, parsed.statistics, index).scores_of(covering_notes)
-    candidates = _items_with_min_score(db, scores, 0.0, ItemFilter(now=now, one_per_item=True))
-    return list(
-        islice(
-            (question for question, _ in candidates if is_solved(db, question, view)), _MAX_SOLVED_QUESTIONS
+    @cached_property
+    def _note_scores(self) -> _NoteScores:
+        parsed = self._parsed
+        if parsed is None:
+            return _NoteScores({}, {}, {})
+        matches = RankedMatches(self._db, parsed.query, parsed.statistics, self._index, plain=True)
+        total_weight = sum(parsed.statistics.weights())
+        relevant_matches = takewhile(
+            lambda match: match[1] >= MIN_RELEVANCE * total_weight, islice(matches, _MAX_MATCHES)
         )
-    )
+        relevances = {doc: score / total_weight for doc, score in relevant_matches}
+        by_words = _scores_by_words(self._index, parsed, relevances)
+        if self._embedding is None:
+            return _NoteScores(by_words, {}, {})
+        cosines = self._embedding.cosines(
+            self._db, [*by_words, *islice(relevances, _MAX_EMBEDDING_COMPARISONS)]
+        )
+        by_meaning = {
+            doc: score_by_meaning(cosines[doc], score / total_weight)
+            for doc, score in (matches.scores_of(cosines) if cosines else {}).items()
+        }
+        return _NoteScores(by_words, by_meaning, cosines)
+
+
+def _as_hit(note: StoredRecord, score: float) -> LocalHit:
+    return LocalHit(note, score, True, Rank(score, 1.0, 1.0, 1.0))
 
 
 def _parse_question(
@@ -152,10 +213,8 @@ def _parse_question(
     # Asking and passing on must not make a word more common, nor the notes seem longer.
     lengths = dict(db.execute(_QUESTION_LENGTHS_SQL).fetchall())
     question_docs = index.filter_documents(np.array([*lengths], np.uint32))
-    docs_by_term = [
-        np.setdiff1d(index.documents_with_any(term.stems), question_docs, assume_unique=True)
-        for term in query.terms
-    ]
+    all_docs_by_term = [index.documents_with_any(term.stems) for term in query.terms]
+    docs_by_term = [np.setdiff1d(docs, question_docs, assume_unique=True) for docs in all_docs_by_term]
     totals = index.totals()
     note_count = totals.documents - len(question_docs)
     length = totals.documents * totals.mean_length - sum(lengths[doc] for doc in question_docs.tolist())
@@ -164,7 +223,7 @@ def _parse_question(
         corrected_mean_length(note_count, length / max(note_count, 1)),
         tuple(map(len, docs_by_term)),
     )
-    return _ParsedQuestion(query, statistics, docs_by_term, question_docs)
+    return _ParsedQuestion(query, statistics, docs_by_term, question_docs, all_docs_by_term)
 
 
 def _scores_by_words(

@@ -94,6 +94,11 @@ def _eligible_mask(index: IndexReader, query: Query, docs: Uint32Array) -> NDArr
     return eligible_doc_mask
 
 
+def comments_with_any(index: IndexReader, stems: frozenset[int]) -> Uint32Array:
+    """List the rowids of the comments that have one of the stems."""
+    return _find_comments_with_stems(index, stems)[0]
+
+
 def any_comment_has(index: IndexReader, stems: frozenset[int]) -> bool:
     """Tell whether any comment has one of the stems."""
     return len(_find_comments_with_stems(index, stems)[0]) > 0

@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.duties import CarriedQuestion, ReferralCandidate
 from pkn_protocol.questions.facts import Side
-from pkn_protocol.questions.state import forwarding_reports
+from pkn_protocol.questions.state import forwarding_reports, kept_reports
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.referrals import SOLVED, is_kept_note, original_of, referral_in
-from pknd.storage.store.records.audience_changes import replacement_of
+from pkn_protocol.records.referrals import SOLVED, is_enclosure, is_kept_note, original_of, referral_in
+from pknd.storage.store.records.audience_changes import earlier_items, replacement_of
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import StoredRecord, decode_stored, get_record, stored_versions
 from pknd.storage.store.records.remarks import IS_REMARK
 from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.records.visibility import by_colleague_sql, by_known_sql
-from pknd.storage.store.settings import COPIED_ANSWER, COPY_NAME, DELETED_ANSWER
+from pknd.storage.store.settings import COPIED_ANSWER, COPY_NAME, DELETED_ANSWER, OWNER_SQL
 
 _BY_ACCEPTED_ANSWERER_SQL = (
     "author IN (SELECT answer.author FROM record AS mark CROSS JOIN named_id ON named_id.record = mark.rowid"  # noqa: S608
@@ -100,7 +100,23 @@ def read_carried_question(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Ca
             for side in sides
             for original, comment_id in COPY_NAME.of(side.item, "").members(db).items()
         },
+        kept_notes=dict(_find_kept_answers(db, question, me)),
+        ended_notes=frozenset(
+            report.note
+            for referral in referrals
+            for report in kept_reports(referral.side)
+            if has_ended(db, report.note)
+        ),
     )
+
+
+def _find_kept_answers(db: sqlite3.Connection, question: Side, me: AuthorId) -> Iterator[tuple[Cid, Cid]]:
+    """Yield the id of each answer that the user has copied and whose note was kept, with the kept note's."""
+    for post in question.posts.values():
+        original = original_of(post.record)
+        if original and post.author == me and post.comment.encloses and post.comment.for_readers:
+            for note in kept_notes(db, post.comment.encloses, question.owner)[:1]:
+                yield original, note.record.item_id
 
 
 def copied_originals(sides: Iterable[Side], carrier: AuthorId) -> set[Cid]:
@@ -153,6 +169,28 @@ def kept_notes(db: sqlite3.Connection, note: Cid, asker: AuthorId | None) -> lis
         for stored in notes
         if is_kept_note(stored.record) and body_of(stored.record).links[:1] == (note,)
     ]
+
+
+def relayed_enclosures(db: sqlite3.Connection, note: Cid, me: AuthorId) -> list[StoredRecord]:
+    """List the copies that the user, as a go-between, has made of an enclosure."""
+    items = (item for item in _derived_items(db, note, "note") if owner_of(db, item) == me)
+    versions = (current_version(db, item) for item in items)
+    return [version for version in versions if version and is_enclosure(version.record)]
+
+
+def sent_enclosures(db: sqlite3.Connection, source: Cid, *, has_moved: bool = True) -> list[Cid]:
+    """List the enclosures that the user has made from the note `source`, oldest first.
+
+    A caller who knows that the note never got other readers saves a query by clearing `has_moved`.
+    """
+    ids = [source, *earlier_items(db, source)] if has_moved else [source]
+    rows = db.execute(
+        "SELECT item FROM named_id CROSS JOIN record ON record.rowid = named_id.record"  # noqa: S608
+        f" WHERE named IN ({', '.join('?' * len(ids))}) AND +kind = 'hidden' AND +audience = 'private'"
+        f" AND +author = {OWNER_SQL} ORDER BY time",
+        ids,
+    )
+    return [Cid(item) for (item,) in rows]
 
 
 def is_retracted(db: sqlite3.Connection, name: Cid, by: AuthorId | None = None) -> bool:

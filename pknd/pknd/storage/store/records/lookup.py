@@ -26,6 +26,7 @@ from pknd.storage.store.records.visibility import (
     no_hidden_lead_sql,
     not_carried_copy_sql,
     not_in_transit_sql,
+    not_own_referral_sql,
     visible_sql,
 )
 from pknd.storage.store.rows import select_from_values
@@ -223,8 +224,8 @@ class ItemFilter:
     - `tags`: by the item's author, the user or trusted people.
     - `only_author_tags`: count only the author's tags, since the others may be secret to the asker.
     - `feeds`, `private`: include feed entries, and private items.
-    - `in_transit`: include the enclosures that the user sent or only carries, and invitations.
-    - `unanswered`: questions of near people and colleagues that only their author or strangers commented on.
+    - `in_transit`: include the enclosures that the user sent or only carries, invitations, and own referrals.
+    - `known_askers`: only the questions of the user, of near people and of colleagues.
     - `author` wrote the version, and `owner` began the item.
     - `one_per_item`: of several heads, only the one that stands for the item.
     - `folder`: in or below this path. `sections`: further audiences that count as `audience`.
@@ -240,7 +241,7 @@ class ItemFilter:
     now: int = 0
     only_author_tags: bool = False
     feeds: bool = True
-    unanswered: bool = False
+    known_askers: bool = False
     attachments: bool = True
     private: bool = True
     owner: AuthorId | None = None
@@ -298,21 +299,12 @@ def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str,
             " AND placed.folder >= ? AND placed.folder < ?)"
         )
         values += [item_filter.folder + "/", item_filter.folder + "0"]
-    if item_filter.unanswered:
-        known = f"({by_known_sql(alias)} OR {by_colleague_sql(alias)})"
-        clauses.append(
-            f"{alias}.kind = 'question' AND {known} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
-            f" WHERE answer.item = {alias}.item AND answer.kind = 'comment' AND answer.shown"
-            f" AND (answer.author <> {alias}.author OR (answer.mark = 'solved' AND EXISTS (SELECT 1"
-            " FROM named_id CROSS JOIN record AS solution ON solution.id = named"
-            " WHERE named_id.record = answer.rowid AND +solution.item = answer.item"
-            " AND +solution.kind = 'comment' AND +solution.shown)))"
-            f" AND ({by_known_sql('answer')} OR {by_colleague_sql('answer')}))"
-        )
+    if item_filter.known_askers:
+        clauses.append(f"{alias}.kind = 'question' AND ({by_known_sql(alias)} OR {by_colleague_sql(alias)})")
     if not item_filter.attachments:
         clauses.append(no_attachment_sql(alias))
     if not item_filter.in_transit:
-        clauses.append(not_in_transit_sql(alias))
+        clauses += [not_in_transit_sql(alias), not_own_referral_sql(alias)]
     if not item_filter.private:
         clauses.append(f"{alias}.audience IS NOT 'private'")
     if not item_filter.feeds:
