@@ -8,6 +8,7 @@ import re
 import signal
 import socket
 import sys
+import tempfile
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from importlib import import_module
@@ -17,7 +18,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
-from tests.support import compiled_templates, one_core, settling
+from tests.support import compiled_templates, one_core, settling, stand_in_tor
 from tests.support.forking import ForkingPopen, Forks
 from tests.support.leftovers import end_daemons
 from tests.support.needs import require
@@ -69,6 +70,7 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ[f"GIT_CONFIG_KEY_{setting_count}"] = "core.excludesFile"
     os.environ[f"GIT_CONFIG_VALUE_{setting_count}"] = str(REPOSITORY / "tests" / "no-such-file")
     os.environ["GIT_CONFIG_COUNT"] = str(setting_count + 1)
+    _put_stand_in_tor_first(config)
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
     settling.install()
@@ -76,6 +78,14 @@ def pytest_configure(config: pytest.Config) -> None:
         import_module("tests.support.jitter").install()
     elif hasattr(config, "workerinput"):
         one_core.install()
+
+
+def _put_stand_in_tor_first(config: pytest.Config) -> None:
+    """Keep every daemon of a test from the public Tor network."""
+    folder = tempfile.TemporaryDirectory(prefix="pkn-tor-")
+    config.add_cleanup(folder.cleanup)
+    stand_in_tor.install(Path(folder.name))
+    os.environ["PATH"] = f"{folder.name}{os.pathsep}{os.environ['PATH']}"
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -344,6 +344,12 @@ class Network(ABC):
     def share_port(self, connection: socket) -> None:
         """Let several sockets connect from one port."""
 
+    def machine_id(self) -> str:
+        """Return a text that tells this computer from others: the system's own id, or else the host name."""
+        from socket import gethostname
+
+        return gethostname()
+
     @abstractmethod
     def gateway(self) -> str | None:
         """Return the IPv4 address of the default route's router."""

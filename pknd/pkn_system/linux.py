@@ -220,6 +220,12 @@ class Linux(Posix):
 
         return BusNotifier()
 
+    def machine_id(self) -> str:
+        with suppress(OSError):
+            if machine_id := Path("/etc/machine-id").read_text("ascii", "replace").strip():
+                return machine_id
+        return super().machine_id()
+
     def gateway(self) -> str | None:
         from pkn_system.gateways import gateway_of_linux
 

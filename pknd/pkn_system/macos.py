@@ -123,6 +123,15 @@ class MacOS(Posix):
 
         return ScriptNotifier()
 
+    def machine_id(self) -> str:
+        import ctypes
+
+        host_uuid = ctypes.create_string_buffer(16)
+        timeout = (ctypes.c_long * 2)(5, 0)
+        if ctypes.CDLL(None).gethostuuid(host_uuid, timeout) != 0:
+            return super().machine_id()
+        return host_uuid.raw.hex()
+
     def gateway(self) -> str | None:
         from pkn_system.gateways import command_output, gateway_of_bsd
 

@@ -43,6 +43,9 @@ def _lacks(what: str) -> str | None:
         return None if shutil.which("chromium") else "Chromium is not installed"
     if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate", *_SHELLS):
         return None if shutil.which(what) else f"{what} is not installed"
+    if what == "tor":
+        # The first tor on the PATH is the stand-in, so the real one is found by its companion.
+        return None if shutil.which("tor-gencert") else "tor is not installed"
     if what == "pandoc":
         listed = ["pandoc", "--list-input-formats"]
         formats = subprocess.run(listed, capture_output=True).stdout if shutil.which("pandoc") else b""

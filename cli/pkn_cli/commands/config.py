@@ -26,6 +26,7 @@ from pkn_protocol.control.status import (
     SET_SETTING,
     SETTING,
     SETTINGS,
+    STATUS,
     UNSET_SETTING,
     Setting,
     SettingRequest,
@@ -159,9 +160,22 @@ def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> Non
         app.note(f"pkn: {alert.text}; {alert.next}")
     if setting.key == "meaning" and is_running:
         wait_for_model(app)
+    if setting.key == "tor" and is_running:
+        _note_tor_state(app)
     if setting.key == "recognise" and setting.value != recognition.OFF:
         app.note(f"{recognition.READERS}; {typed('status')} shows the progress, and any missing program")
     if setting.key in ("scan_languages", "speech_model"):
         app.note(f"earlier files keep their words; to read them again: {typed('config recognise-again')}")
     if setting.needs_restart and is_running:
         app.note(f"the new value applies from the next start on: {typed('restart')}")
+
+
+def _note_tor_state(app: App) -> None:
+    reach = app.client.call(STATUS).reach
+    tor = reach.tor if reach else None
+    if tor is None:
+        return
+    if tor.advice:
+        app.note(sanitized(f"Tor does not run: {tor.summary}; {tor.advice}"))
+    else:
+        app.note(f"Tor: {sanitized(tor.summary)}; new invitations work through it, if your guest has it too")

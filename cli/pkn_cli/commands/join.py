@@ -130,6 +130,10 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         offer_to_make_private(app)
     reply = send_with_confirmation(send, yes=yes, question="Come along?")
     join_status = read(Joining, reply)
+    if join_status.state is JoinState.TRYING and join_status.through_tor and place is None:
+        # Tor may need longer than the daemon holds back one reply.
+        reply = send_with_confirmation(send, yes=yes, question="Come along?")
+        join_status = read(Joining, reply)
     if app.json:
         app.print_json(reply)
     elif join_status.circle is not None:
@@ -195,6 +199,12 @@ def _note_range(app: App, joining: Joining) -> None:
     if explanation := range_explanation(joining):
         app.note(explanation)
         app.note(ways_to_inviter())
+    if joining.needs_tor:
+        app.note(_tor_advice())
+
+
+def _tor_advice() -> str:
+    return f"from another network, the inviter is reached through Tor: {typed('config set tor true')}"
 
 
 def _list_waiting_invitations(app: App) -> None:
@@ -215,6 +225,8 @@ def _list_waiting_invitations(app: App) -> None:
             app.note(f"{joining.number}: {explanation}")
     if any(joining.out_of_range for joining in joins):
         app.note(ways_to_inviter())
+    if any(joining.needs_tor for joining in joins):
+        app.note(_tor_advice())
     app.note(f"to give one up: {typed('join --give-up N')}")
 
 

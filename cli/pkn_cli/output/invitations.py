@@ -90,6 +90,8 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
         app.note(warning)
         for way in ways_to_guest(invitation):
             app.note(way)
+    if invitation.onion:
+        app.note("it also works through Tor, if your guest has turned that on")
     if not (qr_lines or message) and is_terminal(sys.stdout):
         app.note(
             "the window is too small for the QR code; enlarge it: "

@@ -18,6 +18,8 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
     )
     return [
         ("internet", sanitized(reach.summary)),
+        # A problem of Tor has an alert of its own.
+        ("Tor", sanitized(reach.tor.summary) if reach.tor and not reach.tor.advice else ""),
         ("would help", sanitized(reach.advice)),
         ("relays", relay_usage_text if reach.helper or reach.pipes or reach.relayed_bytes else ""),
     ]

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
 _FIREWALL_KEY = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
+_MACHINE_ID_KEY = r"SOFTWARE\Microsoft\Cryptography"
 
 
 class WindowsNetwork(Files, Privacy, Processes, Network):
@@ -45,6 +46,12 @@ class WindowsNetwork(Files, Privacy, Processes, Network):
 
     def share_port(self, connection: socket.socket) -> None:
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+
+    def machine_id(self) -> str:
+        access = winreg.KEY_READ | winreg.KEY_WOW64_64KEY
+        with suppress(OSError), winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, _MACHINE_ID_KEY, 0, access) as key:
+            return str(winreg.QueryValueEx(key, "MachineGuid")[0])
+        return super().machine_id()
 
     def gateway(self) -> str | None:
         from pkn_system.gateways import command_output, gateway_of_windows

@@ -116,6 +116,7 @@ class FacesWing:
         report.add_check(network.directory.alerts)
         report.add_check(transfer.folders.list_alerts)
         report.add_check(network.port_mapper.alerts)
+        report.add_check(network.reach.tor.alerts)
         report.add_check(network.channel.routes.alerts)
         report.add_check(self.newer_releases.alerts)
 

@@ -50,7 +50,7 @@ from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, discovery_addresses
-from pknd.network.peers.network_watch import POLL_SECONDS, NetworkWatch
+from pknd.network.peers.network_watch import POLL_SECONDS, REASON_SLEPT, NetworkWatch
 from pknd.network.peers.redating import DateRepairer
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.port_mapping.mapper import PortMapper, expects_others
@@ -187,7 +187,7 @@ class NetworkWing:
             self.candidates,
             self._discovery_timer,
             reachability=reachability,
-            meeting_problem=self.reach.meetings.last_problem,
+            meeting_problem=self.reach.last_problem,
         )
         self.introducers = Introducers(channel, self.reach, self.directory.remember_manual_peer)
 
@@ -326,6 +326,7 @@ class NetworkWing:
 
     def _add_listeners(self, storage: StorageWing) -> None:
         self.sync.received.add(self._on_records_received)
+        self.reach.tor.on_ready = self._on_tor_ready
         # Upward: trust decides whom this machine dials, admits and syncs with.
         self._people.changed.add(self._on_people_changed)
         # Upward: hidden mode, reach and disk limits apply before a changed setting is confirmed.
@@ -341,6 +342,7 @@ class NetworkWing:
             "dial": self.dialer.run,
             "port": self.port_mapper.run,
             "reach": self.reach.run,
+            "tor": self.reach.tor.run,
             "mirror": self.mirror.run,
             "join": self.joining.run,
             "changes": self.changes.run,
@@ -455,12 +457,17 @@ class NetworkWing:
         # Connections may have died silently. A peer that does not answer is dialled again.
         self.channel.check_connections()
         self.port_mapper.refresh()
+        await self.reach.tor.on_network_changed(has_slept=reason == REASON_SLEPT)
         self._discovery_timer.renew()
         self.dialer.retry_all(has_moved=True)
         self.joining.retry_all()
         await self._restart_discovery()
         self.mailboxes.retry_now()
         await self.reach.on_network_changed()
+
+    def _on_tor_ready(self) -> None:
+        self.reach.onion_dialer.retry_all()
+        self.joining.retry_all()
 
     async def _restart_discovery(self) -> None:
         """Start or restart the search for peers by mDNS. Without mDNS, only read the network interfaces."""
@@ -515,7 +522,7 @@ class NetworkWing:
             await self.directory.load_saved_peers()
 
     async def _on_config_changed(self, config: Config) -> None:
-        """Apply the settings for the proxy, hidden mode, reach and disk space."""
+        """Apply the settings for the proxy, hidden mode, reach, Tor and disk space."""
         await self.channel.close_forbidden_connections()
         if config.hidden != self._was_hidden:
             self._was_hidden = config.hidden
@@ -528,6 +535,7 @@ class NetworkWing:
         await self.sync.use_freed_space()
         await self.sync.enforce_lead_quota()
         await self.reach.on_consent_changed()
+        await self.reach.tor.apply_settings()
 
 
 def _log_write_failure(error: BaseException) -> None:

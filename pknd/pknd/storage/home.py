@@ -48,6 +48,11 @@ class Home:
         return self.folder / "blocks"
 
     @property
+    def tor(self) -> Path:
+        """Folder with the onion's key and tor's other files. No backup includes it."""
+        return self.folder / "tor"
+
+    @property
     def log(self) -> Path:
         return self.folder / "pknd.log"
 

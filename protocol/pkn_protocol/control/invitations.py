@@ -96,6 +96,8 @@ class Invitation:
     """Whether guests are asked for the location of the circle's mailbox (its files on a shared drive)."""
     range: InvitationRange = InvitationRange.INTERNET
     """The places from which a guest can use it."""
+    onion: str | None = None
+    """The name at which a guest who has Tor reaches this computer, if the invitation carries it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,6 +181,10 @@ class Joining:
     """Whether the link expired while the join request waited in the mailbox, so an admin must decide."""
     out_of_range: InvitationRange | None = None
     """The invitation's limited range, if that may be why the last try did not reach the inviter."""
+    through_tor: bool = False
+    """Whether the daemon also tries to reach the inviter through Tor."""
+    needs_tor: bool = False
+    """Whether the invitation that is still tried would work through Tor, which does not run here."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -48,7 +48,7 @@ from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.questions import asking, enclosures, listing, model_offer
 from pknd.faces.web.search import searching, typing_help
 from pknd.faces.web.sent_forms import FormDeduplicator
-from pknd.faces.web.settings import devices, machine, own_data, restoring, review, welcome
+from pknd.faces.web.settings import devices, machine, own_data, restoring, review, tor, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
 
 COOKIE_SECONDS = 400 * 24 * 3600
@@ -134,6 +134,7 @@ def all_routes() -> list[web.RouteDef]:
         folders,
         invitations,
         machine,
+        tor,
         own_data,
         restoring,
         signature_check,

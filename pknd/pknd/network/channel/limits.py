@@ -2,10 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from pkn_protocol.values import value_class
 
 KIB = 1024
 MIB = 1024 * KIB
+
+TOR_STREAM_SECONDS = 60.0
+"""Time for opening a stream through Tor, which first has to find the onion and build two circuits."""
+TOR_HANDSHAKE_SECONDS = 30.0
+"""Time for TLS or the handshake through Tor, where each of their round trips can take seconds."""
 
 PIECE_BYTES = 256 * KIB
 """Size of the pieces in which a block is written to a connection.
@@ -135,3 +142,14 @@ class Limits:
     """Time for a whole block of 1 MiB, which means at least 9 KiB/s."""
     bulk_tries: int = 3
     """Attempts to start or resume one block while the connection lives."""
+
+    def through_tor(self) -> Limits:
+        """Return the limits for a connection through Tor."""
+        return replace(
+            self,
+            handshake_seconds=TOR_HANDSHAKE_SECONDS,
+            dial_seconds=TOR_HANDSHAKE_SECONDS,
+            duplicate_seconds=TOR_HANDSHAKE_SECONDS,
+            bulk_connect_seconds=TOR_HANDSHAKE_SECONDS,
+            check_seconds=self.pong_seconds,
+        )

@@ -21,7 +21,7 @@ from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.budgets import HandshakeBudgets
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.route import DIALLED_ROUTE, Route
+from pknd.network.channel.route import DIALLED_ROUTE, TOR_ADDRESS, Route
 from pknd.network.channel.tickets import Tickets, read_ticket
 
 CHANNEL_PATH = "/v1/channel"
@@ -158,7 +158,7 @@ class Listener:
     def on_accepted(self, transport: asyncio.Transport, route: Route) -> None:
         """Admit or refuse a newly accepted connection, from which nothing has been read yet."""
         peer_address = transport.get_extra_info("peername") or ("unknown", 0)
-        address = str(peer_address[0]).removeprefix("::ffff:")
+        address = TOR_ADDRESS if route.is_tor else str(peer_address[0]).removeprefix("::ffff:")
         reason = self._handshake_budgets.enter(address, self._clock()) if self._servers else "stopping"
         if reason is not None:
             log.event(
@@ -167,7 +167,8 @@ class Listener:
             transport.abort()
             return
         loop = asyncio.get_running_loop()
-        deadline = loop.time() + self._limits.handshake_seconds
+        limits = self._limits.through_tor() if route.is_tor else self._limits
+        deadline = loop.time() + limits.handshake_seconds
         incoming = IncomingConnection(
             address,
             int(peer_address[1]),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Future
 from dataclasses import replace
 from functools import partial
@@ -24,6 +24,7 @@ from pkn_protocol.channel.handshake import (
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.reach.addresses import is_loopback, is_public
+from pkn_protocol.reach.onions import ONION_PORT, onion_name
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
@@ -45,7 +46,7 @@ from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.ports import AddressUnavailable, open_listening_sockets
 from pknd.network.channel.ports import PortInUse as PortInUse
 from pknd.network.channel.registry import ConnectionRegistry
-from pknd.network.channel.route import DIALLED_ROUTE, Route, RouteKind
+from pknd.network.channel.route import DIALLED_ROUTE, TOR_ADDRESS, TOR_ROUTE, Route, RouteKind
 from pknd.network.channel.tickets import Tickets
 from pknd.network.channel.tls import make_certificate, server_context
 from pknd.storage.config.settings import ListenAddress
@@ -54,6 +55,7 @@ _TOKEN_BYTES = 32
 _ADMISSION_TIMEOUT_SECONDS = 20.0
 """Time that a stranger has to present an invitation, while the setting `hidden` is on."""
 HIDDEN_REASON = "pkn there answers only people whom it knows or has invited"
+TOR_IS_OFF = "this way needs Tor, which is off here"
 
 
 class StrangerGate(Protocol):
@@ -153,6 +155,8 @@ class Network:
         self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
         self.open_socket: Callable[[Connection], asyncio.Task[socket.socket]] | None = None
         """Callback that opens a socket for fetching blocks from a peer that may be behind NAT."""
+        self.open_onion: Callable[[bytes], Awaitable[socket.socket]] = _refuse_onion
+        """Callback that opens a stream through Tor to the onion service with a key. It raises OSError."""
         self.is_lan_denied: Callable[[], bool] = lambda: False
         """Callback that tells whether the system denies this program access to the local network."""
         self.pending_address: ListenAddress | None = None
@@ -206,7 +210,10 @@ class Network:
             self.port = listen.port
             self._local = replace(self._local, port=self.port)
         dial_client = DialClient(self._limits, random_bytes=self._random_bytes, routes=self.routes)
-        self._clients = _Clients(dial_client, BulkClient(self._limits))
+        tor_client = DialClient(
+            self._limits.through_tor(), random_bytes=self._random_bytes, routes=self.routes
+        )
+        self._clients = _Clients(dial_client, tor_client, BulkClient(self._limits))
 
     async def listen(self, listen: ListenAddress) -> None:
         """Open the listener; raises PortInUse."""
@@ -228,6 +235,7 @@ class Network:
         await self._listener.stop()
         if clients is not None:
             await clients.dial_client.close()
+            await clients.tor_client.close()
             await clients.bulk_client.close()
 
     async def dial(
@@ -255,6 +263,20 @@ class Network:
             if NoticeCode.NO_ROUTE.matches(*error.args) and not is_public(host) and self.is_lan_denied():
                 raise ConnectionError(DENIED_NOTICE) from error
             raise
+
+    async def dial_onion(
+        self,
+        onion: bytes,
+        *,
+        expected: DeviceId | None = None,
+        person: AuthorId | None = None,
+        await_turn: AwaitTurn | None = None,
+    ) -> Connection:
+        """Connect to a device as `dial` does, but through Tor, to the onion service with this key."""
+        with await self.open_onion(onion) as stream:
+            return await self._dial(
+                onion_name(onion), ONION_PORT, expected, TOR_ROUTE, stream, person, await_turn
+            )
 
     async def dial_over(self, connection: socket.socket, route: Route) -> Connection:
         """Authenticate a device as `dial` does, but over a socket that is already connected.
@@ -286,7 +308,8 @@ class Network:
         if self._clients is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
         token = self._random_bytes(_TOKEN_BYTES)
-        dial_result = await self._clients.dial_client.dial(
+        client = self._clients.tor_client if route.is_tor else self._clients.dial_client
+        dial_result = await client.dial(
             host,
             port,
             local=self._local,
@@ -303,7 +326,7 @@ class Network:
         connection = self._create_connection(
             dial_result.socket,
             dial_result.peer,
-            dial_result.address,
+            TOR_ADDRESS if route.is_tor else dial_result.address,
             replace(route, tunnel=dial_result.tunnel),
             outbound=True,
             remote=(host, port),
@@ -329,7 +352,7 @@ class Network:
             return
         for connection in list(self.connections.values()):
             was_accepted = connection.route.kind is RouteKind.DIALLED and not connection.outbound
-            if was_accepted or connection.route.tunnel is not None:
+            if was_accepted or connection.route.tunnel is not None or connection.route.is_tor:
                 continue
             route = await self.routes.choose(Traffic.PEER, *connection.remote)
             if route.direct is Direct.NEVER:
@@ -494,7 +517,7 @@ class Network:
             receive=self._receive_block,
             meter=TrafficMeter(self._limits, self._clock(), shared_bucket),
             clock=self._clock,
-            limits=self._limits,
+            limits=self._limits.through_tor() if route.is_tor else self._limits,
         )
 
     async def _fetch_block(self, connection: Connection, cid: Cid, max_bytes: int) -> bytes | None:
@@ -529,7 +552,8 @@ class Network:
             opener = partial(
                 _open_socket_threadsafe, asyncio.get_running_loop(), partial(self.open_socket, connection)
             )
-            source = replace(source, opener=opener, is_relayed=connection.is_relayed)
+            route = connection.route
+            source = replace(source, opener=opener, is_relayed=route.relay is not None, is_tor=route.is_tor)
         return self._clients.bulk_client, source
 
 
@@ -538,7 +562,12 @@ class _Clients:
     """The clients that exist between `start` and `stop`."""
 
     dial_client: DialClient
+    tor_client: DialClient
     bulk_client: BulkClient
+
+
+async def _refuse_onion(onion: bytes) -> socket.socket:
+    raise ConnectionError(TOR_IS_OFF)
 
 
 def _open_socket_threadsafe(

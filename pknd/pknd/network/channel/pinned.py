@@ -44,6 +44,7 @@ class BlockSource:
     """Callback that opens a socket to a peer that cannot be dialled directly."""
     is_relayed: bool = False
     """Whether a friend relays the bytes. The friend has few relay slots, so only one connection is used."""
+    is_tor: bool = False
 
 
 class WrongCertificate(Exception):
@@ -64,7 +65,7 @@ class PinnedConnection:
         self.idle_since = 0.0
         self.was_used = False
         self._context = context
-        self._limits = limits
+        self._limits = limits.through_tor() if source.is_tor else limits
         self._tls: ssl.SSLSocket | None = None
         self._abortable_socket: socket.socket | None = None
         self._socket_future: Future[socket.socket] | None = None

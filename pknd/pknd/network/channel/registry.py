@@ -91,7 +91,7 @@ class ConnectionRegistry:
                     old_outbound=old.outbound,
                     old_age_seconds=now - old.connected_at,
                     new_outbound=connection.outbound,
-                    limits=self._limits,
+                    limits=self._limits_for(connection),
                     old_relayed=old.is_relayed,
                     new_relayed=connection.is_relayed,
                 )
@@ -123,6 +123,9 @@ class ConnectionRegistry:
         connection = self._connections_by_token_digest.get(_token_digest(token))
         return None if connection is None or connection.closed else connection
 
+    def _limits_for(self, connection: Connection) -> Limits:
+        return self._limits.through_tor() if connection.route.is_tor else self._limits
+
     async def _await_peer_decision(self, connection: Connection) -> ConnectionEnd | None:
         """Wait for the peer to choose between the old connection and the new `connection`.
 
@@ -130,7 +133,7 @@ class ConnectionRegistry:
         ends.
         """
         try:
-            async with asyncio.timeout(self._limits.duplicate_seconds):
+            async with asyncio.timeout(self._limits_for(connection).duplicate_seconds):
                 return await connection.await_first_frame()
         except TimeoutError:
             return ConnectionEnd(CloseCode.TOO_SLOW, "nothing was said")

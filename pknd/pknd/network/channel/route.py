@@ -17,7 +17,7 @@ class RouteKind(StrEnum):
     PUNCHED = "punched"
     """Both sides connected to each other at the same moment, which is called hole punching."""
     RELAYED = "relayed"
-    """A friend passes the bytes on. The address of the connection is the friend's."""
+    """A friend or Tor passes the bytes on. The connection's address is the friend's, or `TOR_ADDRESS`."""
 
 
 @value_class
@@ -31,6 +31,7 @@ class Route:
     """The friend's device that forwards the bytes, if the connection is relayed."""
     tunnel: Tunnel | None = None
     """The proxy tunnel, if this side dialled through one. Further connections use it too."""
+    is_tor: bool = False
 
     def check_peer(self, peer: PeerAuthenticated) -> None:
         """Raise ChannelError if the route expects a certain device (`contact`), and `peer` is another one."""
@@ -39,6 +40,9 @@ class Route:
 
 
 DIALLED_ROUTE = Route()
+TOR_ROUTE = Route(RouteKind.RELAYED, is_tor=True)
+TOR_ADDRESS = "tor"
+"""The address of every connection through Tor. Loopback would give it the rights of this machine."""
 
 
 def contact_of(peer: PeerAuthenticated) -> Contact:

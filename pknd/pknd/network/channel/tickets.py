@@ -24,7 +24,9 @@ class Tickets:
         self._socket_futures_by_digest: dict[bytes, asyncio.Future[socket.socket]] = {}
 
     @contextlib.contextmanager
-    def issue(self) -> Iterator[tuple[bytes, asyncio.Future[socket.socket]]]:
+    def issue(
+        self, lifetime_seconds: float | None = None
+    ) -> Iterator[tuple[bytes, asyncio.Future[socket.socket]]]:
         """Yield a new ticket, and a future for the socket of the connection that presents the ticket.
 
         The future fails with TimeoutError if the ticket expires. When the `with` block ends, the ticket
@@ -40,7 +42,7 @@ class Tickets:
             if not socket_future.done():
                 socket_future.set_exception(TimeoutError("the ticket was not used in time"))
 
-        timer = loop.call_later(self.lifetime_seconds, expire)
+        timer = loop.call_later(lifetime_seconds or self.lifetime_seconds, expire)
         try:
             yield ticket, socket_future
         finally:

@@ -49,7 +49,7 @@ _MAILBOX_WAIT_SECONDS = 3.0
 The wait is short because a team that uses a mailbox can seldom be reached directly.
 """
 BUSY_INVITER_WAIT_SECONDS = 40.0
-"""The further wait for an inviter who is reachable, but busy with other guests."""
+"""The further wait for an inviter who is reachable, but busy with other guests, or behind Tor."""
 _BAD_INVITATION_MESSAGES = {
     Flaw.NO_INVITATION: ("this is not an invitation", "an invitation is one long word that begins with PKN"),
     Flaw.INCOMPLETE: ("the end of the invitation is missing", "copy all of it"),
@@ -119,7 +119,8 @@ class JoinService:
             async with asyncio.timeout(BUSY_INVITER_WAIT_SECONDS):
                 is_awaiting_reply = attempt.is_trying and attempt.saved.is_secret_sent
                 is_inviter_busy = is_awaiting_reply or _attempt_has_problem(attempt, NoticeCode.CROWDED)
-                while is_inviter_busy and not attempt.is_over:
+                is_tor_slow = self._joiner.goes_through_tor(content) and not via_mailbox
+                while (is_inviter_busy or is_tor_slow) and not attempt.is_over:
                     attempt.try_finished.clear()
                     await attempt.try_finished.wait()
                     # A timeout at a busy inviter looks the same as a machine that is off.
@@ -256,6 +257,7 @@ class JoinService:
         inviter = None if attempt is None else attempt.inviter
         end_reason = saved.end_reason if attempt is None else attempt.end_reason
         state = shapes.JoinState.TRYING if end_reason is None else shapes.JoinState.ENDED
+        is_trying = end_reason is None and inviter is None
         view = self._people.view
         circle = None if attempt is None else view.circles.get(attempt.circle or "")
         mailbox_invitations = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
@@ -275,6 +277,8 @@ class JoinService:
             person=None
             if inviter is None or content.kind is Kind.CIRCLE
             else await self._people.person(did_key(inviter)),
+            through_tor=self._joiner.goes_through_tor(content),
+            needs_tor=is_trying and bool(content.onion) and not self._joiner.goes_through_tor(content),
             out_of_range=None if attempt is None else _find_range_obstacle(attempt),
             circle=None
             if circle is None

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 from pkn_protocol.control.invitations import InvitationRange
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback, is_public
+from pkn_protocol.reach.onions import is_onion
 from pknd.base import log
 from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.network.peers.mdns import interface_addresses, interface_ipv6_addresses
@@ -59,10 +60,13 @@ def is_too_long(address: Address) -> bool:
 async def shorten_addresses(addresses: Iterable[Address]) -> list[Address]:
     """Replace each host name that is too long for an invitation by the host's public IP address.
 
-    A long name without a public IP address is left out. The guest learns the full host name after joining.
+    A long name without a public IP address is left out, and so is an onion name. The guest learns the full
+    host name after joining.
     """
     short_addresses = []
     for address in addresses:
+        if is_onion(address.host):
+            continue
         hosts = await _resolve_public_ips(address.host) if is_too_long(address) else [address.host]
         short_addresses += [Address(host, address.port) for host in hosts[:1]]
     return short_addresses
@@ -94,7 +98,7 @@ def range_of(invitation: Invitation, vouched: Collection[Address] = ()) -> Invit
     # Nearly every home with IPv6 has such an address, and a router that refuses connections to it.
     has_open_address = any(address in vouched or not is_ipv6(address.host) for address in public)
     has_introducer = any(_is_on_internet(address.host) for address in invitation.introducers)
-    if has_open_address or has_introducer or invitation.mailbox:
+    if has_open_address or has_introducer or invitation.mailbox or invitation.onion:
         return InvitationRange.INTERNET
     return InvitationRange.IPV6 if public else InvitationRange.NETWORK
 

@@ -68,6 +68,11 @@ class Introducers:
             else ()
         )
 
+    async def own_onion(self) -> bytes:
+        """Return the key of this machine's onion service, or b"" if tor does not run."""
+        await self.reach.tor.wait_for_start()
+        return self.reach.tor.onion
+
     def public_addresses(self) -> Iterator[Address]:
         """List the public addresses at which a guest can probably dial this machine directly."""
         return (Address(*listener) for listener in self.reach.addresses.open_listeners())

@@ -225,6 +225,10 @@ class Joiner:
         self._wakeup.set()
         return attempt
 
+    def goes_through_tor(self, invitation: Invitation) -> bool:
+        """Tell whether the tries of an invitation dial an onion."""
+        return bool(invitation.onion) and self._introducers.reach.tor.is_running
+
     async def give_up(self, number: int) -> None:
         """Forget an invitation, and stop trying it."""
         await self._env.store.write(lambda db: remove_invitation(db, number))
@@ -275,7 +279,8 @@ class Joiner:
     def retry_unanswered(self) -> None:
         """Retry the open invitations whose last try failed because of the network."""
         for attempt in self.open_attempts():
-            if attempt.is_unanswered and not attempt.is_trying:
+            # A dial through Tor costs too many bytes to repeat it every few seconds.
+            if attempt.is_unanswered and not (attempt.is_trying or self.goes_through_tor(attempt.content)):
                 attempt.next_try_at = self._env.monotonic()
                 self._wakeup.set()
 
@@ -400,7 +405,9 @@ class Joiner:
         await ask_all()
         if attempt.admin_addresses and not attempt.is_over:
             with contextlib.suppress(InviterNotReached):
-                invitation_via_admins = replace(content, addresses=attempt.admin_addresses, introducers=())
+                invitation_via_admins = replace(
+                    content, addresses=attempt.admin_addresses, introducers=(), onion=b""
+                )
                 await dial_inviter(self._network, self._introducers.dial_through, invitation_via_admins)
             await ask_all()
         if refusals and not attempt.is_over:

@@ -10,6 +10,7 @@ from functools import partial
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.invitations.invitation import Address, Invitation
+from pkn_protocol.reach.onions import onion_key
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.dial import AwaitTurn
 from pknd.network.channel.network import Network
@@ -55,6 +56,8 @@ def connected_inviters(network: Network, invitation: Invitation) -> list[Connect
 
 def is_at_invitation_address(connection: Connection, invitation: Invitation) -> bool:
     """Tell whether a connected machine listens at an address of the invitation."""
+    if connection.route.is_tor:
+        return onion_key(connection.remote[0]) == invitation.onion
     port = connection.remote[1] if connection.outbound else connection.peer.port
     return any(
         Address(host, port) in invitation.addresses for host in (connection.remote[0], connection.address)
@@ -67,7 +70,7 @@ async def dial_inviter(
     invitation: Invitation,
     fallback_dialers: Sequence[Callable[[], Awaitable[Connection]]] = (),
 ) -> Connection:
-    """Connect to the inviter at the invitation's addresses, or else through its introducers.
+    """Connect to the inviter at the invitation's addresses, or else through Tor or its introducers.
 
     The introducers are friends of the inviter who can relay the connection.
 
@@ -79,7 +82,12 @@ async def dial_inviter(
 
     async def dial_and_check(dial: Callable[[], Awaitable[Connection]]) -> Connection:
         async with asyncio.timeout(DIAL_TIMEOUT_SECONDS):
-            connection = await dial()
+            return check_person(await dial())
+
+    async def dial_through_tor(*, await_turn: AwaitTurn) -> Connection:
+        return check_person(await network.dial_onion(invitation.onion, await_turn=await_turn))
+
+    def check_person(connection: Connection) -> Connection:
         if not invitation.is_by(connection.peer.author):
             raise ConnectionError(
                 Notice(f"the pkn of another person {_OTHER_NETWORK_TEXT}", code=NoticeCode.ANOTHER_PERSON)
@@ -99,6 +107,8 @@ async def dial_inviter(
         join_address(address.host, address.port): partial(dial_directly, address)
         for address in invitation.addresses
     }
+    if invitation.onion:
+        dialers["Tor"] = dial_through_tor
     for friend in invitation.introducers:
         name = f"the inviter's friend at {join_address(friend.host, friend.port)}"
         dialers[name] = partial(dial_via_friend, partial(dial_introducer, friend, invitation))

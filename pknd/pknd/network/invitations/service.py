@@ -19,9 +19,11 @@ from pkn_protocol.invitations.invitation import (
     fitting_addresses,
     fitting_introducers,
     hash_key,
+    with_onion,
 )
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.invitations.text import write_invitation
+from pkn_protocol.reach.onions import is_onion, onion_name
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
@@ -134,6 +136,7 @@ class InvitationService:
         local_addresses = self._own_addresses()
         public_admins = await self._env.store.read(lambda db: admin_addresses(db, circle or "", public=True))
         configured = self._introducers.configured_address()
+        _refuse_onion_names(given_addresses or configured)
         public = await shorten_addresses(configured)
         if configured and not (public or given_addresses):
             raise DomainError(
@@ -167,6 +170,10 @@ class InvitationService:
             circle_pin,
             has_mailbox,
         )
+        if kind is not Kind.DEVICE and (onion := await self._introducers.own_onion()):
+            # The addresses of the local network give way to the onion only if nothing else leads here.
+            has_other_way = explicit or range_of(content) is shapes.InvitationRange.INTERNET
+            content = with_onion(content, onion, keep=preferred if has_other_way else ())
         if missing := [address for address in given_addresses if address not in content.addresses]:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
@@ -261,7 +268,7 @@ class InvitationService:
             expires=content.expires,
             state=state,
             addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
-            local=is_local(content.addresses) and not content.introducers,
+            local=is_local(content.addresses) and not (content.introducers or content.onion),
             petname=saved.petname if guest is None else self._people.view.petname(guest),
             person=None if guest is None or content.kind is Kind.DEVICE else did_key(guest),
             name=saved.name,
@@ -273,4 +280,15 @@ class InvitationService:
             mailbox=content.mailbox,
             reader=is_reader_invitation(self._people.view.teams.get(saved.circle or ""), saved),
             range=range_of(content, self._introducers.configured_address()),
+            onion=onion_name(content.onion) if content.onion else None,
         )
+
+
+def _refuse_onion_names(addresses: tuple[Address, ...]) -> None:
+    for address in addresses:
+        if is_onion(address.host):
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f'an invitation cannot have the onion name "{address.host}" as an address',
+                "take it out of public_address or the request; with the setting tor, pkn adds its own onion",
+            )

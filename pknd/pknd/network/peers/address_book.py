@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from pkn_protocol.reach.onions import is_onion
 from pkn_protocol.values import value_class
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 
@@ -71,7 +72,12 @@ class AddressBook:
         """Add addresses, the best first. Return whether there is a new one to dial."""
         previous_addresses = self.addresses_to_dial()
         known_entries = {entry.address: entry for entry in self.entries}
-        added_entries = {entry.address: entry for entry in entries}
+        # These addresses may go to a proxy, which gets only the onion names that the user has typed.
+        added_entries = {
+            entry.address: entry
+            for entry in entries
+            if entry.origin == "manual" or not is_onion(entry.address[0])
+        }
         for address, new in added_entries.items():
             old = known_entries.pop(address, new)
             is_higher = _PINNED_ORIGIN_RANKS.get(new.origin, 0) > _PINNED_ORIGIN_RANKS.get(old.origin, 0)

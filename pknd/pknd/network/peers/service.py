@@ -28,9 +28,11 @@ from pkn_protocol.control.status import Alert, Fetching
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.invitations.invitation import Address
 from pkn_protocol.reach.addresses import is_loopback
+from pkn_protocol.reach.onions import onion_key
 from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
 from pkn_protocol.sync.facts import Progress
 from pknd.base.errors import DomainError
+from pknd.formats.http_client.routes import Traffic
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import RouteKind
@@ -64,6 +66,8 @@ from pknd.storage.store.social.people import author_of, devices_of
 _MIN_DEVICE_PREFIX_CHARS = 8
 _MAX_NAMED_PEERS = 3
 CONNECT_TIMEOUT_SECONDS = 10.0
+_ONION_TIMEOUT_SECONDS = 55.0
+"""Replaces `CONNECT_TIMEOUT_SECONDS` through Tor. Clients wait a minute for the reply."""
 
 
 class PeerDirectory:
@@ -219,8 +223,7 @@ class PeerDirectory:
         host, port = parse_address(request.address)
         device, author = await self._parse_expected_peer(request.id)
         try:
-            async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
-                connection = await self._network.dial(host, port, expected=device, person=author)
+            connection = await self._dial_typed_address(host, port, device, author)
         except ChannelError as error:
             code = ErrorCode.NOT_THIS_HOST if error.code is CloseCode.WRONG_DEVICE else ErrorCode.UNREACHABLE
             hint = (
@@ -241,8 +244,19 @@ class PeerDirectory:
             raise DomainError(
                 ErrorCode.UNREACHABLE, problem, failure.advice or "check the address"
             ) from error
-        await self.remember_manual_peer(connection, (host, port))
+        await self.remember_manual_peer(connection, None if connection.route.is_tor else (host, port))
         return await self.find_peer(connection.peer.device.hex())
+
+    async def _dial_typed_address(
+        self, host: str, port: int, device: DeviceId | None, author: AuthorId | None
+    ) -> Connection:
+        """Dial an address. An onion name goes to the user's proxy if there is one, and else to pkn's tor."""
+        onion = onion_key(host)
+        if onion and (await self._network.routes.choose(Traffic.PEER, host, port)).proxy is None:
+            async with asyncio.timeout(_ONION_TIMEOUT_SECONDS):
+                return await self._network.dial_onion(onion, expected=device, person=author)
+        async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
+            return await self._network.dial(host, port, expected=device, person=author)
 
     async def remember_manual_peer(
         self, connection: Connection, address: tuple[str, int] | None = None
@@ -442,7 +456,6 @@ class PeerDirectory:
         found_by = self._dialer.discovery_method(device) or (
             row.found_via if row is not None else Found.INBOUND.value
         )
-        relay = None if connection is None else connection.route.relay
         book = _to_peer_addresses(self._dialer.address_book(device))
         return Peer(
             device=device.hex(),
@@ -477,7 +490,7 @@ class PeerDirectory:
             or next((entry.error for entry in book if entry.failing), None),
             address_book=book,
             way=None if connection is None else "relayed" if connection.is_relayed else "direct",
-            through=None if relay is None else view.name(relay.author)[0],
+            through=None if connection is None else _name_relay(connection, view),
         )
 
     def _no_peers_hint(self) -> str:
@@ -501,6 +514,13 @@ class PeerDirectory:
                 connect_step,
             )
         return Notice("this network may block multicast", connect_step)
+
+
+def _name_relay(connection: Connection, view: PeopleView) -> str | None:
+    if connection.route.is_tor:
+        return "Tor"
+    relay = connection.route.relay
+    return None if relay is None else view.name(relay.author)[0]
 
 
 def to_saved_book(book: AddressBook) -> SavedAddressBook:

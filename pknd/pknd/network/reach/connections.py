@@ -13,10 +13,12 @@ from functools import partial
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.reach.hashes import handle_proof, invitation_handle
+from pkn_protocol.reach.onions import onion_key
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.limits import TOR_STREAM_SECONDS
 from pknd.network.channel.network import Network
-from pknd.network.channel.route import Route, RouteKind, contact_of
+from pknd.network.channel.route import TOR_ROUTE, Route, RouteKind, contact_of
 from pknd.network.channel.tunnels import open_by_route
 from pknd.network.reach.direct import DirectConnector
 from pknd.network.reach.friends import Friends
@@ -55,7 +57,7 @@ class SocketOpener:
         Try the route of the existing connection first, and then a relay through a common friend.
         """
         problem: OSError = Declined()
-        if not connection.is_relayed:
+        if connection.route.relay is None:
             try:
                 return await self._open_extra_socket(connection)
             except OSError as error:
@@ -85,7 +87,10 @@ class SocketOpener:
         This machine sends the request's ticket (a one-time token) on the new socket, and then acts as the
         server there. Raise `Declined` if the peer may not ask for this.
         """
-        if request.caller is None:
+        if request.caller is None and connection.route.is_tor:
+            is_allowed = connection.outbound
+            route = TOR_ROUTE
+        elif request.caller is None:
             # This dials only what this side has dialled before, so a stranger may ask for it too.
             is_allowed = connection.outbound and connection.route.kind is RouteKind.DIALLED
             route = Route(RouteKind.PUNCHED, contact_of(connection.peer))
@@ -111,7 +116,11 @@ class SocketOpener:
         return await send_ticket(await self._open_extra_socket(friend), ticket)
 
     async def _open_extra_socket(self, connection: Connection) -> socket.socket:
-        """Open another socket to a directly connected peer, by the route that suits its connection."""
+        """Open another socket to a peer that no friend relays, by the route that suits its connection."""
+        if connection.route.is_tor:
+            if dialled_onion := onion_key(connection.remote[0]):
+                return await self._network.open_onion(dialled_onion)
+            return await self._ask_to_come(connection, TOR_STREAM_SECONDS)
         if connection.route.kind is RouteKind.PUNCHED:
             return await self._direct.punch_extra_socket(connection)
         if connection.route.tunnel is not None:
@@ -124,7 +133,12 @@ class SocketOpener:
             with contextlib.suppress(OSError):
                 return await connect(listener, seconds=_LAN_CONNECT_TIMEOUT_SECONDS)
         # A peer that dialled from the internet is most likely behind a router, so it has to dial again.
-        with contextlib.suppress(Declined), self._network.tickets.issue() as (ticket, socket_future):
+        with contextlib.suppress(Declined):
+            return await self._ask_to_come(connection)
+        return await open_by_route(self._network.routes, listener, partial(connect, listener))
+
+    async def _ask_to_come(self, connection: Connection, seconds: float | None = None) -> socket.socket:
+        """Have a peer that dialled this machine dial it again, and return the new socket."""
+        with self._network.tickets.issue(seconds) as (ticket, socket_future):
             await self._requests.ask(connection, m.Come(ticket))
             return (await socket_future).dup()
-        return await open_by_route(self._network.routes, listener, partial(connect, listener))

@@ -21,7 +21,7 @@ _MAX_ENTRIES = 256
 
 
 class ReachMemory:
-    """Saved facts for NAT traversal: failed hole punching, introduced people, and colleagues' addresses."""
+    """Saved facts for NAT traversal: failed hole punching, introduced people, addresses and onions."""
 
     def __init__(self, env: Environment) -> None:
         self.guests: list[AuthorId] = []
@@ -35,6 +35,8 @@ class ReachMemory:
         """Addresses of the colleagues who allow this machine to pass their address on to other colleagues."""
         self.received_addresses: FIFOCache[Contact, Endpoint] = FIFOCache(_MAX_ENTRIES)
         """Addresses of colleagues, as received from other colleagues."""
+        self.onions: dict[Contact, bytes] = {}
+        """Keys of the onion services of friends and colleagues. The device that was met last comes last."""
         self._failed_punches: FIFOCache[DeviceId, int] = FIFOCache(_MAX_ENTRIES)
         self._env = env
         self._last_saved_state: dict[str, Any] | None = None
@@ -52,6 +54,10 @@ class ReachMemory:
         ]
         self.shareable_addresses.update(_decode_listeners(facts.get("listed", [])))
         self.received_addresses.update(_decode_listeners(facts.get("named", [])))
+        for device, author, onion in facts.get("onions", ()):
+            self.onions[Contact(DeviceId(bytes.fromhex(device)), _decode_author(author))] = bytes.fromhex(
+                onion
+            )
         self._failed_punches.update(
             {DeviceId(bytes.fromhex(device)): failed_at for device, failed_at in facts.get("unpunchable", ())}
         )
@@ -86,6 +92,10 @@ class ReachMemory:
             "named": [
                 [contact.device.hex(), contact.author.hex(), *at]
                 for contact, at in self.received_addresses.items()
+            ],
+            "onions": [
+                [contact.device.hex(), contact.author.hex(), onion.hex()]
+                for contact, onion in self.onions.items()
             ],
             "unpunchable": [[device.hex(), at] for device, at in self._failed_punches.items()],
         }

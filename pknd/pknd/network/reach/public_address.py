@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import may_dial_public_address
+from pkn_protocol.reach.onions import is_onion
 from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
@@ -23,11 +24,9 @@ from pknd.storage.store.social.peers import save_public_address
 
 def public_address_of(connection: Connection, report: m.Present) -> m.Endpoint | None:
     """Return the public address in a peer's report, or None if there is none that may be dialled."""
-    return (
-        report.public
-        if report.public and may_dial_public_address(*report.public, peer_host=connection.address)
-        else None
-    )
+    if report.public is None or is_onion(report.public[0]):
+        return None
+    return report.public if may_dial_public_address(*report.public, peer_host=connection.address) else None
 
 
 @value_class
@@ -50,13 +49,11 @@ class PublicAddresses:
 
     def address_for(self, connection: Connection) -> m.Endpoint | None:
         may_reveal = self.config.config.reach == "direct" or connection.route.kind is RouteKind.DIALLED
-        return (
-            address
-            if (address := self.own_address())
-            and may_reveal
-            and self.friends.is_trusted_or_colleague(connection)
-            else None
-        )
+        address = self.own_address()
+        # Releases up to 0.8 would send an onion name to DNS.
+        if address is None or is_onion(address[0]):
+            return None
+        return address if may_reveal and self.friends.is_trusted_or_colleague(connection) else None
 
     async def save_reported(self) -> None:
         """Save the public addresses that friends and colleagues have reported.

@@ -46,6 +46,7 @@ class ReachReporter:
         return replace(
             self._assess_reachability(names),
             introducers=names,
+            tor=self.reach.tor.status,
             port_waits=NoticeCode.PORT_NOT_ASKED.matches(self.mapper.problem),
             helper=config.helper,
             pipes=len(pipes),
@@ -84,6 +85,8 @@ class ReachReporter:
             )
             advice = f"for direct connections, {port_advice}" if has_unwanted_relaying else ""
             return Reachability("introduced", f"reachable through {names}", advice)
+        if self.reach.tor.is_ready:
+            return Reachability("introduced", "reachable through Tor")
         if NoticeCode.PORT_NOT_ASKED.matches(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
         if self.discovery.is_denied() or not (addresses.interfaces or addresses.public_ipv6):

@@ -10,6 +10,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_ipv6, is_public
+from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.tasks import Tasks
@@ -30,6 +31,9 @@ from pknd.network.reach.memory import ReachMemory
 from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.public_address import PublicAddresses
 from pknd.network.reach.requests import Declined, RateLimit, Request, RequestLimiter
+from pknd.network.reach.tor.dialer import OnionDialer
+from pknd.network.reach.tor.exchange import OnionExchange
+from pknd.network.reach.tor.supervisor import Tor
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -101,6 +105,10 @@ class Reach:
             env, people, network, dialer, friends, memory, direct, socket_opener, tasks, self._wake.set
         )
         network.open_socket = lambda connection: tasks.begin(socket_opener.open_for_blocks(connection))
+        self.tor = Tor(env, config, network, lambda: friends.allows_introductions)
+        network.open_onion = self.tor.open_stream
+        self._onions = OnionExchange(m.Contact(env.keys.device, env.keys.author), people, friends, memory)
+        self.onion_dialer = OnionDialer(env.monotonic, people, network, memory, tasks, self._wake.set)
 
     async def run(self) -> None:
         """Send peers updates on who is online, and start due connection attempts, until the daemon stops."""
@@ -113,6 +121,7 @@ class Reach:
                 self._last_address_offer = offer
                 self.meetings.retry_all()
             self._colleague_addresses.process_messages()
+            self._onions.update()
             self._send_updates()
             if self.public_addresses.pending_reports:
                 self._tasks.begin(self.public_addresses.save_reported())
@@ -120,6 +129,7 @@ class Reach:
             delays = (
                 self.meetings.start_due_meetings(),
                 self._colleague_addresses.dial_next_due(self._clock()),
+                self.onion_dialer.start_due_dials() if self.tor.is_ready else None,
             )
             delay = min(filter(None, (*delays, _MAX_LOOP_INTERVAL_SECONDS)))
             await asyncio.sleep(_MIN_LOOP_INTERVAL_SECONDS)
@@ -129,8 +139,14 @@ class Reach:
 
     async def stop(self) -> None:
         await self._tasks.stop()
+        await self.tor.stop()
         # As a task, so that a full disk is logged and the daemon goes on closing.
         await asyncio.wait([self._tasks.begin(self.memory.save())])
+
+    def last_problem(self, device: DeviceId) -> str | None:
+        """Return why the last attempt to reach a device through a friend or Tor failed, or None."""
+        onion_problem = self.onion_dialer.last_problem(device) if self.tor.is_ready else None
+        return self.meetings.last_problem(device) or onion_problem
 
     def on_connected(self, connection: Connection) -> None:
         """Note a new connection."""
@@ -139,6 +155,7 @@ class Reach:
         is_from_public_ipv4 = is_public(connection.address) and not is_ipv6(connection.address)
         if is_from_public_ipv4 and not connection.outbound and connection.route.kind is RouteKind.DIALLED:
             self.addresses.was_dialled = True
+        self._onions.on_connected(connection)
         self._wake.set()
 
     def on_disconnected(self, connection: Connection) -> None:
@@ -149,6 +166,8 @@ class Reach:
         self._colleague_addresses.on_disconnected(connection)
         self.introducer.forget(connection)
         self.meetings.on_disconnected(connection)
+        self._onions.on_disconnected(connection)
+        self.onion_dialer.on_disconnected(connection)
         self._wake.set()
 
     def receive(self, connection: Connection, message: m.Seek | m.Present) -> None:
@@ -157,6 +176,7 @@ class Reach:
             self.introducer.on_seek(connection, message)
         else:
             self.friends.on_report(connection, message)
+            self._onions.on_report(connection, message)
             self.public_addresses.pending_reports[connection] = message
         with contextlib.suppress(Declined):
             if not self.friends.is_trusted_or_colleague(connection):
@@ -209,6 +229,7 @@ class Reach:
                     self.introducer.present_message_for(connection),
                     colleagues=self._colleague_addresses.addresses_for(connection),
                     public=self.public_addresses.address_for(connection),
+                    onions=self._onions.entries_for(connection, self.tor.onion),
                 ),
             )
             if messages != sent_state.messages and not sent_state.is_sending:

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.control.reach import TOR_ADVICE, TOR_WARNING
 from pkn_protocol.control.status import Alert, Setting, Settings, SettingSource
 from pknd.base.disk import (
     replace_file,
@@ -22,6 +23,7 @@ from pknd.storage.config.settings import (
     read_config_file,
     require_setting_rule,
 )
+from pknd.storage.config.tor_consent import record_consent
 from pknd.storage.home import Home
 from pknd.storage.keys.words import locked_backup_alerts
 
@@ -65,6 +67,8 @@ class ConfigFile:
                 invalid.
         """
         parsed = parse_value(key, value)
+        if key == "tor" and parsed:
+            return await self._turn_on_tor()
         changed = await self._change(key, parsed)
         return replace(changed, alerts=await self.backup_alerts()) if key == "backup_folder" else changed
 
@@ -89,6 +93,11 @@ class ConfigFile:
             key: format_value(parse_value(key, file_values[key])) if key in file_values else None
             for key in PERSONAL_SETTINGS
         }
+
+    async def _turn_on_tor(self) -> Setting:
+        await asyncio.to_thread(record_consent, Home(self._path.parent).tor)
+        changed = await self._change("tor", True)
+        return replace(changed, alerts=(Alert("tor-warning", TOR_WARNING, TOR_ADVICE),))
 
     def _build_config(self) -> Config:
         return build_config(self._file_values | self._command_line)

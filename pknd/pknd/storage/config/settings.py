@@ -95,6 +95,7 @@ class Config:
     hidden: bool
     open_port: bool
     reach: str
+    tor: bool
     give_leads: bool | None
     lead_texts: bool
     helper: bool
@@ -354,6 +355,14 @@ SETTINGS: dict[str, SettingRule] = {
         "Meet friends beyond the local network through common friends. With relayed, all bytes go through "
         "the common friend, who does not pass your address on. With off, this machine is not introduced "
         "and introduces nobody.",
+    ),
+    "tor": SettingRule(
+        _parse_bool,
+        "false",
+        "true or false",
+        "tor = true",
+        "Experimental: meet friends through Tor where no direct way exists. Both need the program tor. "
+        "It gives no anonymity, and employers may forbid it. Only pkn config set or Settings turns it on.",
     ),
     "give_leads": SettingRule(
         _parse_bool,

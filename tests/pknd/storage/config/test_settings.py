@@ -44,6 +44,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         reach="relayed",
         give_leads=False,
         lead_texts=False,
+        tor=True,
         helper=True,
         relay_per_second=4 * 2**20,
         relay_per_day=5 * 2**30,

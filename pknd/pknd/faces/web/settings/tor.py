@@ -1,0 +1,29 @@
+"""The page that turns Tor on or off, and shows its state."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from pkn_protocol.control.reach import TOR_ADVICE, TOR_WARNING
+from pknd.faces.web.face import FACE, form_field, redirect_to
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.get("/tor", _show_tor), web.post("/tor", _set_tor)]
+
+
+async def _show_tor(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    return face.render(
+        request,
+        "settings/tor.html",
+        tor=face.network.reach.tor.status,
+        warning=TOR_WARNING,
+        advice=TOR_ADVICE,
+    )
+
+
+async def _set_tor(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.social.settings.set("tor", form_field(await face.read_form(request), "tor"))
+    return redirect_to("/tor")

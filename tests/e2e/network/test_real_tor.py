@@ -1,0 +1,68 @@
+"""Homes whose routers allow no direct way meet through real tor, in a private network without a way out."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from pkn_protocol.control.invitations import JOIN, JoinRequest
+from tests.support.harness import running, wait_for
+from tests.support.internet import internet
+from tests.support.tor_network import tor_network
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("routers"), pytest.mark.needs("tor")]
+
+MEETING_SECONDS = 420
+"""It covers the dials at once, after a minute and five minutes later."""
+
+
+def wait_for_tor_between(first, second):
+    def is_connected():
+        return first.peer(second).get("through") == second.peer(first).get("through") == "Tor"
+
+    wait_for(f"{first.name} and {second.name} to meet through Tor", is_connected, seconds=MEETING_SECONDS)
+
+
+def send_note(author, reader, word):
+    author.publish(f"# {word}\n", "--to", "trusted")
+    wait_for(word, lambda: reader.titles(word, "--local") == [word], seconds=MEETING_SECONDS)
+
+
+def test_homes_meet_search_and_fetch_also_after_a_restart_and_a_move(tmp_path):
+    with internet(tmp_path) as net, tor_network(tmp_path / "tor", net) as tor:
+        people = [net.laptop(name, net.home(random_ports=True)) for name in ("Anna", "Carla", "Bea")]
+        anna, carla, bea = people
+        for person in people:
+            tor.install(person)
+        with running(*people):
+            tor.wait_for_consensus()
+            for person in people:
+                person.set("give_leads", "false")
+                person.set("tor", "true")
+            for guest in (anna, bea):
+                guest.control.call(JOIN, JoinRequest(carla.pkn("invite")["invitation"]))
+                wait_for_tor_between(guest, carla)
+            send_note(anna, carla, "Walrus")
+
+            far_note = bea.publish("# Autoclave\n\nDescale it with vinegar.\n", "--to", "public")
+            wait_for("the far note", lambda: anna.titles("autoclave") == ["Autoclave"])
+            assert "vinegar" in anna.pkn("show", far_note)["text"]
+
+            for owner, reader in ((anna, carla), (carla, anna)):
+                film = tmp_path / f"{owner.name}.bin"
+                film.write_bytes(os.urandom(3_000_000))
+                item = owner.pkn("publish", str(film), "--to", "trusted")["id"]
+                wait_for("the file", lambda reader=reader, item=item: reader.pkn("show", item, "--local"))
+                reader.pkn("get", item, "-o", str(film.with_suffix(".copy")))
+                assert film.with_suffix(".copy").read_bytes() == film.read_bytes()
+
+            for person in (anna, carla):
+                person.stop()
+            for person in (anna, carla):
+                person.start()
+            send_note(carla, anna, "Ibex")
+
+            net.move(anna, net.home(random_ports=True))
+            send_note(anna, carla, "Otter")
+            wait_for_tor_between(anna, carla)

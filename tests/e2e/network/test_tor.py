@@ -1,0 +1,292 @@
+"""Meeting through Tor, with the stand-in for tor. `test_real_tor.py` runs the real one."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import socket
+from dataclasses import replace
+
+import psutil
+import pytest
+
+from pkn_protocol.control.people import PEERS
+from pkn_protocol.control.status import STATUS
+from pkn_protocol.invitations.text import read_invitation, write_invitation
+from pkn_protocol.reach.onions import onion_name
+from pkn_system import system
+from tests.support import stand_in_tor
+from tests.support.harness import running, trust_each_other, wait_for
+from tests.support.inside import Inside, until
+from tests.support.inside_node import InsideNode, settle
+from tests.support.page import browser_of
+from tests.support.released import ReleasedNode
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
+
+
+@pytest.fixture(autouse=True)
+def tor_network(tmp_path, monkeypatch):
+    folder = tmp_path / "tor-network"
+    folder.mkdir()
+    monkeypatch.setenv(stand_in_tor.NETWORK_VARIABLE, str(folder))
+    return folder
+
+
+def person(name, folder):
+    node = InsideNode(name, folder)
+    # On loopback, only this value allows introductions, and with them Tor.
+    node.inside.settings["reach"] = "relayed"
+    return node
+
+
+def tor_of(node):
+    return node.control.call(STATUS).reach.tor
+
+
+def turn_on(*nodes):
+    for node in nodes:
+        node.pkn("config", "set", "tor", "true")
+        wait_for("Tor", lambda node=node: tor_of(node).state == "ready")
+
+
+def tor_processes(node):
+    found = []
+    for child in psutil.Process().children():
+        with_home = any(word.startswith(f"{node.home}/tor") for word in _words_of(child))
+        found += [child] if with_home else []
+    return found
+
+
+def _words_of(process):
+    try:
+        return process.cmdline()
+    except psutil.Error:
+        return []
+
+
+def listening_ports():
+    return {held.laddr.port for held in psutil.Process().net_connections() if held.status == "LISTEN"}
+
+
+def from_afar(invitation):
+    """Return an invitation without its addresses, which lead nowhere from another network."""
+    return write_invitation(replace(read_invitation(invitation["invitation"]), addresses=()))
+
+
+def peer(node, other):
+    return next((peer for peer in node.control.call(PEERS).peers if peer.name == other.name), None)
+
+
+def wait_for_tor_between(first, second):
+    def is_connected():
+        peers = (peer(first, second), peer(second, first))
+        return all(found and found.through == "Tor" for found in peers)
+
+    wait_for(f"{first.name} and {second.name} to meet through Tor", is_connected)
+
+
+def saved_onions(node):
+    return {
+        contact.author: onion for contact, onion in node.inside.daemon.network.reach.memory.onions.items()
+    }
+
+
+def author(node):
+    return node.inside.env.keys.author
+
+
+def test_two_homes_meet_exchange_and_meet_again(tmp_path):
+    anna, bruno = person("Anna", tmp_path), person("Bruno", tmp_path)
+    with running(anna, bruno):
+        turn_on(anna)
+        invitation = from_afar(anna.pkn("invite"))
+
+        without_tor = bruno.run("join", invitation)
+        assert without_tor.returncode == 1
+        assert "pkn config set tor true" in without_tor.stderr
+        assert tor_of(bruno) is None
+
+        turn_on(bruno)
+        wait_for_tor_between(anna, bruno)
+        wait_for("trust", lambda: peer(bruno, anna).trust == "trusted")
+        assert (peer(bruno, anna).way, peer(anna, bruno).found) == ("relayed", "introduced")
+        assert anna.pkn("status")["reach"]["summary"] == "reachable through Tor"
+
+        for owner, reader in ((anna, bruno), (bruno, anna)):
+            film = tmp_path / f"{owner.name}.bin"
+            film.write_bytes(os.urandom(1_500_000))
+            item = owner.pkn("publish", str(film), "--to", "trusted")["id"]
+            copy = tmp_path / f"{reader.name}.copy"
+            wait_for("the file", lambda reader=reader, item=item: bool(reader.pkn("show", item, "--local")))
+            reader.pkn("get", item, "-o", str(copy))
+            assert copy.read_bytes() == film.read_bytes()
+        assert bruno.pkn("query", "anna")["complete"]
+
+        for node in (anna, bruno):
+            node.stop()
+            assert not tor_processes(node)
+        anna.start()
+        bruno.start()
+        wait_for_tor_between(anna, bruno)
+
+        [dead_tor] = tor_processes(anna)
+        dead_tor.kill()
+        wait_for("the failure", lambda: tor_of(anna).state == "failed")
+        wait_for_tor_between(anna, bruno)
+
+        anna.pkn("block", bruno.id, "--yes")
+        wait_for("the onion to go", lambda: not saved_onions(anna))
+
+
+def test_colleagues_meet_through_tor_without_the_inviter(tmp_path):
+    people = anna, bruno, carla = [person(name, tmp_path) for name in ("Anna", "Bruno", "Carla")]
+    with running(*people):
+        turn_on(*people)
+        anna.pkn("team", "new", "aero")
+        link = from_afar(anna.pkn("invite", "--team", "aero"))
+        for guest in (bruno, carla):
+            assert guest.pkn("join", link, "--yes")["state"] == "joined"
+        wait_for_tor_between(bruno, carla)
+
+
+def test_onions_go_to_friends_but_not_to_strangers_or_friends_friends(tmp_path):
+    people = anna, bruno, carla = [person(name, tmp_path) for name in ("Anna", "Bruno", "Carla")]
+    with running(*people):
+        turn_on(anna)
+        trust_each_other(anna, bruno)
+        trust_each_other(bruno, carla)
+        for node in (anna, carla):
+            bruno.connect(node)
+        carla.trust(anna)
+        carla.connect(anna)
+        settle()
+        assert set(saved_onions(bruno)) == {author(anna)}
+        assert not saved_onions(carla)
+
+
+def test_a_hidden_computer_refuses_strangers_who_come_through_tor(tmp_path):
+    anna, mallory = person("Anna", tmp_path), person("Mallory", tmp_path)
+    with running(anna, mallory):
+        turn_on(anna, mallory)
+        invitation = anna.pkn("invite")
+        anna.pkn("invite", "remove", str(invitation["number"]))
+        anna.pkn("config", "set", "hidden", "true")
+        assert "answers only people whom it knows" in mallory.run("connect", invitation["onion"]).stderr
+        anna.pkn("config", "set", "hidden", "false")
+        assert mallory.pkn("connect", invitation["onion"])["through"] == "Tor"
+
+
+def test_with_tor_off_there_is_no_process_and_no_listener(tmp_path):
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        ports = listening_ports()
+        assert anna.pkn("invite").get("onion") is None
+        assert not tor_processes(anna)
+        assert not (anna.home / "tor").exists()
+
+        assert "Employers may forbid Tor" in anna.run("config", "set", "tor", "true").stderr
+        onion = anna.pkn("invite")["onion"]
+        assert len(listening_ports() - ports) == len(tor_processes(anna)) == 1
+        assert not read_invitation(anna.pkn("device", "invite")["invitation"]).onion
+
+        anna.pkn("config", "set", "tor", "false")
+        wait_for("tor's end", lambda: not tor_processes(anna) and listening_ports() == ports)
+        turn_on(anna)
+        assert anna.pkn("invite")["onion"] == onion
+
+
+def test_a_copied_home_needs_the_command_again_and_gets_another_onion(tmp_path, monkeypatch):
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        turn_on(anna)
+        onion = anna.pkn("invite")["onion"]
+        anna.stop()
+        monkeypatch.setattr(type(system), "machine_id", lambda _: "another computer")
+        anna.start()
+        wait_for("the verdict", lambda: tor_of(anna).state == "failed")
+        assert "not turned on at this computer" in anna.run("status").stdout
+        assert not tor_processes(anna)
+        turn_on(anna)
+        assert anna.pkn("invite")["onion"] not in (None, onion)
+
+
+@pytest.mark.parametrize(("key", "value"), [("proxy", "http://127.0.0.1:1"), ("reach", "off")])
+def test_a_proxy_or_the_setting_reach_keeps_tor_off(tmp_path, key, value):
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        turn_on(anna)
+        anna.pkn("config", "set", key, value)
+        wait_for("tor's end", lambda: not tor_processes(anna))
+        [alert] = [alert for alert in anna.pkn("status")["alerts"] if alert["code"] == "tor"]
+        assert alert["text"].startswith("Tor is off")
+        assert key in alert["text"]
+
+
+@pytest.mark.parametrize(
+    ("script", "problem"),
+    [
+        (None, "is not installed"),
+        ("echo 'tor: libevent.so: cannot open'; exit 127", "libevent.so: cannot open"),
+    ],
+)
+def test_a_missing_or_broken_tor_gives_one_line(tmp_path, monkeypatch, script, problem):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("pknd.base.programs._COMMON_PROGRAM_FOLDERS", ())
+    if script:
+        (tmp_path / "tor").write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / "tor").chmod(0o755)
+    assert shutil.which("tor") in (None, str(tmp_path / "tor"))
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        answer = anna.run("config", "set", "tor", "true")
+        assert answer.returncode == 0
+        [line] = [line for line in answer.stderr.splitlines() if problem in line]
+        assert "install" in line.partition(";")[2]
+        assert anna.pkn("invite").get("onion") is None
+
+
+async def test_the_browser_warns_and_turns_tor_on_and_off(tmp_path):
+    anna = Inside("Anna", tmp_path)
+    anna.settings["reach"] = "relayed"
+    async with anna.running() as daemon, browser_of(daemon) as browser:
+        assert 'href="/tor"' in (await browser.get("/machine"))[1]
+        assert "Employers may forbid Tor" in (await browser.get("/tor"))[1]
+        await browser.send("/tor", tor="true")
+        await until("Tor", lambda: daemon.network.reach.tor.is_ready)
+        assert "Connected." in (await browser.get("/tor"))[1]
+        assert "Off." in (await browser.send("/tor", tor="false"))[1]
+
+
+def test_no_onion_name_is_looked_up(tmp_path, monkeypatch):
+    looked_up = []
+    real_lookup = socket.getaddrinfo
+
+    def look_up(host, *more, **options):
+        if "onion" in str(host):
+            looked_up.append(host)
+            raise socket.gaierror
+        return real_lookup(host, *more, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", look_up)
+    name = onion_name(bytes(32))
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        assert "needs Tor" in anna.run("connect", name).stderr
+        assert "needs Tor" in anna.run("connect", "mistyped.onion").stderr
+        assert "onion name" in anna.run("invite", "--address", name).stderr
+        anna.pkn("config", "set", "public_address", name)
+        assert "onion name" in anna.run("invite").stderr
+    assert not looked_up
+
+
+def test_a_release_skips_the_onions(tmp_path):
+    anna, olga = person("Anna", tmp_path), ReleasedNode("Olga", tmp_path, "0.8.0")
+    with running(anna, olga):
+        turn_on(anna)
+        invitation = anna.pkn("invite")
+        assert invitation["onion"]
+        assert olga.pkn("join", invitation["invitation"], "--yes")["state"] == "joined"
+        anna.publish("# Nettles\n", "--to", "trusted")
+        wait_for("the note", lambda: olga.titles("nettles") == ["Nettles"])
+        assert not olga.events("peer.disconnected")

@@ -1,0 +1,47 @@
+"""What the dials to absent friends' onions cost in a day."""
+
+from __future__ import annotations
+
+from collections import Counter
+from types import SimpleNamespace
+
+from pkn_protocol.channel.messages import Contact
+from pknd.base.tasks import Tasks
+from pknd.network.reach.tor.dialer import OnionDialer
+
+BYTES_OF_A_FAILED_DIAL = 53_000
+"""Measured with tor 0.4.9 in a private network."""
+DAY_SECONDS = 24 * 3600
+
+
+async def test_thirty_absent_friends_cost_under_50_mb_a_day():
+    onions = {
+        Contact(bytes([number]) * 32, bytes([number]) * 32): bytes([number]) * 32 for number in range(30)
+    }
+    friends = {contact.author for contact in onions}
+    now = 0.0
+    dials = Counter()
+
+    async def dial_in_vain(onion, **_):
+        dials[onion] += 1
+        raise ConnectionError("no answer")
+
+    tasks = Tasks()
+    dialer = OnionDialer(
+        lambda: now,
+        SimpleNamespace(view=SimpleNamespace(me=b"", trusted=friends, neighbours=friends)),
+        SimpleNamespace(connections={}, is_connected=lambda _: False, dial_onion=dial_in_vain),
+        SimpleNamespace(onions=onions),
+        tasks,
+        wake=lambda: None,
+    )
+    while now < DAY_SECONDS:
+        delay = dialer.start_due_dials()
+        assert len(tasks) <= 4
+        if not tasks:
+            now += delay
+        await tasks.stop(grace=10)
+
+    assert len(dials) == 30
+    assert min(dials.values()) >= 24
+    assert dials.total() * BYTES_OF_A_FAILED_DIAL < 50_000_000
