@@ -55,6 +55,7 @@ from pknd.transfer.importing.left_behind import (
     report_overshared_items,
     with_overshared_items,
 )
+from pknd.transfer.importing.unpacked_exports import SHARED_EARLY_NOTICE
 
 
 class FollowedFolderService:
@@ -185,7 +186,21 @@ class FollowedFolderService:
             if await self._find_unreported_items(follower):
                 text = f"some files in {format_path(path)} are left out now, but were shared earlier"
                 alerts.append(Alert("folder-left-out", text, list_folders_hint))
+            if early_paths := await self._find_shared_early(follower):
+                text = f"{early_paths[0]} was shared before pkn could tell that it belongs to an export"
+                alerts.append(Alert("folder-export-shared", text, list_folders_hint))
         return alerts
+
+    async def _find_shared_early(self, follower: FolderFollower) -> list[str]:
+        """List the files of exports that went out too early, and whose items the user has not retracted."""
+        paths = {path for path, note in follower.file_notes.items() if note == SHARED_EARLY_NOTICE}
+        if not paths:
+            return []
+        roots = [str(follower.folder.path)]
+        summary = await self._env.store.read(
+            lambda db: with_overshared_items(db, ImportSummary(0, 0, (), {}), roots, self._importer.people)
+        )
+        return [left_item.path for left_item in summary.left if left_item.path in paths]
 
     async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
         """Find the items that are still shared, although their files are ignored now.

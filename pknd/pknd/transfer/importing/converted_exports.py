@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import field, replace
 from pathlib import Path, PurePath
 from typing import TypeVar
@@ -31,11 +31,13 @@ from pknd.formats.capture.exports.archive_privacy import (
     is_archive_or_export,
     make_private_if_archive,
     mark_export_part_private,
+    mark_notion_page_private,
     mark_private,
     private_export_omission,
 )
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.layouts import DetectedExport, ExportFolders
+from pknd.formats.capture.exports.notion_folders import NOTION_FILE_NAME, NotionFolders
 from pknd.formats.capture.exports.signs import ExportFormat
 from pknd.formats.capture.fields.audience import PRIVATE, determine_audience
 from pknd.formats.capture.files.reading import format_path
@@ -85,6 +87,7 @@ class ConvertedExports:
     """Named files and folders that could not be read. They are postponed, because they may be exports."""
     _private_files_by_export: dict[DetectedExport, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
+    _notion_folders: NotionFolders = field(default_factory=NotionFolders)
     _display_paths: dict[Path, str] = field(default_factory=dict)
 
     @property
@@ -144,6 +147,17 @@ class ConvertedExports:
         """Tell whether a file is an archive, an export or part of one, and so stays private. Blocking."""
         return self._unconverted_export_of(path) is not None or is_archive_or_export(path)
 
+    def list_private_parts(self, own_folder: Path) -> Iterator[Path]:
+        """Yield the files and folders that stay private, of all unpacked exports that the import has met.
+
+        A file in `own_folder` does not count merely for lying beside an export.
+        """
+        for export in self._private_files_by_export:
+            folder = Path(export.folder)
+            names = export.members if folder == own_folder else export.members | export.extra_names
+            yield from (folder / name for name in sorted(names))
+        yield from self._notion_folders.private_paths
+
     def needs_link(self, path: Path) -> bool:
         """Tell whether an export's file is shared only with the readers of pages linking to it. Blocking."""
         if (location := self._locate_in_export(path)) is not None and not location[0].format.is_zipped_folder:
@@ -180,6 +194,8 @@ class ConvertedExports:
             parts = self._private_files_by_export.setdefault(export, {})
             parts[path] = None
             parsed = mark_export_part_private(parsed, export, already_warned=next(iter(parts)) != path)
+        if not is_converted and NOTION_FILE_NAME.fullmatch(path.name):
+            parsed = self._with_notion_privacy(parsed, path)
         parsed = make_private_if_archive(parsed, self.conversions.path_on_disk(path))
         if location is None:
             return parsed
@@ -250,6 +266,12 @@ class ConvertedExports:
     def _unconverted_export_of(self, path: Path) -> DetectedExport | None:
         export = self.export_folders.find_export(str(path))
         return None if export is None or export.layout.page_pattern else export
+
+    def _with_notion_privacy(self, parsed: ParsedContent, path: Path) -> ParsedContent:
+        # A page that names its own readers needs no answer. But it may have made other files private.
+        export = self.export_folders.find_export(str(path))
+        reason = self._notion_folders.find_privacy_reason(path, None if export is None else export.folder)
+        return mark_notion_page_private(parsed, reason) if reason and parsed.audience is None else parsed
 
     def _locate_in_export(self, path: Path) -> tuple[ConvertedExport, str] | None:
         text = str(path)

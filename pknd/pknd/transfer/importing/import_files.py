@@ -296,6 +296,9 @@ class Importer:
         kept_back_check = KeptBackCheck(scan, request, selection)
         store = self._env.store
         all_left_out = [*left_out, *(selection.left_out if selection else ())]
+        if scan.keeps_audience:
+            read_parts = partial(scan.read_parts_shared_early, files=store.files, left_out=all_left_out)
+            await asyncio.to_thread(store.read_blocking, read_parts)
         detect_moves = partial(
             scan.detect_moved_texts,
             files=store.files,

@@ -214,7 +214,8 @@ def _group_unknown_files(
     is_upload = _is_upload(scan)
     for number, plan in plans.items():
         may_match_by_name = name_in(plan.audience) is not None or (is_upload and plan.audience == PRIVATE)
-        if scan.files[number].source is None and may_match_by_name:
+        scanned = scan.files[number]
+        if scanned.source is None and may_match_by_name and not scanned.is_separate_copy:
             unknown[plan.audience][number] = (
                 folder_plan.paths.get(number, TOP),
                 scan.converted.conversions.item_name(scan.path(number)),

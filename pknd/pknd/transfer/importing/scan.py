@@ -79,6 +79,11 @@ from pknd.transfer.importing.own_exports import ListedFile, OwnExports, ReadFile
 from pknd.transfer.importing.returning_files import ExportMatch
 from pknd.transfer.importing.sites import SCAFFOLDING, SiteFinder
 from pknd.transfer.importing.team_files import TeamFiles
+from pknd.transfer.importing.unpacked_exports import (
+    SHARED_EARLY_NOTICE,
+    find_parts_shared_early,
+    match_converted_notion_file,
+)
 from pknd.transfer.importing.vault_folders import VaultFolders
 
 _PLAIN_TEXT_SUFFIX = ".txt"
@@ -136,6 +141,8 @@ class ScannedFile:
     """The item that the file belongs to, if the file returns to the team or home that exported it."""
     is_own_export: bool = False
     """Whether `export_match` comes from the user's own export, rather than from a team's."""
+    is_separate_copy: bool = False
+    """Whether the file is a copy of an exported file. No item is matched to it by its name."""
     stated_audience: str | None = None
     """The audience that the file itself stated when it was read."""
 
@@ -189,6 +196,8 @@ class ImportScan:
     moved_to_ignored: list[tuple[Source, Path]] = field(default_factory=list)
     """Published files that have moved to an ignored path, while another file has their old path."""
     is_followed: bool = False
+    again: bool = False
+    """Whether the user wants the files that an import would skip."""
     may_have_conflicts: Container[Path] = ()
     """Files that the user has agreed to publish even with the marks of a merge conflict."""
     bookmarks: KnownBookmarks | None = None
@@ -202,6 +211,8 @@ class ImportScan:
     """
     new_chars: int = 0
     """Length of all new or changed texts that were read."""
+    _shared_early: set[Path] = field(default_factory=set)
+    """Files of exports that went out before their export was recognised."""
     _matched_source_paths: set[Path] = field(default_factory=set)
     _old_paths_of_moved_texts: set[Path] = field(default_factory=set)
     """The old paths of the texts that have moved to other files, and have taken their items along."""
@@ -227,6 +238,20 @@ class ImportScan:
     def read(self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path]) -> None:
         """Read a batch of files, and add them to the scan. Blocking."""
         self._read_files(db, files, paths, {})
+
+    def read_parts_shared_early(
+        self, db: sqlite3.Connection, files: BlockFiles, left_out: Iterable[FoundFile]
+    ) -> None:
+        """Add the unchanged files of a followed folder that now prove to be parts of an export. Blocking.
+
+        They become private, and their shared items are reported until the user retracts them.
+        """
+        left_out_paths = {file.path for file in left_out}
+        for folder in self.named_paths:
+            self._shared_early.update(find_parts_shared_early(db, self.converted, folder, left_out_paths))
+        if self._shared_early:
+            self._shared_early.difference_update(map(Path, self.name_index.paths))
+            self.read(db, files, sorted(self._shared_early))
 
     def may_convert(self, db: sqlite3.Connection, path: Path) -> bool:
         """Tell whether a document may become a page. An exported file stays as it is. Blocking."""
@@ -329,7 +354,8 @@ class ImportScan:
                 hrefs = hrefs_of(parsed)
                 pending_paths += self.sites.find_linked_extras(path, hrefs) if hrefs else ()
                 stored_source = source_at(db, stable_path) if has_any_source else None
-                exported = self._recognise_own_export(db, files, ReadFile(path, file, parsed, stored_source))
+                read = ReadFile(path, file, parsed, stored_source)
+                exported = self._recognise_exported(db, files, read)
             except (DomainError, OSError) as error:
                 self.failed.append(
                     describe_failure(
@@ -348,7 +374,7 @@ class ImportScan:
                 self.failed.append(FailedFile(format_path(path), conflict))
                 continue
             if isinstance(exported, ListedFile):
-                self._add_listed_file(number, ReadFile(path, file, parsed, stored_source), hrefs, exported)
+                self._add_listed_file(number, read, hrefs, exported)
                 continue
             source = stored_source if is_team_file else None
             export_match = None
@@ -395,6 +421,7 @@ class ImportScan:
                 is_blank=parsed.text is not None and not parsed.text.strip(),
                 export_match=export_match,
                 stated_audience=parsed.audience,
+                is_separate_copy=exported is not None,
             )
             if source is None and self.retracted is not None:
                 scanned.is_retracted = _was_retracted(db, file, parsed) or any(
@@ -427,7 +454,9 @@ class ImportScan:
                 scanned.is_attachment = (
                     scanned.is_attachment and not export_match and not is_standalone(db, source.item)
                 )
-                if is_kept_private(parsed) and source.digest == file.digest and scanned.old_audience:
+                if path in self._shared_early:
+                    self.notes.append(FileNote(format_path(path), SHARED_EARLY_NOTICE))
+                elif is_kept_private(parsed) and source.digest == file.digest and scanned.old_audience:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
                     scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience)
                     scanned.is_shared_archive = scanned.old_audience != PRIVATE and not is_standalone(
@@ -437,17 +466,20 @@ class ImportScan:
                 self.content_cache.put(number, parsed)
                 self.new_chars += len(parsed.text or "")
 
-    def _recognise_own_export(
+    def _recognise_exported(
         self, db: sqlite3.Connection, files: BlockFiles, read: ReadFile
     ) -> ListedFile | SeparateCopy | None:
         if self.own_exports is None or read.path in self.team_files.by_path:
             return None
-        return self.own_exports.recognise(db, files, read)
+        exported = self.own_exports.recognise(db, files, read)
+        if exported is None and not self.again:
+            return match_converted_notion_file(db, self.converted, read)
+        return exported
 
     def _add_listed_file(
         self, number: int, read: ReadFile, hrefs: tuple[str, ...], listed: ListedFile
     ) -> None:
-        """Add a file of the user's own export. Its item keeps its readers, whatever the request asks for."""
+        """Add an exported file that stands for an item. The item keeps its readers, whatever is requested."""
         source = listed.match.source
         rules = AudienceRules(listed.audience, people=self.people)
         self.files[number] = ScannedFile(
@@ -852,6 +884,7 @@ def begin_scan(
         people=people,
         named_paths=frozenset(paths),
         may_widen=request.widen,
+        again=request.again,
         withdrawn=withdrawn_items_outside(db, request.audience)
         if request.audience and request.audience != PRIVATE and any(is_uploaded(path / "-") for path in paths)
         else (),

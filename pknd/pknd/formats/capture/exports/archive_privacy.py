@@ -25,6 +25,7 @@ from pknd.formats.capture.exports.zips import (
     open_zip,
 )
 from pknd.formats.capture.fields.audience import PRIVATE
+from pknd.formats.capture.files.unreadable import check_downloaded
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 
@@ -91,6 +92,13 @@ def mark_export_part_private(
     )
 
 
+def mark_notion_page_private(parsed: ParsedContent, reason: str) -> ParsedContent:
+    """Mark an unconverted page or database of Notion as private, and add a warning. Return a copy."""
+    notice = Notice(f"it is from Notion, and {reason}", code=NoticeCode.UNREAD_ARCHIVE)
+    warning = f"it stays private, because {notice}; publish the file by itself to share it whole"
+    return replace(parsed, audience=PRIVATE, audience_reason=notice, warnings=(*parsed.warnings, warning))
+
+
 def private_export_omission(export: DetectedExport) -> OmissionKind:
     """Build the message that tells the user that the files of an export were kept private.
 
@@ -138,6 +146,8 @@ def _describe_archive(path: Path, head: bytes) -> tuple[str, str] | None:
         return None
     is_archive = _ARCHIVE_MAGIC.match(head) is not None or name.endswith(_ARCHIVE_SUFFIXES)
     # Keep writes each note twice, and only the JSON says that it is in the trash.
+    if name.endswith(".html"):
+        check_downloaded(path.with_suffix(".json"))
     if name.endswith(".html") and GOOGLE_KEEP_NOTE.match(
         json_text := decode_head(read_head(path.with_suffix(".json")))
     ):

@@ -18,8 +18,9 @@ from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.exports.programs import signs_of
 from pknd.formats.capture.exports.signs import ExportLayout, SourceProgram
-from pknd.formats.capture.exports.unpacked import entries_by_name, read_head
+from pknd.formats.capture.exports.unpacked import cloud_error, entries_by_name, read_head
 from pknd.formats.capture.exports.zips import GZIP_MAGIC, HEAD_BYTES, decode_head, is_visible, visible_files
+from pknd.formats.capture.files.clutter import name_behind_placeholder
 from pknd.formats.capture.files.unreadable import is_other_users_file
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 
@@ -71,6 +72,8 @@ class FileTree:
 
     list_names: Callable[[str], Collection[str]]
     read_head: Callable[[str], bytes]
+    is_in_cloud: Callable[[str], bool] = lambda _: False
+    """Function that tells whether a file is listed, but is not downloaded."""
 
     def find_exports_in(self, folder: str) -> list[DetectedExport]:
         """Find the exports whose files are at the top level of a folder. Blocking."""
@@ -84,9 +87,15 @@ class FileTree:
             if layout.page_pattern and is_vault:
                 continue
             errors: list[OSError] = []
-            if not (paths := self._find_marker_paths(folder, candidates, layout, errors)):
+            cloud_markers: list[str] = []
+            if not (paths := self._find_marker_paths(folder, candidates, layout, errors, cloud_markers)):
                 continue
             paths += [path for pattern in layout.members for path in self._glob(folder, names, pattern)]
+            if cloud_markers:
+                # Any JSON file may be a marker. So another name must point to the export too.
+                if not any(_is_typical_path(path, layout) for path in paths if path not in cloud_markers):
+                    continue
+                errors.append(cloud_error(folder + cloud_markers[0]))
             if layout.page_pattern:
                 # Notion names a page's folder as the page, without the id.
                 paths += visible_names & {path.rpartition(" ")[0] for path in paths}
@@ -149,21 +158,32 @@ class FileTree:
             queue += ((subfolder, child) for child in sorted(self.list_names(subfolder)) if is_visible(child))
 
     def _find_marker_paths(
-        self, folder: str, names: Iterable[str], layout: ExportLayout, errors: list[OSError]
+        self,
+        folder: str,
+        names: Iterable[str],
+        layout: ExportLayout,
+        errors: list[OSError],
+        cloud_markers: list[str],
     ) -> list[str]:
         """List the paths of the marker files, which identify an export of this `layout`.
 
-        Return [] if any required marker file is missing.
+        Return [] if any required marker file is missing. A file in the cloud counts as a marker if no other
+        file does, and is then added to `cloud_markers`.
         """
         marker_paths: list[str] = []
         for pattern, content in layout.markers:
             paths = self._glob(folder, self.list_names(folder) if marker_paths else names, pattern)
             if paths and content:
                 limit = _SAMPLE_SIZE_AFTER_MATCH if marker_paths else _FILE_SAMPLE_SIZE
+                cloud_paths = [path for path in paths if self.is_in_cloud(folder + path)]
+                paths = sorted(set(paths).difference(cloud_paths))
                 sample = {*paths[:limit], *paths[-limit:]}
                 paths = [path for path in sample if self._may_contain(folder + path, content, errors)]
-                if layout.needs_majority and 2 * len(paths) <= len(sample):
+                if layout.needs_majority and sample and 2 * len(paths) <= len(sample):
                     return []
+                if not paths:
+                    paths = cloud_paths[:1]
+                    cloud_markers += paths
             if not paths:
                 return []
             marker_paths += paths
@@ -203,6 +223,16 @@ class FileTree:
         return decode_head(head)
 
 
+def _is_typical_path(path: str, layout: ExportLayout) -> bool:
+    """Tell whether a layout asks for a file by its name, and not just for any file of its type."""
+    folder, slash, name = path.rpartition("/")
+    unrelated_path = f"{folder}{slash}unrelated{os.path.splitext(name)[1]}"  # noqa: PTH122 - no real path
+    patterns = (*(pattern for pattern, _ in layout.markers), *layout.members, layout.descriptor)
+    return any(
+        re.fullmatch(pattern, path) and not re.fullmatch(pattern, unrelated_path) for pattern in patterns
+    )
+
+
 def disk_tree(top: str) -> FileTree:
     """Return a `FileTree` of the files below the folder `top`. Symbolic links are not followed."""
 
@@ -215,15 +245,25 @@ def disk_tree(top: str) -> FileTree:
 
     @cache
     def list_folder(folder: str) -> dict[str, os.DirEntry[str]]:
-        return (
-            entries_by_name(folder)
-            if folder == top or is_readable(folder[:-1], "link", is_folder=True)
-            else {}
-        )
+        """List a folder's entries. A cloud placeholder gets the name of the file that it stands for."""
+        if folder != top and not is_readable(folder[:-1], "link", is_folder=True):
+            return {}
+        entries = entries_by_name(folder)
+        real_names = {name: name_behind_placeholder(name) for name in entries}
+        placeholders = {real_name: entries[name] for name, real_name in real_names.items() if real_name}
+        return placeholders | {name: entry for name, entry in entries.items() if not real_names[name]}
 
-    # Reading a cloud placeholder would download the file.
+    def is_in_cloud(path: str) -> bool:
+        name = os.path.split(path)[1]
+        entry = list_folder(path.removesuffix(name))[name]
+        # Reading such a file would download it. An import reads notes anyway.
+        is_marked = system.entry_mark(entry) == "cloud" and not name.lower().endswith(NOTE_SUFFIXES)
+        return entry.name != name or is_marked
+
     return FileTree(
-        list_folder, cache(lambda path: read_head(Path(path)) if is_readable(path, "link", "cloud") else b"")
+        list_folder,
+        cache(lambda path: read_head(Path(path)) if is_readable(path, "link") else b""),
+        is_in_cloud,
     )
 
 

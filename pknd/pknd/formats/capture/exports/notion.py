@@ -82,6 +82,15 @@ def convert_notion(path: Path, out: ConversionOutput) -> Generator[int, None, No
         yield from _WorkspaceWriter(entries, out).write()
 
 
+def find_private_files(archive: ZipFile, out: ConversionOutput) -> dict[str, str]:
+    """Find the pages and databases that cannot be shared unconverted. Map their names to the reasons."""
+    entries = {entry.filename: (archive, entry) for entry in archive.infolist()}
+    reasons = _WorkspaceWriter(entries, out).find_private_files()
+    # A view shows some rows of its database.
+    views = {name.replace("_all.csv", ".csv"): reason for name, reason in reasons.items()}
+    return views | reasons
+
+
 class _WorkspaceWriter:
     """Writer that converts the files of a Notion export into Markdown pages and attachments.
 
@@ -180,6 +189,53 @@ class _WorkspaceWriter:
         if 2 * len(names_without_id := [name for name in pages if not NOTION_ID.search(name)]) <= len(pages):
             out.pages -= {self._output_paths[name] for name in names_without_id}
 
+    def find_private_files(self) -> dict[str, str]:
+        """Map the names of the files that are private, or name a private row, to the reasons.
+
+        This takes the place of `write`.
+        """
+        pages = [name for name in self._entries if name.lower().endswith(_PAGE_SUFFIXES)]
+        for name in pages:
+            self._convert_page(name, is_final=False)
+        self._keep_rows_private()
+        if not self._private_titles:
+            return {}
+        reasons = {}
+        for name in pages:
+            if (path := self._output_paths[name]) in self._private_titles:
+                reasons[name] = self._out.private.get(path, "its properties restrict its readers")
+            elif self._names_private_row(name):
+                reasons[name] = "it names a private row"
+        for name, path in self._database_pages.items():
+            self._render_table(name, include_rows=False)
+            if path in self._private_titles:
+                reasons[name] = "only private pages show it"
+            elif reason := self._out.private.get(self._output_paths[name]):
+                reasons[name] = reason
+        return reasons
+
+    def _names_private_row(self, name: str) -> bool:
+        """Tell whether a page has the title of a private row, or a relation to any private page."""
+        path = self._output_paths[name]
+        source = read_entry(*self._entries[name], self._out.name).decode("utf-8", "replace")
+        # HTML writes the id of a table's row with hyphens.
+        keys = _NOTION_ID_PATTERN.findall(unquote(source).replace("-", ""))
+        keys += _NOTION_ID_PATTERN.findall(unquote(source))
+        private_targets = self._private_titles.keys() & set(map(self._targets_by_id.get, keys))
+        if not private_targets:
+            return False
+        lines = self._convert_page(name, is_final=False).split("\n")
+        return not private_targets.isdisjoint(self._pages_showing_row) or any(
+            self._shows_private_title(link, path) for line in lines for link in _MARKDOWN_LINK.finditer(line)
+        )
+
+    def _shows_private_title(self, link: re.Match[str], path: str) -> bool:
+        """Tell whether a link in a line of the page `path` is to a private row, or is a private relation."""
+        target = normpath(join(dirname(path), unquote(link[1])))
+        return target in self._private_titles and (
+            target in self._pages_showing_row or link.string.startswith("|")
+        )
+
     def _keep_rows_private(self) -> None:
         """Make a database private if all the pages that show it are private.
 
@@ -233,10 +289,7 @@ class _WorkspaceWriter:
         file = self._out.folder / path
 
         def hide(link: re.Match[str]) -> str:
-            target = normpath(join(dirname(path), unquote(link[1])))
-            if target not in self._private_titles or not (
-                target in self._pages_showing_row or link.string.startswith("|")
-            ):
+            if not self._shows_private_title(link, path):
                 return link[0]
             self._out.omissions.add(_PRIVATE_ROW_LINK_OMISSION, PurePosixPath(path).stem)
             return "(private)"
@@ -385,7 +438,8 @@ class _WorkspaceWriter:
                 text += "\n*The table shows only the first rows.*\n"
                 break
             text += row
-        with (self._out.folder / self._output_paths[name]).open(encoding="utf-8", errors="replace") as file:
+        archive, entry = self._entries[name]
+        with io.TextIOWrapper(archive.open(entry), encoding="utf-8", errors="replace") as file:
             has_relation = (
                 bool(private)
                 and path not in self._private_titles

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import zlib
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any
@@ -21,10 +21,11 @@ from pknd.formats.capture.exports.zips import (
     open_zip,
     too_many_entries_error,
 )
+from pknd.formats.capture.files.clutter import name_behind_placeholder
 from pknd.formats.capture.files.ignore_rules import read_parent_rules
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.files.unreadable import suppress_missing, unreadable_error
+from pknd.formats.capture.files.unreadable import read_error, suppress_missing, unreadable_error
 
 
 def read_head(path: Path) -> bytes:
@@ -54,15 +55,15 @@ def open_export(
     in one of `needed_suffixes` are never skipped, since they may say which notes are private.
 
     Raises:
-        CaptureError: the export is damaged, too large or unsafe to extract.
+        CaptureError: the export is damaged, too large, unsafe to extract, or partly in the cloud.
     """
     if not path.is_dir() and read_head(path).startswith(ZIP_MAGIC):
         with open_zip(path, out.name) as archive:
             yield archive
     elif path.is_dir():
-        yield _FolderAsZip(str(path), entries_by_name(str(path)), out, needed_suffixes)
+        yield FilesAsZip(_list_files(str(path), entries_by_name(str(path)), out, needed_suffixes))
     else:
-        yield _FolderAsZip(str(path.parent), (path.name, "attachments"), out, (path.name.lower(),))
+        yield FilesAsZip(_list_files(str(path.parent), (path.name, "attachments"), out, (path.name.lower(),)))
 
 
 class _DiskEntry(ZipInfo):
@@ -82,43 +83,58 @@ class _DiskEntry(ZipInfo):
         return checksum
 
 
-class _FolderAsZip(ZipFile):
-    """Adapter that presents a folder as a `ZipFile`. Symbolic links are not followed.
+class FilesAsZip(ZipFile):
+    """Adapter that presents files on the disk as a `ZipFile`. `entries` has them by their names in it."""
 
-    Of the entries at the top of the folder, only those named in `members` are included.
-    """
-
-    def __init__(
-        self, top: str, members: Container[str], out: ConversionOutput, needed_suffixes: tuple[str, ...]
-    ) -> None:
+    def __init__(self, entries: Mapping[str, os.DirEntry[str]]) -> None:
         self.fp = None
-        self._files = dict[str, _DiskEntry]()
-        rules = read_parent_rules(top)
-        pending_folders = [("", top, rules.for_named_folder(top))]
-        while pending_folders:
-            prefix, folder, rules = pending_folders.pop()
-            with os.scandir(folder) as listing:
-                entries = {entry.name: entry for entry in listing}
-            rules = rules.for_subfolder(folder, entries)
-            if rules.read_error and not out.is_force_included(Path(folder)):
-                raise unreadable_error(Path(top), rules.read_error)
-            for name, entry in sorted(entries.items()):
-                is_folder = entry.is_dir(follow_symlinks=False)
-                if not is_visible(name) or not (prefix or name in members):
-                    continue
-                rule = not name.lower().endswith(needed_suffixes) and rules.excluding_file(
-                    entry.path, is_folder=is_folder
-                )
-                if rule and not out.is_force_included(Path(entry.path)):
-                    out.ignored.append(IgnoredFile(format_path(Path(entry.path)), f"by {rule}"))
-                elif entry.is_file(follow_symlinks=False):
-                    file = _DiskEntry(prefix + name, entry)
-                    self._files[file.filename] = file
-                elif is_folder and system.entry_mark(entry) != "link":
-                    pending_folders.append((f"{prefix}{name}/", entry.path, rules))
-            if len(self._files) > MAX_ENTRIES:
-                raise too_many_entries_error(out.name)
+        files = (_DiskEntry(name, entry) for name, entry in entries.items())
+        self._files = {file.filename: file for file in files}
         self.filelist = list(self._files.values())
 
     def open(self, name: str | ZipInfo, *args: Any, **options: Any) -> IO[bytes]:
         return open_regular(self._files[name if isinstance(name, str) else name.filename].path)
+
+
+def cloud_error(path: Path | str) -> OSError:
+    return read_error(path, "it is only in the cloud")
+
+
+def _list_files(
+    top: str, members: Container[str], out: ConversionOutput, needed_suffixes: tuple[str, ...]
+) -> dict[str, os.DirEntry[str]]:
+    """List the files below a folder by their relative paths. Symbolic links are not followed.
+
+    Of the entries at the top of the folder, only those named in `members` are included.
+    """
+    files: dict[str, os.DirEntry[str]] = {}
+    rules = read_parent_rules(top)
+    pending_folders = [("", top, rules.for_named_folder(top))]
+    while pending_folders:
+        prefix, folder, rules = pending_folders.pop()
+        with os.scandir(folder) as listing:
+            entries = {entry.name: entry for entry in listing}
+        rules = rules.for_subfolder(folder, entries)
+        if rules.read_error and not out.is_force_included(Path(folder)):
+            raise unreadable_error(Path(top), rules.read_error)
+        for entry_name, entry in sorted(entries.items()):
+            is_folder = entry.is_dir(follow_symlinks=False)
+            name = entry_name if is_folder else name_behind_placeholder(entry_name) or entry_name
+            if not is_visible(name) or not (prefix or entry_name in members):
+                continue
+            path = entry.path.removesuffix(entry_name) + name
+            rule = not name.lower().endswith(needed_suffixes) and rules.excluding_file(
+                path, is_folder=is_folder
+            )
+            if rule and not out.is_force_included(Path(path)):
+                out.ignored.append(IgnoredFile(format_path(Path(path)), f"by {rule}"))
+            elif name not in entries:
+                # The missing file may be the one that says which notes are private.
+                raise unreadable_error(Path(top), cloud_error(path))
+            elif name == entry_name and entry.is_file(follow_symlinks=False):
+                files[prefix + name] = entry
+            elif is_folder and system.entry_mark(entry) != "link":
+                pending_folders.append((f"{prefix}{name}/", entry.path, rules))
+        if len(files) > MAX_ENTRIES:
+            raise too_many_entries_error(out.name)
+    return files
