@@ -225,6 +225,14 @@ def valid_records() -> list[tuple[str, Record]]:
             signed("comment", Comment(first.id, "Heat.", onward=True), item=first.id),
         ),
         (
+            "a comment that tells the item's owner",
+            signed("comment", Comment(first.id, "Eighty.", tells=first.author), item=first.id),
+        ),
+        (
+            "a malformed `tells`, which counts as absent",
+            signed("comment", Comment(first.id, "Eighty."), item=first.id, extra={"tells": b"short"}),
+        ),
+        (
             "a question that may go on to teams",
             signed("question", Item(title="Why?", onward=True, relays=True)),
         ),

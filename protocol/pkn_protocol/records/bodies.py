@@ -205,7 +205,12 @@ def _read_comment(fields: Fields) -> Comment:
             limits.MAX_SPEAKER_NUMBER,
         ),
         status=fields.added(_STATUS_FIELD, Fields.text, limits.NAME_BYTES),
+        tells=fields.added("tells", _read_key, KEY_BYTES),
     )
+
+
+def _read_key(fields: Fields, name: str, size: int) -> AuthorId:
+    return AuthorId(fields.bytes(name, size, size))
 
 
 def _read_quote(comment: Fields, name: str, max_bytes: int) -> Quote:
@@ -243,6 +248,7 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         for_readers=body.for_readers or None,
         via=None if body.via is None else CidLink(body.via),
         speaker_number=body.speaker_number,
+        tells=body.tells,
     )
 
 

@@ -189,6 +189,8 @@ class Comment:
     """The go-between's number for the writer of a copied answer. It tells namesakes apart in one thread."""
     status: str | None = None
     """A go-between's progress report. A record with a status is not shown as a comment."""
+    tells: AuthorId | None = None
+    """The item's owner, if the writer agrees that a common partner names the writer to that owner."""
 
 
 @value_class
