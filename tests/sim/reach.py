@@ -2,6 +2,7 @@
 
 GRAPH is an edge list: two names a line, perhaps gzipped. Summaries travel for some days by the real sync.
 Then people who are awake ask by its matcher, fan-out and budget, over the connections that they have.
+A result opens at once if its text is on the asker's disk, or a chain of connected go-betweens has it.
 The central index has all notes within three steps of the asker. The run is made with leads, and without.
 """
 
@@ -22,12 +23,14 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 from bench.documents import COLLECTIONS, collection, is_there, questions, texts
+from pkn_protocol.channel.messages import MAX_THROUGH_STEPS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, FanOut
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS
 from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
+from pkn_protocol.trust.leads import LEAD_TEXT_BYTES
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.restricted import subset_of
@@ -51,6 +54,8 @@ class Searches:
         self._world = world
         self._db = db
         self._matchers = MatcherFactory()
+        self._suppliers: dict[tuple[int, Cid], Node] = {}
+        """The first peer from which each node heard of each hit, in the last query."""
         records = [*(writer.written[0] for writer in world.writers), *world.notes]
         db.execute("BEGIN")
         outcomes = ingest_many(db, [IncomingRecord(record) for record in records], now=WALL_START_MS)
@@ -64,6 +69,7 @@ class Searches:
     def ask(self, asker: Node, words: str) -> list[Cid]:
         """Run the fan-out in virtual time, and return the first ten."""
         world = self._world
+        self._suppliers.clear()
         local = self._ranked(asker, self._answer(asker, words, leads=True))
         promise = defaultdict[AuthorId, float](float)
         for cid, score in local.items():
@@ -98,8 +104,35 @@ class Searches:
                 effects = fan.tick(now)
             else:
                 now, device, more, hits = heapq.heappop(parts)
+                self._note_supplier(asker, peers[device], hits)
                 effects = fan.answered(device, self._ranked(asker, hits), now, more=more)
         return fan.top()
+
+    def opens(self, node: Node, note: Cid, *, lead_texts: bool, steps: int = MAX_THROUGH_STEPS) -> bool:
+        """Tell whether a result of the last query opens at once (SPEC, Queries, Opening; Leads, Texts).
+
+        A text is taken to travel with its summary. Without `lead_texts`, no node keeps those of its leads.
+        """
+        record = self._world.library.by_id[note]
+        stored = node.store.authors.get(record.author)
+        has_summary = stored is not None and any(summary.id == note for summary in stored.records.values())
+        is_short = record.body.payload.size <= LEAD_TEXT_BYTES
+        if has_summary and (record.author in node.distances or (lead_texts and is_short)):
+            return True
+        peers = [self._world.nodes[other] for other in sorted(node.by_node)]
+        partners = node.people.partners.naming(record.author)
+        next_hops = [
+            *(peer for peer in peers if peer.author == record.author),
+            *filter(None, [self._suppliers.get((node.number, note))]),
+            *(peer for peer in peers if peer.author in partners),
+        ]
+        return bool(steps and next_hops) and self.opens(
+            next_hops[0], note, lead_texts=lead_texts, steps=steps - 1
+        )
+
+    def _note_supplier(self, node: Node, supplier: Node, hits: Hits) -> None:
+        for cid in hits:
+            self._suppliers.setdefault((node.number, cid), supplier)
 
     def _parts(self, asker: Node, peer: Node, words: str, budget: Budget) -> list[Hits]:
         """Answer and forward as the daemon's responder does (SPEC, Queries, Cost; Leads, Queries)."""
@@ -113,7 +146,9 @@ class Searches:
         heard: Hits = {}
         share = budget.divided(len(others)).bytes
         for other in others:
-            for cid, score in _best(self._answer(other, words, leads=False), share).items():
+            hits = _best(self._answer(other, words, leads=False), share)
+            self._note_supplier(peer, other, hits)
+            for cid, score in hits.items():
                 heard[cid] = max(score, heard.get(cid, 0.0))
         second = {cid: score for cid, score in (own | heard).items() if cid not in first}
         return [first, _best(second, budget.bytes)]
@@ -177,6 +212,12 @@ def measure(
         for words in queries:
             asker = chance.choice(askers)
             shown = searches.ask(asker, words)
+            for name, lead_texts in (
+                ("first ten that open", True),
+                ("first ten that open, no leads' texts", False),
+            ):
+                due[name] += len(shown)
+                found[name] += sum(searches.opens(asker, cid, lead_texts=lead_texts) for cid in shown)
             near = [world.within(asker.number, steps) for steps in (1, 2)]
             for cid in searches.central(asker.number, words):
                 author = world.number_of[world.library.by_id[cid].author]

@@ -32,6 +32,9 @@ def test_summaries_travel_two_steps_and_no_further(tmp_path, leads):
 def test_with_most_people_asleep_leads_find_more(tmp_path, capsys):
     (file := tmp_path / "graph.txt").write_text(RING)
     assert main([str(file), "--notes", "100", "--queries", "10"]) == 0
-    [line] = [line for line in capsys.readouterr().out.splitlines() if line.startswith("central")]
+    lines = capsys.readouterr().out.splitlines()
+    with_texts, without_texts = (int(line.split()[-1]) for line in lines if "that open" in line)
+    assert with_texts == 100 > without_texts
+    [line] = [line for line in lines if line.startswith("central")]
     without, with_leads = map(int, line.split()[-2:])
     assert with_leads > without
