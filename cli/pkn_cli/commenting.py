@@ -20,7 +20,7 @@ from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.questions import KEEP, KeepRequest
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest, Remark
 from pkn_protocol.control.routes import Route
-from pkn_protocol.control.verdicts import SOLVED
+from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED
 
 _T = TypeVar("_T")
 _NON_COMMENT_ERROR_CODES = frozenset({"conflict", "moved", "no-such-route"})
@@ -34,6 +34,12 @@ onward_option = click.option(
     help="For a question or answer that a friend passed on: let the other side have your words and name "
     "(default: ask on a terminal, where Enter means yes; else no).",
 )
+tell_author_option = click.option(
+    "--tell-author/--no-tell-author",
+    default=None,
+    help="For a public item of a friend's friend: let a common friend give its author your name and all "
+    "your public writing, so that your words reach the author (default: ask on a terminal, else no).",
+)
 
 
 def write_comment(
@@ -46,14 +52,38 @@ def write_comment(
     quote: str | None = None,
     occurrence: int | None = None,
     onward: bool | None = None,
+    tell_author: bool | None = None,
 ) -> None:
     """Send a comment that was typed, piped in or written in an editor, and print the result."""
     onward = _ask_consent_to_forward(app, item, reply_to) if onward is None else onward
+    tell_author = ask_consent_to_tell(app, item) if tell_author is None else tell_author
     text, base_versions = _get_text_and_versions(app, item, words)
     request = CommentRequest(
-        text, reply_to, answer, base=base_versions, quote=quote, occurrence=occurrence, onward=onward
+        text,
+        reply_to,
+        answer,
+        base=base_versions,
+        quote=quote,
+        occurrence=occurrence,
+        onward=onward,
+        tell_author=tell_author,
     )
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), "answer" if answer else "comment")
+
+
+def ask_consent_to_tell(app: App, reference: str) -> bool:
+    """Ask whether the user may be named to the author, if that is a friend's friend. Enter means no.
+
+    `reference` names the item, or a comment on it.
+    """
+    if app.json or not can_ask():
+        return False
+    comment = find_comment(app, reference)
+    item = comment.item if comment else reference
+    telling = _fetch_item(app, item).telling if item else None
+    if telling is None:
+        return False
+    return click.confirm(sanitized(f"Tell {telling.name}? {telling.consequence}"), err=True)
 
 
 def _ask_consent_to_forward(app: App, item: str, reply_to: str | None) -> bool:
@@ -112,12 +142,23 @@ def write_solution(
 
 
 def write_mark(
-    app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None, onward: bool | None
+    app: App,
+    item: str,
+    words: tuple[str, ...],
+    mark: str,
+    *,
+    reply_to: str | None,
+    onward: bool | None,
+    tell_author: bool | None = False,
 ) -> None:
     """Send a comment with a mark, such as "still true" or "solved", and print the result."""
     onward = _ask_consent_to_forward(app, item, reply_to) if onward is None else onward
+    if tell_author is None:
+        tell_author = mark == OUT_OF_DATE and ask_consent_to_tell(app, item)
     text, base_versions = _get_text_and_versions(app, item, words) if words else ("", ())
-    request = CommentRequest(text, reply_to, mark=mark, base=base_versions, onward=onward)
+    request = CommentRequest(
+        text, reply_to, mark=mark, base=base_versions, onward=onward, tell_author=tell_author
+    )
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), mark.replace("-", " "))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
-from pkn_cli.commenting import onward_option, write_comment
+from pkn_cli.commenting import onward_option, tell_author_option, write_comment
 from pkn_cli.context import App
 from pkn_cli.enclosing import answer_with_note
 from pkn_protocol.control.enclosures import PreviewRequest
@@ -22,6 +22,7 @@ from pkn_protocol.control.enclosures import PreviewRequest
 @click.argument("question")
 @click.argument("text", nargs=-1)
 @onward_option
+@tell_author_option
 @click.option("--with", "note", metavar="NOTE", help="Send the asker a copy of your note, after a preview.")
 @click.option("--section", metavar="WORDS", help="Send only its section with this heading or these words.")
 @click.option("--edit", is_flag=True, help="Change the copy in your editor first.")
@@ -37,6 +38,7 @@ def answer(
     question: str,
     text: tuple[str, ...],
     onward: bool | None,
+    tell_author: bool | None,
     note: str | None,
     section: str | None,
     edit: bool,
@@ -60,8 +62,10 @@ def answer(
         raise click.UsageError("--for-readers needs --with")
     if note is not None and onward is False:
         raise click.UsageError("--with sends the note to the asker, so it cannot be used with --no-onward")
+    if note is not None and tell_author:
+        raise click.UsageError("--with and --tell-author cannot be used together")
     if note is None:
-        write_comment(app, question, text, answer=True, onward=onward)
+        write_comment(app, question, text, answer=True, onward=onward, tell_author=tell_author)
     else:
         answer_with_note(
             app, question, text, PreviewRequest(note, section), edit=edit, for_readers=for_readers, yes=yes

@@ -8,7 +8,7 @@ import click
 
 from pkn_cli.command import command
 from pkn_cli.commands.signoff import comment_options, run_comment_options
-from pkn_cli.commenting import onward_option, write_comment, write_mark, write_solution
+from pkn_cli.commenting import onward_option, tell_author_option, write_comment, write_mark, write_solution
 from pkn_cli.context import App
 from pkn_cli.enclosing import introduce
 from pkn_protocol.control.comments import REOPENED, RESOLVED
@@ -47,6 +47,7 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
     "(default: ask on a terminal, else no).",
 )
 @onward_option
+@tell_author_option
 @click.option(
     "--introduce",
     "introduces",
@@ -69,6 +70,7 @@ def comment(
     solved: bool,
     keep: bool | None,
     onward: bool | None,
+    tell_author: bool | None,
     introduces: bool,
     yes: bool,
     **sign_off_options: Any,
@@ -97,6 +99,8 @@ def comment(
         raise click.UsageError("--occurrence needs --quote")
     if keep and not solved:
         raise click.UsageError("--keep needs --solved")
+    if tell_author and (resolve or reopen or solved or introduces):
+        raise click.UsageError(f"--tell-author and --{given_flag_names[0]} cannot be used together")
     if run_comment_options(item, text, sign_off_options, has_other_marks=bool(given_flag_names or reply_to)):
         return
     if introduces:
@@ -107,6 +111,15 @@ def comment(
         write_solution(app, item, text, reply_to=reply_to, onward=onward, keep=keep)
     elif given_flag_names and quote is None:
         mark = RESOLVED if resolve else REOPENED if reopen else given_flag_names[0]
-        write_mark(app, item, text, mark, reply_to=reply_to, onward=False)
+        write_mark(app, item, text, mark, reply_to=reply_to, onward=False, tell_author=tell_author)
     else:
-        write_comment(app, item, text, reply_to=reply_to, quote=quote, occurrence=occurrence, onward=onward)
+        write_comment(
+            app,
+            item,
+            text,
+            reply_to=reply_to,
+            quote=quote,
+            occurrence=occurrence,
+            onward=onward,
+            tell_author=tell_author,
+        )

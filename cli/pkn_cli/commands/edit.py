@@ -11,7 +11,7 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.commands.ask import ONWARD_CONSENT
 from pkn_cli.commands.move import move_item, move_options
-from pkn_cli.commenting import find_comment
+from pkn_cli.commenting import ask_consent_to_tell, find_comment, tell_author_option
 from pkn_cli.context import App
 from pkn_cli.drafts import discard_user_draft
 from pkn_cli.editing import attachment_base_folder, fetch_editable_item, resolve_source
@@ -65,6 +65,7 @@ from pkn_protocol.control.references import split_version
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
+@tell_author_option
 @click.option("--onward", is_flag=True, help=f"For your question: let its readers {ONWARD_CONSENT}.")
 @click.option("--discard-draft", is_flag=True, help="Discard a draft. ITEM is its id in pkn list --drafts.")
 @options.hidden(move_options)
@@ -82,6 +83,7 @@ def edit(
     kind: str | None,
     suggest: bool,
     message: str,
+    tell_author: bool | None,
     onward: bool,
     discard_draft: bool,
     **move_values: Any,
@@ -121,6 +123,8 @@ def edit(
             f"{count(app.call_for_result(CORRECT.of(item), CorrectRequest(*correct)).places, 'place')}"
         )
         return
+    if tell_author and not suggest:
+        raise click.UsageError("--tell-author needs --suggest")
     if discard_draft:
         if has_change:
             raise click.UsageError("--discard-draft goes with no other change")
@@ -157,9 +161,12 @@ def edit(
     if is_only_a_move and (is_folder or has_move_options or folder is not None):
         move_item(app, item, folder=folder, title=title, kind=None, **move_values)
         return
+    if tell_author is None:
+        tell_author = suggest and ask_consent_to_tell(app, item)
     if change == EditRequest():
         item, change = _build_request_in_editor(app, item, suggest=suggest)
     change = replace(change, suggest=suggest, message=message, files_in=attachment_base_folder(change))
+    change = replace(change, tell_author=tell_author)
     with StatusLine("publishing", enabled=not app.json):
         try:
             reply = app.client.json(EDIT.of(item), change)
@@ -201,5 +208,7 @@ def _build_request_in_editor(app: App, item: str, *, suggest: bool) -> tuple[str
     is_own = detail.trust is Trust.SELF if detail.begun_by is None else detail.begun_by.own
     if detail.decides and is_own and suggest:
         raise Failure(ErrorCode.CONFLICT, "this item is your own", "edit it without --suggest")
+    if detail.telling and not suggest:
+        app.note(sanitized(detail.telling.edit_warning))
     text = text_from_editor(detail.text or "")
     return detail.id, EditRequest(text=text, base=None if detail.shown else detail.id, shown=detail.shown)

@@ -144,6 +144,8 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
             else ", and no online peer has it"
         )
         app.note(f"the text is not on this machine{reason}")
+        if detail.through and detail.kind != "file":
+            app.note(f"it comes by itself when it can be had, and {typed('news')} tells you")
     elif detail.document_text or detail.missing_text:
         explanation = (
             detail.missing_text or f"this is the {'beginning' if detail.document_cut else 'text'} of the file"

@@ -159,6 +159,8 @@ class FindingWing:
         )
         # Upward: a received share may point to an item that only a copy can bring here.
         self._network.sync.received.add(self._fetch_shared_items)
+        # Upward: sync brings the new version of an opened copy without its text.
+        self._network.sync.received.add(lambda result, _: self.copies.on_records_received(result.added))
         # Upward: an item's details list similar items, and say how a question was forwarded.
         self._library.items.wire(
             related=self.expert_search.find_similar_items, passing=self.referrals.describe_passing

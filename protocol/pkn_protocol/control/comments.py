@@ -161,7 +161,9 @@ class Comment:
     introduces: bool = field(default=False, kw_only=True)
     """Whether the comment offers to connect the user directly with another person."""
     through: str | None = field(default=None, kw_only=True)
-    """The friend or colleague who supplied this comment together with a stranger's item."""
+    """The friend or colleague who supplied this comment with a stranger's item, or who named its writer."""
+    item: str | None = field(default=None, kw_only=True)
+    """The item that the comment is on."""
     words: str | None = field(default=None, kw_only=True)
     """The `text` of a comment on a question, without the `speaker`'s name and the link to the `note`."""
     note: AnswerNote | None = field(default=None, kw_only=True)

@@ -16,6 +16,7 @@ from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.recognition import RecognitionOutcome
 from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing, SentCopy
+from pkn_protocol.control.remarks import Telling
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.sign_offs import Standing
 from pkn_protocol.control.summaries import Contributor as Contributor
@@ -137,6 +138,8 @@ class EditRequest:
     """Text to add at the end of the item's current text. It is given in place of `path` and `text`."""
     onward: bool = False
     """Whether the readers of the user's question may now forward it to a friend, a colleague or a team."""
+    tell_author: bool = False
+    """For a suggestion: as in `CommentRequest`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -546,6 +549,8 @@ class ItemDetail:
     recognition: RecognitionOutcome | None = field(default=None, kw_only=True)
     may_correct: bool = field(default=False, kw_only=True)
     """The user may correct the recognised words."""
+    telling: Telling | None = field(default=None, kw_only=True)
+    """The consent to ask for, if the user's comments reach the item's owner only with it."""
 
     def for_editor(self) -> ItemDetail:
         """Return the item as the editor should open it, with the user's `waiting` edits applied."""

@@ -76,7 +76,10 @@ NOTE_WITHDRAWN = "note-withdrawn"
 """The event that a note which the user had kept for a question's readers was withdrawn."""
 NOTE_STAYS = "note-stays"
 """The event that a kept note was taken back, and that only an admin can now delete it."""
+ARRIVED = "arrived"
+"""The event that the text of a note has come, which the user could not read when they opened it."""
 EVENT_WORDS = {
+    ARRIVED: ("wrote", "You wanted to read it, and it is here now."),
     KEPT_AFTER_WITHDRAWAL: (
         "had written on something that was withdrawn. Your words are in",
         "This copy is private.",

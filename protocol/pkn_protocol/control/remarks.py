@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
@@ -46,6 +47,42 @@ class CommentRequest:
 
     The comment is an answer to the forwarded question, or a reply to an answer.
     """
+    tell_author: bool = False
+    """Whether the user gives the consent of `ItemDetail.telling`. It has no effect where that is null."""
+
+
+@dataclass(frozen=True, slots=True)
+class Telling:
+    """The consent that lets a comment or suggestion reach the owner of a public item, a friend's friend.
+
+    `name` is the owner's name, and `through` that of a friend or colleague who knows her. `earlier_remarks`
+    counts the user's public remarks on her items, which she would get too.
+    """
+
+    name: str
+    through: str
+    earlier_remarks: int = 0
+
+    @property
+    def consequence(self) -> str:
+        """The sentences that follow the question whether to tell the owner."""
+        text = (
+            f"{self.through}, or anybody who knows you both, may then give {self.name} your name "
+            "and all your public writing, old and new, until you delete this."
+        )
+        if self.earlier_remarks:
+            text += (
+                f" That includes your {count(self.earlier_remarks, 'earlier remark')} on {self.name}’s pages."
+            )
+        return text
+
+    @property
+    def delivery(self) -> str:
+        return f"{self.name} gets it if their pkn and {self.through}’s are new enough"
+
+    @property
+    def edit_warning(self) -> str:
+        return f"{self.name} may never see an edit of this page; to reach {self.name}, suggest a change"
 
 
 @dataclass(frozen=True, slots=True)

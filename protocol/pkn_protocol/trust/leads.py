@@ -37,6 +37,8 @@ LEAD_TEXTS_DIVISOR = 4
 """The budget for the records of leads is divided by this to give the further room for their texts."""
 LEAD_TEXT_BYTES = 16 * 1024
 """Largest text of a lead that is fetched in the background. Nearly all notes are shorter."""
+MAX_LEAD_NEWS_PER_DAY = 10
+"""Limit on the comments by one partner's leads that become news. The partner could have invented them all."""
 HEADROOM_DIVISOR = 10
 """Sets the headroom that is left when an author's records are trimmed to their share of the budget.
 
@@ -64,15 +66,23 @@ class Partners:
     """The friends whom the user names to partners."""
     lead_lists: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
     """The friends whom each partner has named to the user."""
+    readers: Mapping[AuthorId, tuple[AuthorId, ...]] = field(default_factory=dict)
+    """For each partner, the other partners who have asked to be named to her."""
 
     def friends_named_to(self, person: AuthorId) -> tuple[AuthorId, ...]:
-        """Return the friends whom the user names to a person.
+        """Return the friends and readers whom the user names to a person, in ascending order.
 
         The result is empty unless the person is a partner.
         """
         if person not in self.people:
             return ()
-        return tuple(islice((friend for friend in self.own_friends if friend != person), MAX_LEADS))
+        named = dict.fromkeys((*self.own_friends, *self.readers.get(person, ())))
+        named.pop(person, None)
+        return tuple(sorted(islice(named, MAX_LEADS)))
+
+    def naming(self, author: AuthorId) -> list[AuthorId]:
+        """List the partners who have named `author` to the user, in ascending order."""
+        return sorted(partner for partner, authors in self.lead_lists.items() if author in authors)
 
     def leads(self, known: Collection[AuthorId]) -> dict[AuthorId, tuple[AuthorId, ...]]:
         """Map each author on the partners' lists to the partners who named that author.
@@ -98,6 +108,22 @@ def current_lead_lists(
         partner: frozenset(islice(dict.fromkeys(chain(*device_lists)), MAX_LEADS))
         for partner, device_lists in lead_lists_by_partner.items()
     }
+
+
+def is_within_daily_news(
+    author: AuthorId, earlier_authors: Iterable[AuthorId], lists: Iterable[Collection[AuthorId]]
+) -> bool:
+    """Tell whether one of the partners' `lists` names `author`, and still has news left for her comment.
+
+    `earlier_authors` wrote the comments that told the user in the day before hers.
+    """
+    left = [(authors, MAX_LEAD_NEWS_PER_DAY) for authors in lists if author in authors]
+    for earlier in earlier_authors:
+        left = [(authors, count - (earlier in authors)) for authors, count in left]
+        left = [(authors, count) for authors, count in left if count]
+        if not left:
+            break
+    return bool(left)
 
 
 def leads_disk_budget(max_disk: int) -> int:

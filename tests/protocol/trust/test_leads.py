@@ -13,6 +13,7 @@ from pkn_protocol.trust.leads import (
     Partners,
     choose_lead_texts,
     current_lead_lists,
+    is_within_daily_news,
     lead_size_limits,
     leads_disk_budget,
 )
@@ -74,3 +75,17 @@ def test_the_newest_texts_get_room_and_a_crowd_takes_only_its_partners_half():
     chosen = choose_lead_texts([CROWD[:10], [BEA]], texts, 1000)
     assert chosen == [*range(50), 200, 202]
     assert choose_lead_texts([CROWD[:10], [BEA]], texts, 0) == []
+
+
+def test_a_reader_is_named_to_her_author_alone_and_after_the_friends_who_publish():
+    partners = Partners(frozenset({ANNA, BEA, DORA}), (BEA, EMIL), readers={BEA: (ANNA,)})
+    assert (partners.friends_named_to(BEA), partners.friends_named_to(DORA)) == ((ANNA, EMIL), (BEA, EMIL))
+    crowded = Partners(frozenset({ANNA, BEA}), CROWD, readers={BEA: (ANNA,)})
+    assert crowded.friends_named_to(BEA) == CROWD[:MAX_LEADS]
+
+
+def test_each_partners_leads_have_ten_news_a_day():
+    lists = [{ANNA, *CROWD}, {DORA}, {EMIL, CROWD[0]}]
+    assert is_within_daily_news(ANNA, CROWD[:9], lists) and not is_within_daily_news(ANNA, CROWD[:10], lists)
+    assert is_within_daily_news(DORA, CROWD, lists) and is_within_daily_news(CROWD[0], CROWD, lists)
+    assert not is_within_daily_news(BEA, (), lists)

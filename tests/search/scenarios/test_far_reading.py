@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import pytest
 
+from pkn_client import connect
 from pkn_protocol.channel import messages as m
+from pkn_protocol.control.items import ITEM, ShowOptions
 from tests.support.chain import chain, connection, found, link, listed, opened, publish, run  # noqa: F401
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
@@ -69,6 +71,40 @@ def test_a_lead_who_is_met_loses_her_texts_before_a_stranger_could_fetch_them(ch
             bea.connect(anna)
             settle()
     assert found(anna, "resin") == ["Resin"] and with_text(anna, "resin") == []
+
+
+def test_a_note_that_did_not_open_arrives_with_news_and_an_edit_brings_its_text(chain):
+    anna, carla, bea, _ = chain
+    item = publish(bea, note("Resin", "Cure it at sixty degrees.", 400))
+    carla.stop()
+    assert "comes by itself" in anna.run("show", item).stderr
+    anna.stop()
+    anna.start()
+    carla.start()
+    anna.connect(carla)
+    bea.connect(carla)
+    settle()
+    [line] = anna.pkn("news")["lines"]
+    assert (line["event"], line["item"]["title"], with_text(anna, "resin")) == ("arrived", "Resin", ["Resin"])
+    bea.pkn("edit", item, "-", text=note("Resin", "Cure it overnight.", 400))
+    settle()
+    carla.stop()
+    assert "overnight" in anna.pkn("show", item)["text"]
+    assert "here now" not in anna.run("news").stdout
+
+
+def test_neither_an_assistants_reading_nor_a_share_makes_the_user_await_a_text(chain):
+    anna, carla, bea, _ = chain
+    short = publish(bea)
+    long = publish(bea, note("Resin", "The end.", 400))
+    assert "vinegar" in connect(anna.home).call(ITEM.of(short), ShowOptions(fetch=False)).text
+    assert listed(anna) == []
+    carla.pkn("share", long)
+    anna.stop()
+    anna.start()
+    anna.connect(carla)
+    settle()
+    assert listed(anna) == ["Resin"] and "here now" not in anna.run("news").stdout
 
 
 def test_a_result_shows_the_authors_own_mark(chain):

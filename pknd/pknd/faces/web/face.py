@@ -36,6 +36,7 @@ from pknd.faces.web.common.mentions import link_mentions
 from pknd.faces.web.common.pending import PendingFiles
 from pknd.faces.web.common.words import (
     BUILTIN_AUDIENCES,
+    STRANGER_DISTANCE,
     Speaker,
     as_former_member,
     as_sentence,
@@ -245,6 +246,8 @@ class KnownPeople:
         # The list of people lacks the name that a colleague has in a circle.
         if commenter.distance == 1 and not comment.author_claimed:
             commenter = replace(commenter, name=comment.author_name)
+        if isinstance(comment, Comment) and comment.through and commenter.distance == STRANGER_DISTANCE:
+            commenter = replace(commenter, note=f"through {comment.through}")
         # Verdicts and shares come here too.
         return credit_speaker(comment.speaker, commenter) if isinstance(comment, Comment) else commenter
 

@@ -35,6 +35,7 @@ from pknd.finding.copies.suppliers import (
     plan_link_target,
     plan_missing_links,
     plan_missing_shares,
+    plan_opened_copies,
     plan_refreshes,
     plan_update,
 )
@@ -54,10 +55,10 @@ from pknd.social.trust.references import short_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import StoredRecord, get_wire_record, stored_versions
+from pknd.storage.store.news.unread import report_text_arrived
+from pknd.storage.store.records.lookup import get_wire_record
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.supplied import Copy, copy_of, mark_opened, put_copy
+from pknd.storage.store.records.supplied import Copy, copy_of, has_content, mark_opened, put_copy, set_awaited
 
 MAX_RELAYED_BYTES = 32 * 1024 * 1024
 """Size of the largest content that a go-between fetches for a peer."""
@@ -115,6 +116,8 @@ class _OpenItemPlan(NamedTuple):
     copy: Copy | None
     update: FetchPlan | None
     links: list[FetchPlan]
+    lacks_text: bool = False
+    """Whether the user wants to read a text of which no version is stored."""
 
 
 class _RequestSlots:
@@ -145,6 +148,9 @@ class Copies:
         self._unresponsive_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
         self._requested_links = TTLCache[Cid, bool](_MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS, env.monotonic)
         self._shared_items_fetch_lock = asyncio.Lock()
+        self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS)
+        self._edited_items: set[Cid] = set()
+        """The items of leads whose new versions sync has brought, without their contents."""
 
     async def open_item(
         self, ref: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False
@@ -152,7 +158,7 @@ class Copies:
         """Store a copy of the search result or linked item that `ref` names.
 
         With `is_read`, also bring it up to date and fetch the missing items that it links to. With
-        `is_local`, ask no peer.
+        `is_local`, ask no peer, and leave a lead's item unopened.
         """
         ids = _ids_named_by(ref)
         view = self._people.view
@@ -160,8 +166,7 @@ class Copies:
         opening = _OpenItemRequest(ref, ids, is_hit, is_read, is_download, is_local)
         plan_opening = partial(self._plan_opening, opening=opening, view=view)
         plan = await self._env.store.read(plan_opening)
-        if plan.copy and not plan.copy.opened:
-            await self._env.store.write(partial(_record_copy_opened, copy=plan.copy))
+        await self._record_opening(plan)
         if is_local:
             return
         if plan.update:
@@ -169,7 +174,13 @@ class Copies:
             if is_read:
                 # The new version may have other links.
                 plan = await self._env.store.read(plan_opening)
+                await self._record_opening(plan)
         await self._fetch_link_targets(plan.links)
+
+    async def _record_opening(self, plan: _OpenItemPlan) -> None:
+        copy = plan.copy
+        if copy and (not copy.opened or (plan.lacks_text and not copy.awaited)):
+            await self._env.store.write(partial(_record_copy_opened, copy=copy, lacks_text=plan.lacks_text))
 
     async def store_author_name(self, typed_key: str) -> None:
         """Store the name of a search result's author, if the user types their key."""
@@ -244,9 +255,16 @@ class Copies:
             return None
         return _FAILURE_MESSAGES.get(reply.lacks, _PEER_NEEDS_UPGRADE_MESSAGE).format(name)
 
+    def on_records_received(self, records: Sequence[Record]) -> None:
+        """Note the edits of leads, so that an opened copy gets its new text."""
+        leads = self._people.view.leads
+        edits = (record for record in records if record.is_item and record.replaces)
+        if items := {record.item_id for record in edits if record.author in leads}:
+            self._edited_items |= items
+            self._wakeup.set()
+
     async def run(self) -> None:
-        """Refresh copies and shared items when their supplier connects, and every hour."""
-        wakeup = self._env.store.changes.wakeup(Topic.CONNECTIONS)
+        """Refresh copies and shared items when their supplier connects, after an edit, and every hour."""
         handled_connections = WeakSet[Connection]()
         last_asked_at = dict[Cid, float]()
         next_round_at = 0.0
@@ -261,10 +279,18 @@ class Copies:
             }
             handled_connections.update(self._network.connections.values())
             if new_people:
-                copies, shares = await self._env.store.read(partial(plan_refreshes, people=new_people))
-                await self._confirm_longest_waiting_copies(shares, last_asked_at)
-                await self._confirm_longest_waiting_copies(copies, last_asked_at)
-            await wakeup.wait(next_round_at - self._env.monotonic())
+                plan_groups = partial(plan_refreshes, people=new_people, view=self._people.view)
+                for plans in await self._env.store.read(plan_groups):
+                    await self._confirm_longest_waiting_copies(plans, last_asked_at)
+            await self._confirm_edited_copies()
+            await self._wakeup.wait(next_round_at - self._env.monotonic())
+
+    async def _confirm_edited_copies(self) -> None:
+        items = self._edited_items
+        self._edited_items = set()
+        if items:
+            for plan in await self._env.store.read(partial(plan_opened_copies, items=items)):
+                await self._confirm_copy(plan)
 
     async def _store_matching_hits(self, ids: _IdRange) -> bool:
         """Store the recent hits whose version or item is in `ids`. Tell whether there were any."""
@@ -296,9 +322,13 @@ class Copies:
         ref_names_version = record.item is not None and ids.includes(record.id)
         needs_update = opening.is_read or opening.is_hit or (opening.is_download and not ref_names_version)
         update = plan_update(db, item, view) if needs_update else None
+        if opening.is_local and record.author in view.leads:
+            return _OpenItemPlan(None, None, [])
         copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())
         links = plan_missing_links(db, item, view) if opening.is_read else []
-        return _OpenItemPlan(copy, update, links)
+        wants_content = (opening.is_read or opening.is_download) and not opening.is_local
+        lacks_text = bool(copy) and wants_content and _has_text(record) and not has_content(db, item)
+        return _OpenItemPlan(copy, update, links, lacks_text)
 
     async def _fetch_link_targets(self, links: list[FetchPlan]) -> None:
         """Fetch at once the first link targets that have a connected supplier and were not tried lately."""
@@ -319,34 +349,36 @@ class Copies:
             await self._confirm_copy(plan)
 
     async def _confirm_copy(self, plan: FetchPlan) -> None:
-        """Refresh a copy, or fetch a shared item. An item that was readable offline stays readable."""
-        read_store = self._env.store.read
+        """Refresh a copy, or fetch a shared item.
+
+        An item that was readable offline stays readable. A text that the user awaits is fetched, with news.
+        """
+        store = self._env.store
         item = plan.item
-        old_version = await read_store(partial(current_version, item=item))
-        if old_version is None:
+        if await store.read(partial(current_version, item=item)) is None:
             await self._fetch_state(plan, is_opened=True, long_timeout=True)
             return
-        was_readable = await read_store(partial(self._is_readable_offline, item=item, current=old_version))
+        copy, had_content = await store.read(lambda db: (copy_of(db, item), has_content(db, item)))
+        is_awaited = copy is not None and copy.awaited
+        was_readable = had_content and (copy is None or copy.opened)
         await self.refresh_copy(item)
-        state = await read_store(partial(state_of, item=item))
-        text = state.text_merge
-        ids = (*text.merged, *text.awaited) if was_readable else ()
-        for new_version in await read_store(partial(load_versions, ids=ids)):
-            payload = body_of(new_version.record).payload
+        version = await self._fetch_current_contents(item) if is_awaited or was_readable else None
+        if is_awaited and version:
+            await store.write(partial(_end_waiting, version=version, is_news=not had_content))
+
+    async def _fetch_current_contents(self, item: Cid) -> Record | None:
+        """Fetch the contents of an item's current versions, and return one whose content is stored now."""
+        read_store = self._env.store.read
+        text = (await read_store(partial(state_of, item=item))).text_merge
+        readable = None
+        for version in await read_store(partial(load_versions, ids=(*text.merged, *text.awaited))):
+            payload = body_of(version.record).payload
             if payload and payload.size <= MAX_RELAYED_BYTES:
                 # If the disk has no room, the user is told at the next reading.
                 with suppress(DomainError):
-                    await self._fetcher.fetch(new_version, CONTENT_TIMEOUT_SECONDS)
-
-    def _is_readable_offline(self, db: sqlite3.Connection, item: Cid, current: StoredRecord) -> bool:
-        """Tell whether the store has an item's content. A copy that was never opened does not count."""
-        copy = copy_of(db, item)
-        if copy and not copy.opened:
-            return False
-        if current.record.author in self._people.view.leads:
-            # Sync brings a lead's next version without its text.
-            return any(is_complete(db, version.rowid) for version in stored_versions(db, item))
-        return is_complete(db, current.rowid)
+                    if await self._fetcher.fetch(version, CONTENT_TIMEOUT_SECONDS):
+                        readable = version.record
+        return readable
 
     async def _fetch_state(
         self,
@@ -487,7 +519,19 @@ def _find_version(records: Sequence[Record], cid: Cid) -> Record | None:
     return next((record for record in records if record.id == cid and record.is_item), None)
 
 
-def _record_copy_opened(db: sqlite3.Connection, copy: Copy) -> None:
+def _has_text(version: Record) -> bool:
+    return version.is_item and version.kind != "file" and body_of(version).payload is not None
+
+
+def _end_waiting(db: sqlite3.Connection, version: Record, *, is_news: bool) -> None:
+    set_awaited(db, version.item_id, is_awaited=False)
+    if is_news:
+        report_text_arrived(db, version.id)
+
+
+def _record_copy_opened(db: sqlite3.Connection, copy: Copy, *, lacks_text: bool) -> None:
     if copy_of(db, copy.item) is None:
         put_copy(db, copy)
     mark_opened(db, copy.item)
+    if lacks_text:
+        set_awaited(db, copy.item, is_awaited=True)

@@ -302,7 +302,8 @@ class _CopyUpdate:
         origin: Copy | CopySource = source
         if self._trusted_copy and not source.is_trusted:
             origin = self._trusted_copy
-        return Copy(self._item, author, origin.supplier, origin.device, confirmed_at, opened, lapsed, far_ids)
+        copy = Copy(self._item, author, origin.supplier, origin.device, confirmed_at, opened, lapsed, far_ids)
+        return copy._replace(awaited=old_copy.awaited) if old_copy else copy
 
     def _records_from_neighbours(self) -> list[Record]:
         """List the records that count as supplied by a neighbour. A full state replaces the earlier ones."""

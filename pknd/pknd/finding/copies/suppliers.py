@@ -83,15 +83,28 @@ def plan_missing_shares(db: sqlite3.Connection, shared_items: Collection[Cid]) -
     return [share for share in dict.fromkeys(shares) if not current_version(db, share.item)]
 
 
-def plan_refreshes(db: sqlite3.Connection, people: set[AuthorId]) -> tuple[list[FetchPlan], list[FetchPlan]]:
-    """Return fetch plans for the copies that `people` supplied or wrote, and for the items they shared."""
+def plan_refreshes(db: sqlite3.Connection, people: set[AuthorId], view: PeopleView) -> list[list[FetchPlan]]:
+    """Plan the fetches of the copies that `people` supplied, wrote or can supply, and of their shares.
+
+    The groups are the copies whose text the user awaits, the shared items, and the other copies.
+    """
     shares: dict[Cid, FetchPlan] = {}
     for person in people:
         for share in plan_shared_items(db, "author = ?", person):
             shares[share.item] = share
-    items = [copy.item for copy in all_copies(db) if copy.supplier in people or copy.author in people]
-    copies = [FetchPlan(item, item, ()) for item in items if item not in shares]
-    return copies, list(shares.values())
+    awaited: list[FetchPlan] = []
+    others: list[FetchPlan] = []
+    for copy in all_copies(db):
+        sources = (copy.supplier, copy.author, *view.leads.get(copy.author, ()))
+        if copy.item not in shares and not people.isdisjoint(sources):
+            group = awaited if copy.awaited else others
+            group.append(FetchPlan(copy.item, copy.item, ()))
+    return [awaited, list(shares.values()), others]
+
+
+def plan_opened_copies(db: sqlite3.Connection, items: Iterable[Cid]) -> list[FetchPlan]:
+    """Plan the fetches of those `items` that the user has opened as copies."""
+    return [FetchPlan(item, item, ()) for item in items if (copy := copy_of(db, item)) and copy.opened]
 
 
 def plan_link_target(db: sqlite3.Connection, item: Cid, view: PeopleView) -> FetchPlan:

@@ -37,6 +37,7 @@ from pknd.finding.news.addressed import (
     other_remark_versions,
 )
 from pknd.finding.news.events import NewsEvent, detect_event, detect_late_version
+from pknd.finding.news.far_comments import is_by_author_of_copy, is_readers_word
 from pknd.finding.news.kept_notes import detect_note_event
 from pknd.finding.news.questions import NewItems
 from pknd.finding.news.watched_changes import WatchedChanges, WatchEffect
@@ -331,6 +332,8 @@ class NewsCollector:
         if remark_kind and not is_near:
             # Readers of a sealed item may be strangers to each other, but not to its author.
             is_near = not relayers_of(db, arrival.rowid).isdisjoint(view.distances)
+        if remark_kind == "comment" and not is_near:
+            is_near = _is_far_comment_welcome(db, arrival, view, is_watched=is_watched)
         stored = get_by_rowid(db, arrival.rowid) if remark_kind or arrival.has_mentions else None
         is_rating_or_share = remark_kind in ("rating", "share")
         is_known = is_near or arrival.author in view.circle_only_people
@@ -372,8 +375,9 @@ class NewsCollector:
         if is_watched and not (remark_kind or facts.own) and reason in (None, Reason.PUBLISHED):
             return Reason.VERSION
         # The news of the reply that accepts a change covers its version too. The two arrive in any order.
-        if reason is Reason.VERSION and is_near and (version := get_by_rowid(db, arrival.rowid)) is not None:
-            return None if is_accepted_change(db, version, view.me) else reason
+        if reason is Reason.VERSION and (is_near or is_by_author_of_copy(db, arrival, view)):
+            version = get_by_rowid(db, arrival.rowid)
+            return None if version and is_accepted_change(db, version, view.me) else reason
         return reason
 
 
@@ -385,6 +389,15 @@ def _news_of_unshown_record(
     if event is None:
         return []
     return [FoundNews(arrival.seq, arrival.rowid, Reason.VERSION, event=event.name, actor=event.actor)]
+
+
+def _is_far_comment_welcome(
+    db: sqlite3.Connection, arrival: QueuedArrival, view: PeopleView, *, is_watched: bool
+) -> bool:
+    """Tell whether a comment from beyond the horizon counts for the news as a near person's does."""
+    if is_by_author_of_copy(db, arrival, view):
+        return is_watched or _has_user_participated(db, arrival.item, view.me)
+    return is_readers_word(db, arrival, view)
 
 
 def _news_for_event(

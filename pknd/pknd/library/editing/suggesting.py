@@ -35,6 +35,7 @@ from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.remarks.seen_readers import check_readers_unchanged
 from pknd.library.remarks.service import audience_of_remark
+from pknd.library.remarks.telling import delivery_notice, owner_to_tell
 from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current_text, fetch_merged_text
@@ -100,6 +101,8 @@ async def send_suggestion(
         _build_comment, env, publisher, base, request, audience, mention_audience
     )
     body = replace(body, base=(*body.base, *(edit.record.id for edit in earlier_edits)))
+    if request.tell_author:
+        body = replace(body, tells=owner_to_tell(view, state, version.record))
     draft = UnsignedRecord(
         "comment", audience, item, body=body, preconditions=[not_ended_or_erased(state, base.ids[0])]
     )
@@ -111,7 +114,9 @@ async def send_suggestion(
         if request.suggest
         else f"your edit shows once the computer of {approver_names} has taken it in"
     )
-    if readers == PUBLIC and not view.circles_with(state.creator):
+    if body.tells:
+        status_message = f"your suggestion is public; {delivery_notice(view, body.tells)}"
+    elif readers == PUBLIC and not view.circles_with(state.creator):
         # Public records go only to people who subscribe to their author, and people do not reveal whom they
         # trust.
         status_message = (
@@ -149,7 +154,8 @@ def _check_request(request: EditRequest) -> None:
     other_fields = replace(
         request, path=None, text=None, title=None, tags=None, base=None, shown=(), restore=False
     )
-    if other_fields != EditRequest(suggest=request.suggest, message=request.message):
+    allowed = EditRequest(suggest=request.suggest, message=request.message, tell_author=request.tell_author)
+    if other_fields != allowed:
         raise DomainError(
             ErrorCode.NOT_YOURS,
             "only its author can change more than its text, title and tags",

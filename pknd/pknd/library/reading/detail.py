@@ -16,6 +16,7 @@ from pknd.library.reading.item_location import folder_of, parent_note
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.reading.trash import who_trashed
 from pknd.library.remarks.comment_pages import read_comment_page
+from pknd.library.remarks.telling import describe_telling
 from pknd.library.remarks.views import describe_comments, describe_shares, describe_tags, summarise_ratings
 from pknd.library.versions.history import identify_commenter, identify_person
 from pknd.library.versions.item_text import load_versions
@@ -145,4 +146,5 @@ def detail_of(
         lost_original=str(lost) if (lost := lost_original_error(db, stored.rowid)) is not None else None,
         tags_by=describe_tags(remarks.taggings, view),
         shares=describe_shares(remarks.shares, view),
+        telling=describe_telling(db, view, item_state, record),
     )

@@ -60,6 +60,7 @@ from pknd.library.remarks.onward import onward_notices, read_other_side
 from pknd.library.remarks.quotes import QuoteService
 from pknd.library.remarks.resolving import first_of_thread, latest_mark_ids, thread_marks
 from pknd.library.remarks.seen_readers import check_readers_unchanged
+from pknd.library.remarks.telling import delivery_notice, owner_to_tell
 from pknd.library.remarks.verdicts import choose_mark_base, verdicts_on
 from pknd.library.sources.publish import UnchangedItem, prepare_publication
 from pknd.library.versions.editors import is_own
@@ -143,6 +144,8 @@ class RemarkService:
         if request.quote is not None and (request.mark is not None or about != target.record.id):
             raise DomainError(ErrorCode.BAD_REQUEST, "a reply or a mark has no quote", "leave the quote out")
         body = Comment(about, text)
+        if request.tell_author:
+            body = replace(body, tells=owner_to_tell(self._people.view, state, target.record))
         if request.onward:
             other_party = await self._env.store.read(
                 partial(read_other_side, view=self._people.view, question=target.record, about=about)
@@ -494,7 +497,9 @@ class RemarkService:
             if readers == PUBLIC
             else None
         )
-        if copy and copy.author != copy.supplier:
+        if isinstance(body, Comment) and body.tells:
+            warnings += (f"this is public; {delivery_notice(self._people.view, body.tells)}",)
+        elif copy and copy.author != copy.supplier:
             author, supplier_label = map(self._people.view.peer_label, (copy.author, copy.supplier))
             warnings += (f"this is public: {supplier_label} sees it, but {author} may never get it",)
         if isinstance(body, Comment):

@@ -26,6 +26,7 @@ from pknd.library.remarks.erased_quotes import QuoteFilter
 from pknd.library.remarks.quotes import to_api_quote
 from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.sent_notes import describe_other_readers, list_sent_copies
+from pknd.library.remarks.telling import go_between_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.library.versions.editors import controls_item
 from pknd.library.versions.history import identify_commenter, identify_person
@@ -106,7 +107,8 @@ def describe_comments(
             quote=to_api_quote(quote) if (quote := quote_filter.visible_quote(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in first_ids else False,
             onward=record.body.onward,
-            through=supplier_name if copy and copy.covers(record) else None,
+            through=supplier_name if copy and copy.covers(record) else go_between_of(db, view, record),
+            item=cid_text(record.item_id),
         )
         described.append(comment)
     described = add_conversation_details(db, view, newest.values(), described)

@@ -19,7 +19,7 @@ from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
-from pknd.social.trust.leads import friends_given_as_leads
+from pknd.social.trust.leads import friends_given_as_leads, readers_to_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -68,7 +68,9 @@ class LeadKeeper:
         """The last list on each connection. Its sender may become a partner later."""
         self._former_leads: dict[AuthorId, float] = {}
         """Former leads whose records are deleted, with the time at which they are forgotten."""
-        self._wakeup = env.store.changes.wakeup(Topic.PEOPLE, Topic.SETTINGS, Topic.STATES, Topic.REMOVALS)
+        self._wakeup = env.store.changes.wakeup(
+            Topic.PEOPLE, Topic.SETTINGS, Topic.STATES, Topic.REMARKS, Topic.REMOVALS
+        )
 
     def receive(self, connection: Connection, message: m.Leads | m.Want) -> None:
         """Note a peer's list. It is empty if the first want comes without one."""
@@ -142,7 +144,8 @@ class LeadKeeper:
         ]
         ended_lists = [lead_list for lead_list in stored.values() if _has_ended(lead_list, view, now)]
         own_list = friends_given_as_leads(db, view, self._people.give_leads)
-        has_own_list_changed = own_list != view.partners.own_friends
+        readers = readers_to_name(db, view, self._people.give_leads)
+        has_own_list_changed = own_list != view.partners.own_friends or readers != view.partners.readers
         is_view_outdated = has_own_list_changed or any(plan_lead_hiding(db, view.leads, ()))
         return _LeadListChanges(new_lists, ended_lists, is_view_outdated)
 

@@ -15,6 +15,7 @@ from pkn_protocol.teams.team import readers_of
 from pkn_protocol.trust.leads import MAX_PARTNER_TEAM_SIZE, Partners, current_lead_lists, leads_disk_budget
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lead_quota import LeadQuota
+from pknd.storage.store.records.tellers import owners_told_by
 from pknd.storage.store.social.leads import lead_lists, leads_left_out_by_quota, people_with_public_items
 
 
@@ -53,6 +54,21 @@ def friends_given_as_leads(
     return people_with_public_items(db, view.trusted) if gives_leads(view, give_leads) else ()
 
 
+def readers_to_name(
+    db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
+) -> dict[AuthorId, tuple[AuthorId, ...]]:
+    """Map each partner to the other partners whose comments ask to be named to her.
+
+    A mere lead is never named, so names cannot circle. The map is empty unless `gives_leads` is true.
+    """
+    partners = partners_of(view) if gives_leads(view, give_leads) else frozenset()
+    readers: dict[AuthorId, tuple[AuthorId, ...]] = {}
+    for reader in sorted(partners):
+        for owner in owners_told_by(db, reader) & partners:
+            readers[owner] = (*readers.get(owner, ()), reader)
+    return readers
+
+
 def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None, now: int) -> PeopleView:
     """Return a copy of a view with `partners` and `leads` filled in.
 
@@ -70,7 +86,8 @@ def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
         partner: authors - excluded_authors
         for partner, authors in current_lead_lists(valid_lists, partner_ids, now).items()
     }
-    partners = Partners(partner_ids, friends_given_as_leads(db, view, give_leads), leads_by_partner)
+    own_friends = friends_given_as_leads(db, view, give_leads)
+    partners = Partners(partner_ids, own_friends, leads_by_partner, readers_to_name(db, view, give_leads))
     return replace(view, partners=partners, leads=partners.leads(view.known_people))
 
 

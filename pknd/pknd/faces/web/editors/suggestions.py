@@ -52,7 +52,12 @@ async def _send_suggestion(request: web.Request) -> web.StreamResponse:
 
     async def save(form: EditorForm) -> tuple[str, Sequence[str]]:
         await check_merge_outcome(face, item, outcome)
-        change = replace(await build_edit_request(form, item), suggest=True, message=form.values["message"])
+        change = replace(
+            await build_edit_request(form, item),
+            suggest=True,
+            message=form.values["message"],
+            tell_author=form.values["tell_author"] == "yes",
+        )
         suggestion = await face.library.items.edit(ref, change)
         return f"/items/{suggestion.item}", suggestion.warnings
 

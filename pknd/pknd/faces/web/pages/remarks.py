@@ -81,7 +81,9 @@ async def _post_comment(request: web.Request) -> web.StreamResponse:
         if error.code != ErrorCode.CONFLICT:
             raise
         # A section may wait for a removal. The text must outlast that.
-        kept_fields = {name: form_field(fields, name) for name in ("edit", "reply_to", "onward")}
+        kept_fields = {
+            name: form_field(fields, name) for name in ("edit", "reply_to", "onward", "tell_author")
+        }
         reason, text = error.line(), form_field(fields, "text")
         # The quote may have been erased, so neither the form nor the reason repeats it.
         if isinstance(error, QuoteMissingError):
@@ -125,6 +127,7 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
             before=form_field(fields, "before"),
             after=form_field(fields, "after"),
             onward=form_field(fields, "onward") == "yes",
+            tell_author=form_field(fields, "tell_author") == "yes",
         )
         new_comment = await face.library.remarks.comment(ref, comment_request)
         comment_id = new_comment.id
@@ -192,6 +195,7 @@ async def _post_verdict(request: web.Request) -> web.StreamResponse:
         mark=form_field(fields, "mark"),
         base=tuple(form_field(fields, "base").split()),
         onward=form_field(fields, "onward") == "yes",
+        tell_author=form_field(fields, "tell_author") == "yes",
     )
     try:
         if form_field(fields, "keep") and comment_request.reply_to:
@@ -205,8 +209,9 @@ async def _post_verdict(request: web.Request) -> web.StreamResponse:
         return face.render(request, "unsent.html", status=409, refusal=error, text=comment_request.text)
     except WriteConflict as error:
         return _show_write_conflict(request, error, comment_request.text)
+    has_other_readers = comment_request.reply_to or comment_request.tell_author
     return face.redirect_with_warnings(
-        request, f"/items/{written.item}", written.warnings if comment_request.reply_to else ()
+        request, f"/items/{written.item}", written.warnings if has_other_readers else ()
     )
 
 

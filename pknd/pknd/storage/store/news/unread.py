@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from pkn_protocol.control.news import (
+    ARRIVED,
     ERASED,
     LATE,
     MOVED_IN,
@@ -30,9 +31,11 @@ from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_c
 from pknd.storage.store.records.relayed import IS_RELAYED_BY_NEAR
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
+    copy_row_sql,
     in_circle_sql,
     no_attachment_sql,
     not_blocked_sql,
+    tells_user_sql,
 )
 from pknd.storage.store.rows import insert_from_values, select_in, slice_into_batches
 from pknd.storage.store.settings import ENTRIES_COUNTED, NEWS_SEEN_AT
@@ -67,12 +70,14 @@ _MATCHES_AUDIENCE_SQL = "coalesce(? = coalesce(record.audience, 'public'), 1)"
 _FEED_NUMBER_OF_ITEM_SQL = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
 # Published items are news while their author is trusted. Personal news stay while their author or
 # relayer is within the horizon. All members of a circle count. Matches are news from any author.
+# So do a comment that tells the user, and one by the author of a copy.
 # Outside a circle, a colleague counts for personal news and for items addressed to the user.
 _VALID_REASON = (
     "CASE WHEN news.reason IN ('version', 'watched') OR record.author IN"  # noqa: S608
     f" (SELECT author FROM person WHERE trust = 'trusted') OR {in_circle_sql()}"
     " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question')"
-    f" AND (record.author IN (SELECT author FROM near) OR {IS_RELAYED_BY_NEAR}))"
+    f" AND (record.author IN (SELECT author FROM near) OR {IS_RELAYED_BY_NEAR}"
+    f" OR {tells_user_sql()} OR (record.kind = 'comment' AND EXISTS (SELECT 1 FROM {copy_row_sql()}))))"
     f" OR ({by_colleague_sql()} AND (news.reason NOT IN ('published', 'feed')"
     " OR record.audience LIKE 'did:%'))"
     f" OR (news.reason = 'feed' AND {_FEED_NUMBER_OF_ITEM_SQL} IS NOT NULL) THEN news.reason END"
@@ -203,6 +208,21 @@ def put_news(db: sqlite3.Connection, found_news: Sequence[FoundNews], *, last_se
             (_WATCHED_PAGE_NEWS_REASON, count - MAX_NEWS),
         )
         _drop_orphaned_matches(db)
+
+
+def report_text_arrived(db: sqlite3.Connection, version: Cid) -> None:
+    """Add the news that a version's text has come. It takes the place of other news of that version."""
+    for row, author, item in db.execute(
+        "SELECT rowid, author, item FROM record WHERE id = ?", (version,)
+    ).fetchall():
+        # News are numbered by the queue of arrivals, which ignores the unopened records of leads.
+        for (seq,) in db.execute("INSERT INTO arrival (record) VALUES (?) RETURNING seq", (row,)).fetchall():
+            db.execute("DELETE FROM arrival WHERE seq = ?", (seq,))
+            db.execute("DELETE FROM news WHERE record = ?", (row,))
+            db.execute(
+                "INSERT INTO news (seq, record, reason, event, actor, about) VALUES (?, ?, ?, ?, ?, ?)",
+                (seq, row, Reason.VERSION, ARRIVED, author, item),
+            )
 
 
 def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:

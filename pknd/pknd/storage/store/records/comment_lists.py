@@ -12,11 +12,11 @@ from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.links import LINKS_TO_ITEM
 from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, StoredRecord, stored_from_row
 from pknd.storage.store.records.version_list import VersionIds
-from pknd.storage.store.records.visibility import by_known_sql, no_hidden_lead_sql, visible_sql
+from pknd.storage.store.records.visibility import by_known_sql, no_hidden_comment_sql, visible_sql
 
 _IS_VISIBLE_COMMENT_SQL = (
     "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"  # noqa: S608
-    f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {no_hidden_lead_sql()}"
+    f" AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked') AND {no_hidden_comment_sql()}"
 )
 _FROM_SHOWN_COMMENTS_SQL = (
     "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"

@@ -71,6 +71,8 @@ class RecordFields(NamedTuple):
     """
     speaker: str | None = None
     """The name of the person whose words the record only repeats, as a referral or a kept note does."""
+    tells: bytes | None = None
+    """The owner to whom the writer of a public comment may be named."""
 
 
 FIELD_COLUMNS = ", ".join(RecordFields._fields)
@@ -106,6 +108,7 @@ def fields_of(record: Record) -> RecordFields:
             has_quote=body.quote is not None,
             has_mentions=bool(body.mentions),
             brings=None if body.onward or body.introduces else body.encloses,
+            tells=None if record.audience else body.tells,
             speaker=stated_speaker(record),
         )
     if record.kind == hidden.KIND:

@@ -15,7 +15,7 @@ from pknd.storage.store.rows import select_from_values
 _COLUMNS = (
     "record.rowid, record.item, record.author, size, complete, head AND shown,"  # noqa: S608
     f" record.item IN (SELECT item FROM supplied UNION {OPENED_OR_SHARED}),"
-    " record.item IN (SELECT item FROM supplied WHERE opened)"
+    " record.item IN (SELECT item FROM supplied WHERE awaited)"
 )
 _SHORT_TEXTS = (
     "CROSS JOIN payload ON payload.record = record.rowid"
@@ -34,12 +34,12 @@ class LeadText(NamedTuple):
     is_current: bool
     is_exempt: bool
     """Whether the item is a copy or was shared. Its texts then take none of the leads' room, and stay."""
-    is_opened: bool
+    is_awaited: bool
 
     @property
     def is_missing(self) -> bool:
-        """Whether the text is worth fetching. The round that confirms copies fetches an opened one."""
-        return self.is_current and not (self.is_stored or self.is_opened)
+        """Whether the text is worth fetching. The round that confirms copies fetches an awaited one."""
+        return self.is_current and not (self.is_stored or self.is_awaited)
 
     @property
     def is_removable(self) -> bool:

@@ -171,10 +171,11 @@ def outgoing_records_of(
     """List an item's versions and remarks for sending to a peer, oldest first.
 
     A record is listed if it is public, or is sealed with a key whose tag is in `scopes`. Records dated before
-    `since` (ms) are left out.
+    `since` (ms) are left out, and so are the records of hidden leads.
     """
     rows = db.execute(
-        "SELECT id, author, block, scope, time FROM record WHERE item = ?1 AND wire AND time >= ?2"
+        "SELECT id, author, block, scope, time FROM record WHERE item = ?1 AND wire AND time >= ?2"  # noqa: S608
+        f" AND (scope <> x'' OR {no_hidden_lead_sql()})"
         " UNION SELECT outside.id, outside.author, outside.block, outside.scope, outside.time"
         " FROM record AS opened JOIN record AS outside ON outside.inner = opened.rowid"
         " WHERE opened.item = ?1 AND outside.wire AND outside.time >= ?2 ORDER BY 5, 1",

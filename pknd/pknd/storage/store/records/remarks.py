@@ -33,7 +33,13 @@ from pknd.storage.store.records.lookup import (
     stored_from_row,
 )
 from pknd.storage.store.records.recognised import reindex_words
-from pknd.storage.store.records.visibility import by_known_sql, by_near_sql, in_circle_sql, no_hidden_lead_sql
+from pknd.storage.store.records.visibility import (
+    by_known_sql,
+    by_near_sql,
+    in_circle_sql,
+    no_hidden_comment_sql,
+    no_hidden_lead_sql,
+)
 from pknd.storage.store.settings import COPY_NAME, ENCLOSURE_ITEM, OWNER
 
 IS_REMARK = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
@@ -236,7 +242,7 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, with_comments: bo
         {**values, "most": MAX_RATINGS_BY},
     ).fetchall()
     return Remarks(
-        read_kind("comment", no_hidden_lead_sql()) if with_comments else (),
+        read_kind("comment", no_hidden_comment_sql()) if with_comments else (),
         read_kind("share", no_hidden_lead_sql()),
         read_kind("tagging", by_known_sql()),
         (count, total),

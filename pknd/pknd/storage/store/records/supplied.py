@@ -44,6 +44,8 @@ class Copy(NamedTuple):
 
     A neighbour is a colleague, or a person within the trust horizon.
     """
+    awaited: bool = False
+    """Whether the user asked for the text while no version of it was stored."""
 
     def covers(self, record: Record) -> bool:
         """Tell whether a record is by the copy's author, or was supplied with the copy."""
@@ -67,7 +69,7 @@ def all_copies(db: sqlite3.Connection) -> list[Copy]:
 
 
 def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
-    db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?, ?)", copy)
+    db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", copy)
     if copy.opened:
         _queue_for_embedding(db, copy.item)
     else:
@@ -79,6 +81,16 @@ def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
 def mark_opened(db: sqlite3.Connection, item: Cid) -> None:
     db.execute("UPDATE supplied SET opened = 1 WHERE item = ?", (item,))
     _queue_for_embedding(db, item)
+
+
+def set_awaited(db: sqlite3.Connection, item: Cid, *, is_awaited: bool) -> None:
+    db.execute("UPDATE supplied SET awaited = ? WHERE item = ?", (is_awaited, item))
+
+
+def has_content(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether the content of any version of an item is stored."""
+    query = "SELECT 1 FROM record CROSS JOIN payload ON record = record.rowid WHERE item = ? AND +complete"
+    return db.execute(query, (item,)).fetchone() is not None
 
 
 def _queue_for_embedding(db: sqlite3.Connection, item: Cid) -> None:

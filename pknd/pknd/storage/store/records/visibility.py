@@ -1,7 +1,7 @@
 """SQL conditions that decide which records the user sees.
 
 Each function takes the alias that a query gives to the table `record`. The conditions use the aliases
-`share`, `sharing`, `note` and `answer` for their own subqueries, so a caller must pass none of these.
+`share`, `sharing`, `own`, `note` and `answer` for their subqueries, so a caller must pass none of these.
 """
 
 # ruff: noqa: S608 (the arguments are aliases from the source, never data)
@@ -96,11 +96,28 @@ def no_hidden_lead_sql(alias: str = "record") -> str:
     """Exclude the public records of hidden leads (friends' friends whom the user never met).
 
     The records of an item are not excluded if the user has opened the item, or a known person has shared it.
+    A share of the user's own item uncovers nothing.
     """
     return (
         f"(+{alias}.author NOT IN lead OR {alias}.audience NOT NULL"
         f" OR (+{alias}.item IN ({_OPENED_ITEMS}) AND EXISTS (SELECT 1 FROM {copy_row_sql(alias)}))"
-        f" OR +{alias}.item IN ({_SHARED_ITEMS}))"
+        f" OR (+{alias}.item IN ({_SHARED_ITEMS}) AND NOT {_on_own_item_sql(alias)}))"
+    )
+
+
+def no_hidden_comment_sql(alias: str = "record") -> str:
+    """Like `no_hidden_lead_sql`, but keep the comments on the user's items that tell the user."""
+    return f"({no_hidden_lead_sql(alias)} OR ({tells_user_sql(alias)} AND {_on_own_item_sql(alias)}))"
+
+
+def tells_user_sql(alias: str = "record") -> str:
+    """Select the comments whose writers have asked to be named to the user."""
+    return f"coalesce(+{alias}.tells = {OWNER_SQL}, 0)"
+
+
+def _on_own_item_sql(alias: str) -> str:
+    return (
+        f"EXISTS (SELECT 1 FROM item_state AS own WHERE own.item = {alias}.item AND +own.owner = {OWNER_SQL})"
     )
 
 
