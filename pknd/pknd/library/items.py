@@ -67,7 +67,7 @@ from pknd.library.links.link_cache import LinkCache
 from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import LinkService
 from pknd.library.links.warnings import file_warnings
-from pknd.library.publishing.attachments import MARKUP_SUFFIXES
+from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import retry_on_conflict
@@ -259,9 +259,9 @@ class Items:
     async def _mark_file_not_attachment(self, request: PublishRequest, record: Record) -> None:
         """Record that the user published a file by itself, so that it never counts as a mere attachment.
 
-        Markup files, such as Markdown, need no such record, because they are never attachments.
+        Notes need no such record, because they are never attachments.
         """
-        if request.path is not None and not request.path.lower().endswith(MARKUP_SUFFIXES):
+        if request.path is not None and not is_note_name(request.path):
             await self._env.store.write(lambda db: mark_standalone(db, record.item_id))
 
     async def edit(

@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
+from pknd.formats.capture.notes.drawings import MARKDOWN_DRAWING_SUFFIX
 from pknd.library.publishing.preconditions import Precondition, no_new_links, same_heads
 from pknd.social.trust.audiences import clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PUBLIC
@@ -34,8 +35,14 @@ from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.standalone import is_standalone
 
 MARKUP_SUFFIXES = tuple(suffix for suffix in NOTE_SUFFIXES if suffix not in (".txt", ".html", ".htm"))
-"""Suffixes of files that count as notes, never as attachments."""
+"""Suffixes of files that count as notes, never as attachments. Drawings are the exception."""
 _MAX_LINKING_NOTES = 10_000
+
+
+def is_note_name(path: str) -> bool:
+    """Tell whether a file's name is that of a note, and not that of a picture, document or drawing."""
+    name = path.lower()
+    return name.endswith(MARKUP_SUFFIXES) and not name.endswith(MARKDOWN_DRAWING_SUFFIX)
 
 
 @value_class

@@ -19,10 +19,10 @@ from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind,
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, needs_link_update
-from pknd.library.publishing.bookmarks import read_bookmark_note
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased, same_heads, same_source
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import UnsignedVersion
+from pknd.library.sources.bookmark_versions import merge_bookmark, private_tags_warning, without_private_tags
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.carry_over import carry_over_metadata
 from pknd.library.sources.converted_files import is_converted
@@ -332,9 +332,14 @@ def draft_file_version(
     if plan.left is not None:
         if state.kind == ItemKind.PAGE and parsed.kind is ItemKind.NOTE:
             parsed = replace(parsed, kind=ItemKind.PAGE)
+        warning: str | None = None
+        if source.digest == MERGED_BOOKMARK_DIGEST and not widens_audience(plan.left, plan.audience, people):
+            parsed, warning = merge_bookmark(db, files, current.record, parsed, title=parsed.title)
+            parsed = replace(parsed, tags=tuple(dict.fromkeys((*parsed.tags, *body_of(current.record).tags))))
+            parsed = without_private_tags(parsed, source)
         # A colleague's item continues, whatever becomes of the user's copy of its file.
         lineage = state.lineage if is_own(state, people.me) else ()
-        return replace(draft, parsed=parsed).with_fields(was=lineage), None
+        return replace(draft, parsed=parsed).with_fields(was=lineage), warning
     file_version = (get_record(db, source.record) or current).record
     own_versions = own_heads(db, state, people.me)
     title = parsed.title
@@ -363,9 +368,11 @@ def draft_file_version(
         source=stable_source_hash(db, state, file_version, parsed.name),
         cleaned=erasure_level_for_file(db, state),
     )
-    warning: str | None = None
+    warning = private_tags_warning(source, newest_version)
+    parsed = without_private_tags(parsed, source)
     if source.digest == MERGED_BOOKMARK_DIGEST:
-        parsed, warning = _merge_bookmark(db, files, newest_version, parsed, title=title)
+        parsed, merge_warning = merge_bookmark(db, files, newest_version, parsed, title=title)
+        warning = warning or merge_warning
     elif source.digest == LOCATION_LEAK_DIGEST:
         next_step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
         warning = Notice("its earlier version still names the place", next_step)
@@ -402,30 +409,6 @@ def plan_as_page(db: sqlite3.Connection, plan: FilePlan) -> FilePlan:
     if state_of(db, plan.source.item).kind != ItemKind.NOTE or (plan.is_same and plan.is_fixed):
         return plan
     return replace(plan, as_page=True, is_same=False)
-
-
-def _merge_bookmark(
-    db: sqlite3.Connection, files: BlockFiles, existing: Record, parsed: ParsedContent, *, title: str
-) -> tuple[ParsedContent, str | None]:
-    """Merge an imported bookmark with the bookmark that the user already has."""
-    old_note = ""
-    text = parsed.text or ""
-    warning = None
-    if isinstance(existing.body, Item):
-        try:
-            old_note = read_bookmark_note(db, files, existing.body)
-        except DomainError:
-            warning = Notice(
-                "its earlier note could not be read, and stays in the version before",
-                NextStep(Step.SHOW_HISTORY, {"item": cid_text(existing.item_id)}),
-            )
-        if existing.body.title in (parsed.url or ""):  # The old title is only the address.
-            parsed = replace(parsed, title=title)
-    if not old_note or old_note in text:
-        return parsed, warning
-    text = f"{text}\n\n{old_note}".strip()
-    data = text.encode("utf-8", "replace")
-    return replace(parsed, text=text, excerpt=f"{text}\n{parsed.url}", data=data, size=len(data)), warning
 
 
 def lacks_links(db: sqlite3.Connection, plan: FilePlan, links: Targets, me: AuthorId) -> bool:

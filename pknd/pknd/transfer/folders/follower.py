@@ -34,12 +34,11 @@ from pknd.base.threads import threadsafe_callback
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
-from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
 from pknd.storage.store.sources.source_files import Source, source_at
-from pknd.transfer.folders.attachments import find_waiting_attachments, is_note
+from pknd.transfer.folders.attachments import find_waiting_attachments, is_note, may_be_attachment
 from pknd.transfer.folders.debouncing import ChangeDebouncer, FileState
 from pknd.transfer.folders.disappearances import Disappearances
 from pknd.transfer.folders.events import FolderWatcher
@@ -114,7 +113,7 @@ class FolderFollower:
         self.skipped_files: list[FoundFile] = []
         self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
         self.newly_ignored: set[Path] = set()
-        """Files and folders that are ignored now, but that releases up to 0.6 imported."""
+        """Files and folders that are ignored now, but that an earlier release imported."""
         self.reported_paths: tuple[Path, ...] = ()
         """Files that are ignored now but still shared, and that the user has been told about.
 
@@ -482,7 +481,7 @@ class FolderFollower:
             return
         empty_paths = {path for path in paths if not settled[path].size}
         # Failed notes come along, since they decide who sees their pictures.
-        if not all(path.lower().endswith(MARKUP_SUFFIXES) for path in paths):
+        if self._failed and await run_in_own_thread(lambda: any(map(may_be_attachment, paths))):
             paths += [path for path in self._failed if is_note(path) and path not in self._debouncer]
         stamps = {path: self._last_scan.stamps[path] for path in paths}
         postponed_paths: set[str] = set()

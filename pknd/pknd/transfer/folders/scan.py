@@ -74,8 +74,10 @@ class FolderScan:
         except FileNotFoundError:
             return True
         stamp = self.stamps[entry.path] = _compute_stamp(entry.path, file_stat)
+        # A program's settings may have begun to hide a shared file, and the user is told of that.
+        rechecks = self.rechecks_ignore_rules or rules.program_files
         return stamp in self.known_stamps and not (
-            self.rechecks_ignore_rules and rules.excluding_file(entry.path, is_folder=False)
+            rechecks and rules.excluding_file(entry.path, is_folder=False)
         )
 
 

@@ -50,7 +50,9 @@ from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files
 from pknd.transfer.importing.folder_planning import needs_folder_name_consent
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.left_behind import (
+    LEFT_OUT_AUDIENCE,
     find_still_shared,
+    find_unreported_attachments,
     mark_reported,
     report_overshared_items,
     with_overshared_items,
@@ -203,14 +205,17 @@ class FollowedFolderService:
         return [left_item.path for left_item in summary.left if left_item.path in paths]
 
     async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
-        """Find the items that are still shared, although their files are ignored now.
+        """Find the items that are still shared, although their files are ignored or have fewer readers now.
 
         Items that the user has already been told about are omitted.
         """
         paths = list(follower.newly_ignored)
         people = self._importer.people
         return await self._env.store.read(
-            partial(find_still_shared, paths=paths, people=people, only_unreported=True)
+            lambda db: [
+                *find_still_shared(db, paths, people, only_unreported=True),
+                *find_unreported_attachments(db, follower.folder.path, people),
+            ]
         )
 
     async def list_for_review(self) -> list[ReviewEntry]:
@@ -309,7 +314,9 @@ class FollowedFolderService:
         gone = follower.missing.gone_files
         if unreported_items := await self._find_unreported_items(follower):
             await self._env.store.write(partial(mark_reported, items=unreported_items))
-            follower.reported_paths += tuple(Path(left_item.path) for left_item in unreported_items)
+            follower.reported_paths += tuple(
+                Path(left_item.path) for left_item in unreported_items if left_item.now == LEFT_OUT_AUDIENCE
+            )
 
         def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
             # The trash changes no file, so the follower does not notice it.

@@ -74,6 +74,7 @@ from pknd.transfer.importing.own_exports import DELETED_REASON
 from pknd.transfer.importing.relinking import dead_link_notes, may_lack_links, relink
 from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, describe_failure
 from pknd.transfer.importing.team_wikis import restore_wikis
+from pknd.transfer.importing.unmarked_notes import warn_of_unmarked_notes
 from pknd.transfer.importing.withheld import (
     check_uncovered_pictures,
     narrow_audience_notes,
@@ -408,6 +409,10 @@ class Importer:
             for number, plan in import_plan.to_write.items()
             if number in written.stored or request.dry_run
         }
+        shared_files = [scan.path(number) for number, plan in imported.items() if plan.audience != PRIVATE]
+        unmarked_warnings = await asyncio.to_thread(
+            warn_of_unmarked_notes, () if scan.keeps_audience else shared_files
+        )
         yield ImportSummary(
             len(imported),
             len(import_plan.unchanged),
@@ -443,7 +448,7 @@ class Importer:
             with_place=0 if keep_metadata else _count_shared_geotagged_files(scan, imported),
             continued=tuple(import_plan.continued.values()),
             unconfirmed=tuple(import_plan.unconfirmed),
-            cautions=(*picture_warnings, *import_plan.cautions),
+            cautions=(*unmarked_warnings, *picture_warnings, *import_plan.cautions),
             account=await self._env.store.read(
                 lambda db: build_import_report(db, scan, import_plan.unchanged | imported, people)
             ),

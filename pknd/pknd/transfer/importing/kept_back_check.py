@@ -270,7 +270,7 @@ class KeptBackCheck:
         for number, match in self._matching_rows_by_file.items():
             scanned = self._scan.files.get(number)
             hashes = self._hashes.get(number)
-            if scanned is None or hashes is None or scanned.is_attachment != attachments:
+            if scanned is None or hashes is None or _is_checked_as_attachment(scanned) != attachments:
                 continue
             if scanned.is_retracted or scanned.is_doubted:
                 continue
@@ -369,6 +369,11 @@ class KeptBackCheck:
             return
         if scan.is_on_disk(scanned) and (hashes := self._hashes.get(number) or hash_file(path)) is not None:
             self._new_rows.append(hashes.to_kept_back_row(Reason.NARROWER, audience))
+
+
+def _is_checked_as_attachment(scanned: ScannedFile) -> bool:
+    """A drawing or canvas is checked with the notes, since its pictures must wait with it."""
+    return scanned.is_attachment and not scanned.is_drawing
 
 
 def _has_private_item(causes: Iterable[KeptBackFile]) -> bool:

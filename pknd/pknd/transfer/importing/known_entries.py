@@ -21,6 +21,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.conversion import NoteSummary, make_import_key
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.syntax.entities import unescape
 from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.records.states import current_version
@@ -55,9 +56,16 @@ class KnownBookmarks:
         if self._bookmark_by_url is None:
             self._bookmark_by_url = self._load_bookmarks(db)
         record = self._bookmark_by_url.pop(parsed.url, None)
+        if record is None and (garbled_url := unescape(parsed.url)) != parsed.url:
+            # Releases up to 0.8 took the `&cent` of `&center=` for an entity.
+            record = self._bookmark_by_url.pop(garbled_url, None)
         if record is None or not isinstance(record.body, Item):
             return None
-        adds_content = bool(parsed.text) or not set(parsed.tags) <= set(record.body.tags)
+        adds_content = (
+            bool(parsed.text)
+            or parsed.url != record.body.url
+            or not set(parsed.tags) <= set(record.body.tags)
+        )
         return Source(
             replace(file, digest=MERGED_BOOKMARK_DIGEST) if adds_content else file, record.item_id, record.id
         )

@@ -17,10 +17,12 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.copies import draft_moved_notice, loses_readers, require_item_body
+from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.canonical_paths import canonical_path
+from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import load_versions
@@ -36,7 +38,7 @@ from pknd.storage.store.sources.source_files import source_at, sources_below
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.batches import BATCH_FILES
 
-_LEFT_OUT_AUDIENCE = "nobody"
+LEFT_OUT_AUDIENCE = "nobody"
 """The audience of a file that an import leaves out."""
 
 
@@ -51,6 +53,8 @@ def find_replaced_versions(
     for number, plan in plans.items():
         if plan.left is None or plan.source is None or loses_readers(plan.left, plan.audience, people):
             continue
+        if plan.source.digest == MERGED_BOOKMARK_DIGEST:
+            continue  # The old bookmark has tags or a note that the new readers do not get.
         if name_in(plan.left) is not None and plan.left not in people.circles:
             continue
         state = state_of(db, plan.source.item)
@@ -95,7 +99,7 @@ def describe_left_item(left_item: LeftItem, people: PeopleView, *, moves: bool =
 
     Replace the old and the new audience by the names that the user types, and note which audience is wider.
     """
-    new_audience = PRIVATE if left_item.now == _LEFT_OUT_AUDIENCE else left_item.now
+    new_audience = PRIVATE if left_item.now == LEFT_OUT_AUDIENCE else left_item.now
     return replace(
         left_item,
         audience=audience_label(people, left_item.audience),
@@ -129,6 +133,9 @@ async def report_overshared_items(
     item of a newly ignored file is reported only once.
     """
     paths = [Path(file.path) for file in summary.ignored if file.corrected]
+    # An earlier release may have shared such an export whole, as an ordinary file.
+    export_paths = [Path(export.path) for export in summary.exports]
+    paths += await store.read(lambda db: [path for path in export_paths if source_at(db, path)])
     unreported_items = await store.read(
         partial(find_still_shared, paths=paths, people=people, only_unreported=True)
     )
@@ -136,6 +143,18 @@ async def report_overshared_items(
         await store.write(partial(mark_reported, items=unreported_items))
     summary = replace(summary, left=(*summary.left, *unreported_items))
     return await store.read(partial(with_overshared_items, summary=summary, roots=roots, people=people))
+
+
+def find_unreported_attachments(db: sqlite3.Connection, root: Path, people: PeopleView) -> list[LeftItem]:
+    """List the old items below `root` whose files have lost readers although their own text says nothing.
+
+    Such files are pictures, documents and drawings. Items that the user knows of are omitted.
+    """
+    return [
+        describe_left_item(left_item, people)
+        for left_item in _find_overshared_former_items(db, root, people)
+        if not (is_note_name(left_item.path) or IGNORED_ITEM.of(left_item.id).exists(db))
+    ]
 
 
 def mark_reported(db: sqlite3.Connection, items: Iterable[LeftItem]) -> None:
@@ -186,7 +205,7 @@ def find_still_shared(
             ):
                 left_items.append(
                     describe_left_item(
-                        LeftItem(format_path(source.path), item, old_audience, _LEFT_OUT_AUDIENCE), people
+                        LeftItem(format_path(source.path), item, old_audience, LEFT_OUT_AUDIENCE), people
                     )
                 )
     return left_items

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pknd.base.errors import DomainError
+from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.clutter import NEVER_IMPORTED_NAMES, PLACEHOLDER_REASON, file_clutter_reason
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import capture_file
@@ -27,6 +28,7 @@ from pknd.formats.capture.files.unreadable import (
     read_error,
     suppress_missing,
 )
+from pknd.formats.capture.notes.drawings import CANVAS_SUFFIXES, is_canvas, is_markdown_drawing, shown_files
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.links import possible_links
 from pknd.library.links.file_names import FileNameIndex
@@ -42,6 +44,7 @@ from pknd.storage.store.sources.source_files import Source, audience_of_source
 _MAX_FILES_PER_FOLDER = 20_000
 """Limit on the files to scan in one ignored folder. A cache may have millions."""
 _MAX_NOTE_READ_BYTES = 1024 * 1024
+_EMBEDDING_SUFFIXES = (*MARKUP_SUFFIXES, *CANVAS_SUFFIXES)
 _PROGRAM_FOLDERS = frozenset({*NEVER_IMPORTED_NAMES, "node_modules", "site-packages"})
 _SYSTEM_FOLDERS = re.compile(
     r"(?i)lost\+found|System Volume Information|\$RECYCLE\.BIN|My (?:Music|Pictures|Videos)|.*\.photoslibrary"
@@ -60,25 +63,27 @@ def find_published_embeds(
     name_index: FileNameIndex,
     is_wanted: Callable[[int, Source], bool],
     errors: list[OSError],
-) -> Iterator[tuple[int, str]]:
+) -> Iterator[tuple[int, str, bool]]:
     """Find the files of this import that already published notes link to. Blocking.
 
-    Yield (file number, the note's audience) for each file that `is_wanted` accepts.
+    Yield (file number, the note's audience, whether it is a link) for each file that `is_wanted` accepts. A
+    canvas counts as a note, but shows its files without a link.
     """
     for note in notes:
-        if not note.path.name.lower().endswith(NOTE_SUFFIXES):
+        if not note.path.name.lower().endswith((*NOTE_SUFFIXES, *CANVAS_SUFFIXES)):
             continue
         parsed = _read_as_published(db, files, note, errors)
         audience = audience_of_source(db, note)
         if parsed is None or audience is None:
             continue
-        for hrefs, link_audience in (
-            (hrefs_of(parsed), audience),
-            (private_hrefs(parsed, audience), PRIVATE),
+        for hrefs, link_audience, is_link in (
+            (hrefs_of(parsed), audience, True),
+            (private_hrefs(parsed, audience), PRIVATE, True),
+            (shown_files(note.path, parsed.text or "", is_drawing=parsed.is_drawing), audience, False),
         ):
             numbers = {name_index.find(href, str(note.path)) for href in hrefs}
             yield from (
-                (number, link_audience)
+                (number, link_audience, is_link)
                 for number in numbers
                 if number is not None and is_wanted(number, note)
             )
@@ -105,18 +110,18 @@ def _read_as_published(
 def links_in_left_out_notes(
     left_out: Iterable[FoundFile], failed: Iterable[Path], errors: list[OSError]
 ) -> Iterator[tuple[Path, str]]:
-    """Yield (note's path, link) for each link in the ignored and the failed notes. Blocking."""
+    """Yield (note's path, link) for each link in the ignored and the failed notes and canvases. Blocking."""
     ignored_file_walks = (
         islice(_walk_files(file.path, errors), _MAX_FILES_PER_FOLDER) for file in left_out if file.skip_reason
     )
     for path in chain(failed, chain.from_iterable(ignored_file_walks)):
-        if path.name.lower().endswith(MARKUP_SUFFIXES):
+        if path.name.lower().endswith(_EMBEDDING_SUFFIXES):
             try:
-                yield from ((path, href) for href in possible_links(_read_text(path)))
+                yield from ((path, href) for href in _read_links(path))
             except OSError as error:
                 errors.append(error)
         elif (
-            path.stem.lower().endswith(MARKUP_SUFFIXES)
+            path.stem.lower().endswith(_EMBEDDING_SUFFIXES)
             and file_clutter_reason(path.name) == PLACEHOLDER_REASON
         ):
             errors.append(read_error(path, "it is only in the cloud"))
@@ -134,6 +139,12 @@ def _walk_files(top: Path, errors: list[OSError]) -> Iterator[Path]:
         for folder, folders, names in os.walk(top, onerror=on_error):
             folders[:] = [name for name in folders if name not in _PROGRAM_FOLDERS]
             yield from (Path(folder, name) for name in names)
+
+
+def _read_links(path: Path) -> tuple[str, ...]:
+    text = _read_text(path)
+    shown = shown_files(path, text, is_drawing=is_markdown_drawing(path.name, read_front_matter(text)))
+    return shown if is_canvas(path.name) else (*possible_links(text), *shown)
 
 
 def _read_text(path: Path) -> str:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections import deque
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import field, replace
 from pathlib import Path
 
@@ -26,6 +26,8 @@ from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.media_types import OCTET_STREAM
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import find_read_error, unreadable_error
+from pknd.formats.capture.notes.drawings import is_canvas, shown_files
+from pknd.formats.capture.notes.unsaved_fields import DROPPED_PROPERTY
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.library.contents.fingerprints import FingerprintIndex
@@ -68,6 +70,7 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_items_outside
+from pknd.transfer.importing.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
 from pknd.transfer.importing.content_cache import ContentCache
 from pknd.transfer.importing.converted_exports import ConvertedExports
 from pknd.transfer.importing.former_addresses import FormerAddresses
@@ -119,6 +122,10 @@ class ScannedFile:
     """Whether the file is published as a plain file, rather than as a page or note."""
     is_attachment: bool = False
     """Whether the file gets the audience of the notes that embed it, as a picture does."""
+    is_drawing: bool = False
+    """Whether the file is a drawing or a canvas: an attachment that decides on its own pictures' readers."""
+    shown: tuple[int, ...] = ()
+    """The files that it shows without a link, as a canvas does."""
     has_location: bool = False
     """Whether the file may reveal where it was taken, even after its metadata is removed."""
     needs_link: bool = False
@@ -225,6 +232,9 @@ class ImportScan:
     _interned_rules: dict[AudienceRules, AudienceRules] = field(default_factory=dict)
     """One shared instance of each distinct `AudienceRules`, since most files have equal rules."""
     _hrefs_by_file: dict[int, tuple[str, ...]] = field(default_factory=dict)
+    _shown_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
+    _shown_files: set[int] = field(default_factory=set)
+    """The files that a canvas or drawing shows without a link."""
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _outside_embedder_audiences: dict[int, set[str]] = field(default_factory=dict)
     _reread_errors: dict[int, DomainError] = field(default_factory=dict)
@@ -409,6 +419,11 @@ class ImportScan:
             if exported is not None and source is not None and source.item == exported.protected_item:
                 source = None
             rules = self._audience_rules_for(db, parsed, source, path)
+            if source is not None and self.bookmarks is not None and not is_team_file:
+                source = prepare_merge(db, files, source, file, parsed, rules)
+                if source is None:
+                    self.converted.omissions.add(UNMERGED_BOOKMARK, parsed.title)
+                    continue
             scanned = ScannedFile(
                 number,
                 file,
@@ -432,6 +447,7 @@ class ImportScan:
             elif not (may_have_moved or export_match) and (parsed.name, parsed.title) in self.withdrawn:
                 scanned.is_retracted = scanned.is_withdrawn = True
             scanned.has_location = retains_location(parsed)
+            scanned.is_drawing = parsed.is_drawing or is_canvas(path.name)
             is_note = _is_note(parsed) and not self.converted.conversions.is_document(path)
             scanned.is_attachment = (parsed.audience is None or is_kept_private(parsed)) and not is_note
             if parsed.audience is None and path not in self.named_paths and self.converted.needs_link(path):
@@ -439,6 +455,11 @@ class ImportScan:
             self.files[number] = scanned
             if hrefs:
                 self._hrefs_by_file[number] = hrefs
+            if shown_hrefs := shown_files(path, parsed.text or "", is_drawing=parsed.is_drawing):
+                self._shown_hrefs[number] = shown_hrefs
+            if self.keeps_audience and source is None:
+                # A followed folder shows no report of its later imports.
+                scanned.notices += _dropped_property_notices(parsed)
             for kind, name in parsed.omissions:
                 self.converted.omissions.add(kind, name or path.name)
             old_audience = None if source is None else audience_of_source(db, source)
@@ -459,8 +480,8 @@ class ImportScan:
                 elif is_kept_private(parsed) and source.digest == file.digest and scanned.old_audience:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.
                     scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience)
-                    scanned.is_shared_archive = scanned.old_audience != PRIVATE and not is_standalone(
-                        db, source.item
+                    scanned.is_shared_archive = scanned.old_audience != PRIVATE and (
+                        path in self.named_paths or not is_standalone(db, source.item)
                     )
             if source is None or source.digest != file.digest:
                 self.content_cache.put(number, parsed)
@@ -566,6 +587,7 @@ class ImportScan:
         """Remove a file from this scan, and leave it for a later import."""
         scanned = self.files.pop(number)
         self._hrefs_by_file.pop(number, None)
+        self._shown_hrefs.pop(number, None)
         self.content_cache.take(number)
         if scanned.source is None:
             self.items.pop(number, None)
@@ -594,10 +616,12 @@ class ImportScan:
                 if str(path) not in known_paths:
                     self.items[self.name_index.add(str(path))] = item
         if has_attachments:
-            for number, audience in find_published_embeds(
+            for number, audience, is_link in find_published_embeds(
                 db, files, published_sources, self.name_index, self._is_attachment_of, self._read_errors
             ):
                 self._add_outside_audience(number, audience)
+                if not is_link:
+                    self._shown_files.add(number)
         outside_items = {item for number, item in self.items.items() if number not in self.files}
         for scanned in self.files.values():
             if scanned.is_attachment and scanned.source is not None:
@@ -624,8 +648,9 @@ class ImportScan:
                     self._attachments_awaiting_merge[number] = path
 
     def _record_read_error(self, path: Path, cause: OSError | None) -> None:
+        may_embed = path.name.lower().endswith(NOTE_SUFFIXES) or is_canvas(path.name)
         # A folder may have notes.
-        if cause and (path.name.lower().endswith(NOTE_SUFFIXES) or not os.path.isfile(path)):  # noqa: PTH113 - this one never raises
+        if cause and (may_embed or not os.path.isfile(path)):  # noqa: PTH113 - this one never raises
             self._read_errors.append(cause)
 
     def _narrow_or_postpone_attachments(self) -> None:
@@ -684,6 +709,10 @@ class ImportScan:
             self.files[number].targets = tuple(zip(hrefs, targets, strict=True))
             self.linked.update(unique_targets, (number,))
         self._hrefs_by_file.clear()
+        for number, hrefs in self._shown_hrefs.items():
+            found = (self.name_index.find(href, self.name_index.paths[number]) for href in hrefs)
+            self.files[number].shown = tuple(file for file in found if file is not None and file != number)
+            self._shown_files.update(self.files[number].shown)
         for number, hrefs in self._hidden_hrefs.items():
             # A hidden comment counts as a private note.
             for linked_number in {
@@ -696,6 +725,7 @@ class ImportScan:
                 ):
                     self._add_outside_audience(linked_number, PRIVATE)
         self._narrow_or_postpone_attachments()
+        self._release_unrestricted_files()
         for scanned in self.files.values():
             if (
                 scanned.old_audience is not None
@@ -711,7 +741,7 @@ class ImportScan:
         """
         embedders_by_file: dict[int, list[int]] = {number: [] for number in self._outside_embedder_audiences}
         for scanned in self.files.values():
-            for target in scanned.links:
+            for target in (*scanned.links, *scanned.shown):
                 if isinstance(target, int) and target in self.files and self.files[target].is_attachment:
                     embedders_by_file.setdefault(target, []).append(scanned.number)
         for number in [
@@ -721,6 +751,8 @@ class ImportScan:
         ]:
             del embedders_by_file[number]
         for number in self._unattached_documents(embedders_by_file):
+            del embedders_by_file[number]
+        for number in self._unattached_drawings(embedders_by_file):
             del embedders_by_file[number]
         for scanned in self.files.values():
             if scanned.needs_link and scanned.is_attachment and scanned.number not in embedders_by_file:
@@ -754,18 +786,50 @@ class ImportScan:
         is_document = self.converted.conversions.is_document
         if not (documents := [number for number in embedded if is_document(self.path(number))]):
             return []
-        reachable_files = {
-            *self._outside_embedder_audiences,
-            *(scanned.number for scanned in self.files.values() if not scanned.is_attachment),
-        }
+        reachable_files = self._reachable_from(
+            scanned.number
+            for scanned in self.files.values()
+            if not scanned.is_attachment or scanned.is_drawing
+        )
+        return [number for number in documents if number not in reachable_files]
+
+    def _unattached_drawings(self, embedded: Collection[int]) -> list[int]:
+        """Select the drawings that only show each other, or their own rendered pictures."""
+        drawings = [number for number in embedded if number in self.files and self.files[number].is_drawing]
+        if not drawings:
+            return []
+        reachable_files = self._reachable_from(
+            number
+            for number, scanned in self.files.items()
+            if number not in embedded or self._embedding_audience(number, scanned) == PRIVATE
+        )
+        return [number for number in drawings if number not in reachable_files]
+
+    def _reachable_from(self, numbers: Iterable[int]) -> set[int]:
+        """Follow all links from these files, and from the notes outside the import."""
+        reachable_files = {*self._outside_embedder_audiences, *numbers}
         pending = list(reachable_files)
         while pending:
-            links = self.files[current].links if (current := pending.pop()) in self.files else ()
-            pending += (
-                newly_reached_files := {link for link in links if isinstance(link, int)} - reachable_files
-            )
-            reachable_files |= newly_reached_files
-        return [number for number in documents if number not in reachable_files]
+            scanned = self.files.get(pending.pop())
+            for target in (*scanned.links, *scanned.shown) if scanned else ():
+                if isinstance(target, int) and target not in reachable_files:
+                    reachable_files.add(target)
+                    pending.append(target)
+        return reachable_files
+
+    def _release_unrestricted_files(self) -> None:
+        """Let drawings and the files on a canvas be items of their own, unless a note limits their readers.
+
+        An attachment is listed with its note, and no note lists these files.
+        """
+        linked_files = {target for scanned in self.files.values() for target in scanned.links}
+        for number, scanned in self.files.items():
+            is_only_shown = number in self._shown_files and number not in linked_files
+            is_markdown_drawing = scanned.is_drawing and not scanned.stays_file
+            if scanned.rules.embedding_audiences and (is_markdown_drawing or is_only_shown):
+                free_rules = replace(scanned.rules, embedding_audiences=None)
+                if free_rules.decide(scanned.old_audience) == scanned.rules.decide(scanned.old_audience):
+                    scanned.rules = free_rules
 
     def _is_plain_note(self, number: int, embedders: Iterable[Path]) -> bool:
         """Tell whether a `.txt` file is a separate note rather than an attachment.
@@ -909,7 +973,12 @@ def _is_plain_text(path: Path) -> bool:
 def _is_note(parsed: ParsedContent) -> bool:
     """Tell whether a file is a note, which never becomes an attachment, even if another note links to it."""
     name = (parsed.name or "").lower()
-    return parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES)
+    return not parsed.is_drawing and (parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES))
+
+
+def _dropped_property_notices(parsed: ParsedContent) -> tuple[str, ...]:
+    names = ", ".join(name for kind, name in parsed.omissions if kind == DROPPED_PROPERTY)
+    return (f"these properties were left out: {names}",) if names else ()
 
 
 def describe_failure(path: Path, error: DomainError | None) -> FailedFile:

@@ -27,13 +27,14 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
     for scanned in scan.files.values():
         if scanned.old_audience is None or scanned.is_kept_back:
             continue
-        if scanned.is_shared_archive:
+        if scanned.is_shared_archive and scanned.source is not None:
             text = (
                 f"it is still for {describe_audience(people, scanned.old_audience)}, but "
                 f"{scanned.rules.reason}"
             )
-            advice = "delete it in pkn, or publish the file by itself to keep it shared"
-            notes.append(FileNote(format_path(scanned.file.path), f"{text}; {advice}"))
+            advice = "publish the file by itself to keep it shared"
+            retraction = NextStep(Step.RETRACT_ITEM, {"item": cid_text(scanned.source.item)})
+            notes.append(FileNote(format_path(scanned.file.path), Notice(f"{text}; {advice}", retraction)))
         (actual, _), (desired, _) = (
             scanned.rules.decide(scanned.old_audience),
             scanned.rules.desired_audience(scanned.old_audience),
