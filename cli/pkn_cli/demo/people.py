@@ -24,6 +24,8 @@ from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import bold
 from pkn_cli.service.manager import installed_service
 from pkn_cli.starting import stop_daemon_when_ready
+from pkn_client.process import find_daemon_pid
+from pkn_protocol.control.status import STATUS
 from pkn_system import system
 from pkn_system.home import STOP_WITH_VARIABLE
 
@@ -31,6 +33,8 @@ SAMPLE_NOTES_FOLDER = Path(__file__).with_name("gardens")
 DEADLINE_SECONDS = 60.0
 """Longest wait for a record to arrive. It allows for a very busy machine."""
 _COMMAND_TIMEOUT_SECONDS = 600.0
+_SLOW_START_SECONDS = 240.0
+"""Further wait for a daemon that `pkn up` gave up on. At first use, three Pythons compile their modules."""
 _POLL_SECONDS = 0.05
 _LOG_TAIL_LINES = 20
 _SHOWN_LINK_CHARS = 12
@@ -85,7 +89,19 @@ class Person:
     def start(self, *options: str, show: bool = True) -> None:
         # An interrupted start could leave a daemon that nobody can stop yet.
         with defer_interrupts():
-            self.pkn("up", "--name", self.name, *options, show=show)
+            try:
+                self.pkn("up", "--name", self.name, *options, show=show)
+            except DemoFailed:
+                if find_daemon_pid(self.home) is None:
+                    raise
+                wait_for(f"{self.name}'s daemon", self._is_start_over, seconds=_SLOW_START_SECONDS)
+
+    def _is_start_over(self) -> bool:
+        try:
+            App(str(self.home)).client.json(STATUS)
+        except Failure:
+            return find_daemon_pid(self.home) is None
+        return True
 
     def stop(self) -> None:
         """Stop the daemon, and remove its service and its socket folder, which lie outside the home."""
@@ -203,14 +219,14 @@ def run_in_parallel(people: Sequence[Person], action: Callable[[Person], object]
         list(pool.map(action, people))
 
 
-def wait_for(description: str, condition: Callable[[], bool]) -> None:
+def wait_for(description: str, condition: Callable[[], bool], *, seconds: float = DEADLINE_SECONDS) -> None:
     """Poll until `condition` is true.
 
     Raises:
         DemoFailed: the deadline has passed.
     """
-    deadline = time.monotonic() + DEADLINE_SECONDS  # noqa: TID251
+    deadline = time.monotonic() + seconds  # noqa: TID251
     while not condition():
         if time.monotonic() > deadline:  # noqa: TID251
-            raise DemoFailed(f"waited {DEADLINE_SECONDS:.0f} s in vain for {description}")
+            raise DemoFailed(f"waited {seconds:.0f} s in vain for {description}")
         time.sleep(_POLL_SECONDS)

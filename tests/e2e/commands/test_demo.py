@@ -20,7 +20,7 @@ from tests.support.shells import read_until
 
 DEMO = Path(__file__).resolve().parents[3] / "demo" / "run.py"
 
-MAX_SECONDS = 140
+MAX_SECONDS = 280 if sys.platform == "win32" else 140
 STEPS = {
     "Three people start their daemons": ("You are Ada", "You are Bruno", "You are Chiara"),
     "Each imports a garden of twenty notes": (
