@@ -11,6 +11,7 @@ import type { Batch } from "../../pknd/browser/editor/live/batches.ts";
 import { Binding } from "../../pknd/browser/editor/live/binding.ts";
 import { Line, type Update } from "../../pknd/browser/editor/live/line.ts";
 import { sparingUndo } from "../../pknd/browser/editor/live/undo.ts";
+import { commentSpans } from "../../pknd/browser/editor/markdown/comments.ts";
 import { open, parse, type Source, schema } from "../../pknd/browser/editor/markdown/index.ts";
 
 const ROUNDS = Number(process.argv[2] ?? 3);
@@ -248,8 +249,9 @@ test("comments in the indented lines of HTML stay private, also while they are t
   settle(ann, ben);
   assert.match(ben.text(), /washers/);
   assert.doesNotMatch(Host.sent.join(), /Z/);
-  assert.match(ann.text(), /<!-- ZZZ -->/);
-  assert.match(ann.text(), /<!-- ZZ -->/);
+  const written = ann.text();
+  const comments = commentSpans(written).map((span) => written.slice(...span));
+  assert.deepEqual(comments.sort(), ["<!-- ZZ -->", "<!-- ZZZ -->"]);
 });
 
 test("every tab skips a bad batch, and goes on", () => {

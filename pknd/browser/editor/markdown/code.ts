@@ -19,7 +19,7 @@ const HTML_START =
   /^\ufeff?(?:--- ?\n.{0,4000}?\n---)?\s*(?:<!--(?:(?!-->).)*-->\s*)*<(?:(!doctype|\?xml|(?:html|head|body|meta|title)[\s>])|[a-z][a-z0-9]*[\s>])/is;
 
 /** Tell whether a text is really HTML, where indentation makes no code. The daemon's rule is `_is_html`. */
-function isHtml(text: string): boolean {
+export function isHtml(text: string): boolean {
   const start = HTML_START.exec(text);
   if (!start) return false;
   const isMarkdown = ["](", "[[", "```", "\n# ", "\n## "].some((sign) => text.includes(sign));

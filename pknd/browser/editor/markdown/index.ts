@@ -3,7 +3,8 @@
 import { Fragment, type Node } from "prosemirror-model";
 import { Transform } from "prosemirror-transform";
 import { type Difference, differenceOf, exposedComments } from "./check.ts";
-import { asHtml } from "./comments.ts";
+import { isHtml } from "./code.ts";
+import { asHtml, commentSpans } from "./comments.ts";
 import type { Line } from "./origin.ts";
 import { Pairing } from "./pairing.ts";
 import { EAST_ASIAN } from "./prose.ts";
@@ -98,7 +99,10 @@ export class Source {
       if (!block) break;
       last = attempt(afresh.add(block));
     }
-    return last.difference ? first : last;
+    if (last.difference || last === first) return first;
+    // A fence around indented lines of HTML would show the comments that were typed there.
+    const exposes = isHtml(first.text) && commentSpans(last.text).length < commentSpans(first.text).length;
+    return exposes ? first : last;
   }
 
   /** Join lines with the opened text's ends of lines, tabs and comments. */
