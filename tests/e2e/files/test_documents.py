@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.documents import DATED, MAKERS, docx, handbook
-from tests.support.harness import running, trust_each_other
+from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.homes import unpack
 from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import pdf
@@ -126,3 +126,17 @@ def test_the_hidden_text_that_a_release_indexed_is_found_no_more(tmp_path: Path)
         assert anna.titles("sweep", "--local") and not anna.titles("qqstyle", "--local")
         shown = anna.pkn("show", item)
         assert "2. Sweep" in shown["document_text"] and "qq" not in shown["excerpt"]
+
+
+@pytest.mark.slow
+def test_a_mail_that_0_8_could_not_read_is_found_after_the_upgrade(tmp_path: Path) -> None:
+    mail = tmp_path / "old.eml"
+    mail.write_bytes(
+        "Subject: Termin\n\nDie Prüfung ist geplant. Schöne Grüße aus dem Labor.\n".encode("latin-1")
+    )
+    with running(old := ReleasedNode("Anna", tmp_path, "0.8.0")):
+        item = old.pkn("publish", str(mail), "--to", "private")["item"]
+        wait_for("the failure", lambda: "reader failed" in str(old.pkn("show", item).get("missing_text")))
+    with running(anna := InsideNode("Anna", tmp_path)):
+        settle(seconds=_REST_SECONDS)
+        assert [hit["item"] for hit in anna.pkn("query", "Labor")["hits"]] == [item]
