@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from types import SimpleNamespace
 from typing import Any
 
@@ -16,7 +16,6 @@ from pkn_protocol.teams.changes import Add, Follows, Key, Link, Lost, Remove, Se
 from pkn_protocol.teams.log import ChangeLog
 from tests.protocol.mailbox.machines import (
     CIRCLES,
-    RECORD_BYTES,
     SECTION,
     TEAM,
     Cloud,
@@ -26,6 +25,7 @@ from tests.protocol.mailbox.machines import (
     Record,
     team_of,
 )
+from tests.protocol.mailbox.post import RECORD_BYTES
 
 STEPS = 60
 _ADMINS = (b"A", b"B")
@@ -36,6 +36,8 @@ _MISHAPS = {"lose_file": 6, "bring_back": 4, "damage": 2, "wipe": 1, "back_up": 
 
 class Life(Cloud):
     """Anna and Bruno are admins, and Anna stays. Zoe has no mailbox, like an earlier release."""
+
+    acts: Mapping[str, int] = _ACTS
 
     def __init__(self, seed: int, people: str = "ABCZ") -> None:
         super().__init__(seed)
@@ -54,7 +56,7 @@ class Life(Cloud):
 
     def live(self) -> set[str]:
         """Run the history, and name the properties that fail."""
-        acts, failed, stored = _ACTS | (_MISHAPS if self.is_faulty else {}), set(), set[Cid]()
+        acts, failed, stored = {**self.acts} | (_MISHAPS if self.is_faulty else {}), set(), set[Cid]()
         for act in self.chance.choices(list(acts), list(acts.values()), k=STEPS):
             getattr(self, act)(self.chance.choice(self.machines))
             before, stored = stored, self._stored()

@@ -26,9 +26,9 @@ from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.sections import people_due_for_removal, people_to_remove
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.uploads import UploadLimit
+from tests.protocol.mailbox.post import RECORD_BYTES, Desk, Personal, Post
 
 TEAM, SECTION = CIRCLES = "team", "section"
-RECORD_BYTES = 30_000
 Devices = frozenset[tuple[AuthorId, DeviceId]]
 
 
@@ -57,10 +57,11 @@ class File:
     records: Sequence[Record] = ()
     gone: Mapping[Cid, Cid] = field(default_factory=dict)
     message: MessageBody | None = None
+    personal: Sequence[Personal] = ()
 
     def __post_init__(self) -> None:
         self.lock = LockMarks.of(self.name.encode(), (self.cover.secret, *self.needs))
-        self.size = 1 + RECORD_BYTES * len(self.records)
+        self.size = 1 + RECORD_BYTES * (len(self.records) + len(self.personal))
 
 
 class Opened(NamedTuple):
@@ -84,6 +85,7 @@ class Home:
     """The place of the present round, and else the last one that the user has named."""
     catalogues: dict[int, Catalogue] = field(default_factory=dict)
     move: Cid | None = None
+    desk: Desk = field(default_factory=Desk)
 
     @property
     def catalogue(self) -> Catalogue:
@@ -106,6 +108,9 @@ def team_of(log: ChangeLog, keys: frozenset[Cid] = frozenset()) -> Team:
 
 
 class Cloud:
+    old_people: frozenset[bytes] = frozenset()
+    """The people whose machines begin on release 0.8.0."""
+
     def __init__(self, seed: int) -> None:
         self.chance, self._numbers, self.now = random.Random(seed), count(1), 10**12
         self.files: dict[str, File] = {}
@@ -144,6 +149,7 @@ class Machine:
         self._queues = defaultdict[int, list[tuple[bool, str]]](list)
         self._limit = UploadLimit()
         self._turn = writing.TurnTimer()
+        self.post = Post(self, self._limit, is_old=person in cloud.old_people)
         self._idle: dict[int, object] = {}
         self.follow()
         cloud.machines.append(self)
@@ -296,7 +302,7 @@ class Machine:
             differing = (self._folders[at] ^ listed) - {name for _, name in later}
             self._folders[at] ^= {one for one in sorted(differing) if chance.random() < share}
 
-    def put(self, kind: FileKind, cover: Cover, log: ChangeLog, name: str = "", **fields: Any) -> None:
+    def put(self, kind: FileKind, cover: Cover, log: ChangeLog, name: str = "", **fields: Any) -> File:
         file = File(name or self.cloud.new_name(kind), kind, cover, log, **fields)
         self.cloud.files[file.name] = file
         self._request(file.name, is_put=True)
@@ -304,6 +310,12 @@ class Machine:
             file.name, kind, file.size, self.now, FileStatus.OPEN, is_taken=True, message=file.message
         )
         self.home.catalogue.put(replace(entry, cover=None if name else cover, contents=_contents(file)))
+        return file
+
+    def delete(self, names: Iterable[str]) -> None:
+        for name in names:
+            self._request(name, is_put=False)
+            self.home.catalogue.forget(name)
 
     def _request(self, name: str, *, is_put: bool) -> None:
         (self._folder.add if is_put else self._folder.discard)(name)
@@ -332,13 +344,16 @@ class Machine:
             *home.records,
             self.has_left,
             self.now // HOUR_MS,
+            home.desk,
+            self.post.is_old,
         )
         home.catalogue.changed.clear()
-        home.catalogue.apply_listing({one: self.cloud.files[one].size for one in self._folder}, self.now)
+        known_names = filter(self.post.knows_kind, self._folder)
+        home.catalogue.apply_listing({one: self.cloud.files[one].size for one in known_names}, self.now)
         if not home.catalogue.changed and not self.waits and state == self._idle.get(home.at):
             return
         for entry in reading.files_to_check(self._entries(), self.device, self.now):
-            if self._is_whole(entry):
+            if self.is_whole(entry):
                 home.catalogue.put(replace(entry, checked=self.now))
         self.waits = not self._read_letters() or self._work()
         self.waits |= (
@@ -379,7 +394,7 @@ class Machine:
             is_leaving=self.has_left and circle == TEAM,
         )
 
-    def _is_whole(self, entry: CatalogueEntry) -> bool:
+    def is_whole(self, entry: CatalogueEntry) -> bool:
         self.cloud.requests += 1
         if is_damaged := entry.name in self.cloud.damaged:
             self.home.catalogue.put(entry.as_damaged(self.now))
@@ -388,7 +403,7 @@ class Machine:
     def _fetch(self, entry: CatalogueEntry, covers: set[bytes]) -> tuple[CatalogueEntry, File] | None:
         """Open a file as far as this machine's keys allow."""
         file = self.cloud.files[entry.name]
-        if not self._is_whole(entry):
+        if not self.is_whole(entry):
             return None
         has_cover = file.cover.secret in covers or self._slot(file) is not None
         opens = (
@@ -459,6 +474,7 @@ class Machine:
                 self.home.catalogue.put(entry)
             if shelf.local_state.is_member and self.me in shelf.local_state.team.admins:
                 self._administer(shelf)
+        self.post.read()
         if self.is_left:
             self.write_letters(self.shelf())
             for shelf in map(self.shelf, circles):
@@ -507,9 +523,7 @@ class Machine:
 
     def _write(self, shelf: MailboxSnapshot, *, has_turn: bool) -> bool:
         here, log, catalogue = shelf.local_state, shelf.log, self.home.catalogue
-        for name in writing.plan_deletions(shelf):
-            self._request(name, is_put=False)
-            catalogue.forget(name)
+        self.delete(writing.plan_deletions(shelf))
         shelf = MailboxSnapshot(here, catalogue.entries) if catalogue.changed else shelf
         self.write_letters(shelf)
         posting = writing.plan_posting(shelf, has_turn=has_turn, limit=self._limit.pack_bytes)
@@ -520,7 +534,7 @@ class Machine:
                 return True
             lacking = set(plan.records) - self.home.records.keys()
             old = [catalogue.entries[name] for name in plan.replaces]
-            if not all(self._is_whole(one) for one in old if lacking & one.contents.records):
+            if not all(self.is_whole(one) for one in old if lacking & one.contents.records):
                 continue
             known = {
                 one.id: one for name in plan.replaces for one in self.cloud.files[name].records
@@ -535,8 +549,10 @@ class Machine:
                 gone=plan.erasures,
             )
         shelf = MailboxSnapshot(here, catalogue.entries) if posting.packs else shelf
-        if receipt := receipts.plan_receipt(shelf):
+        if receipt := receipts.plan_receipt(shelf, self.post.agent, self.post.confirmations(shelf)):
             self.put(FileKind.RECEIPT, receipt[0], log, message=receipt[1])
+        if log.circle == TEAM:
+            self.post.write(here)
         self._fetch_parts(shelf)
         for name in [name for one in posting.parts for name in here.stored_records[one].parts or ()]:
             if shelf.needs_part(name):

@@ -11,6 +11,7 @@ from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from pkn_protocol.teams.changes import Key, Remove
 from tests.protocol.mailbox.lives import Life
 from tests.protocol.mailbox.machines import TEAM
+from tests.protocol.mailbox.parcel_lives import ParcelLife
 
 
 @pytest.fixture(autouse=True)
@@ -29,6 +30,19 @@ def frequent_merges(monkeypatch: pytest.MonkeyPatch) -> None:
 )
 def test_members_agree_nothing_leaks_erasures_last_and_writing_ends(seeds: Iterable[int]) -> None:
     assert not {seed: failed for seed in seeds if (failed := Life(seed).live())}
+
+
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        (0, 1),
+        pytest.param(range(2, 30), marks=pytest.mark.slow),
+        *(pytest.param(range(at, at + 100), marks=pytest.mark.long) for at in range(100, 600, 100)),
+    ],
+    ids=str,
+)
+def test_parcels_reach_their_readers_alone_and_no_mark_is_false(seeds: Iterable[int]) -> None:
+    assert not {seed: failed for seed in seeds if (failed := ParcelLife(seed).live())}
 
 
 @pytest.mark.parametrize("seed", [1, 2, 4])

@@ -186,6 +186,7 @@ def test_a_member_on_0_8_ignores_parcels_and_no_answer_to_them_is_called_posted(
         olga.pkn("team", "mailbox", "bridge", str(bridge.drive))
         question = olga.pkn("ask", "Why does it trip?", "--to", "bridge")["item"]
         wait_for("the question", lambda: "Why does it trip?" in titles(carla))
+        settle(45)  # Carla posts it when it is her turn.
     with awake(bea):
         bea.publish("# For Carla", "--to", "Carla")
         note = bea.publish("# Log\n\nThe element leaks.", "--to", "private")
