@@ -168,10 +168,12 @@ def _header_lines(item: ItemDetail) -> Iterator[str]:
         )
     is_solved_or_closed = item.conversation is not None and item.conversation.state in ("solved", "closed")
     forwarding_lines = () if is_solved_or_closed else passing_lines(item.passing, reference, own=is_own)
+    undelivered_referrals = item.conversation.undelivered if item.conversation else ()
     for line in (
         *sign_off_lines(item),
         *question_state_lines(item.conversation),
         *forwarding_lines,
+        *(sanitized(f"for {referral.recipient}: {referral.mark}") for referral in undelivered_referrals),
         *origin_lines(item.origin),
         *sent_copy_lines(item.sent_copies),
     ):

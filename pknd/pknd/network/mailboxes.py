@@ -99,6 +99,11 @@ class Mailboxes:
             if box.trouble and box.team and box.team.id in view.circles
         ]
 
+    def parcel_readers(self) -> set[AuthorId]:
+        """Find the people to whom a working mailbox carries what the user writes for them alone."""
+        working_boxes = (box for box in self._current_boxes() if not box.trouble)
+        return {person for box in working_boxes for person in box.status.parcel_readers}
+
     def explain_obstacle(self, audience: str, *, is_posted: bool = False) -> str | None:
         """Explain why no mailbox carries the user's records for an audience, if this machine uses any."""
         boxes = self._current_boxes()

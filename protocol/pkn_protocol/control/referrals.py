@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.control.deliveries import STAGE_WORDS
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.values import dataclass
 
@@ -94,6 +95,23 @@ class PassedOn:
 
 
 @dataclass(frozen=True, slots=True)
+class UndeliveredReferral:
+    """A question that the user has forwarded, and that its `recipient` is not known to have.
+
+    `item` is the forwarded copy. `stage` is as in `Undelivered`.
+    """
+
+    item: str
+    recipient: str
+    stage: str
+
+    @property
+    def mark(self) -> str:
+        """The delivery mark, such as "on this computer only"."""
+        return STAGE_WORDS.get(self.stage, self.stage)
+
+
+@dataclass(frozen=True, slots=True)
 class Conversation:
     """The state of a question and its answers.
 
@@ -121,6 +139,8 @@ class Conversation:
     """
     note_withdrawn: bool = False
     """Whether the note that came with the `solution` was withdrawn."""
+    undelivered: tuple[UndeliveredReferral, ...] = ()
+    """Those of the `referrals` that have not arrived."""
 
     @property
     def waits(self) -> bool:

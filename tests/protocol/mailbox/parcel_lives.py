@@ -129,6 +129,8 @@ class ParcelLife(Life):
             for record in file.personal:
                 if record.id in desk.erased:
                     yield "an erased record stays in a parcel"
+                if file.slots.keys() != set(writing.slot_devices(writer.shelf().local_state, record.reader)):
+                    yield "a parcel is not for its reader's present devices"
                 if record.reader in desk.blocked or record.reader not in members:
                     yield "a parcel stays for a person who is blocked or out"
             is_waiting = any(record.id in desk.undelivered for record in file.personal)

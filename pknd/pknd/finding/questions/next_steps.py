@@ -77,6 +77,12 @@ def next_step_as_helper(view: PeopleView, side: Side, referrals: Sequence[Side],
     return RowStep("", ANSWER, group)
 
 
+def with_delivery_marks(step: RowStep, conversation: Conversation) -> RowStep:
+    """Add to a hint how far each question that the user has passed on has got, unless it has arrived."""
+    marks = [f"For {referral.recipient}: {referral.mark}" for referral in conversation.undelivered]
+    return step._replace(hint=". ".join([step.hint, *marks]))
+
+
 def _next_step_as_go_between(view: PeopleView, side: Side, referrals: Sequence[Side]) -> RowStep:
     """Name the people who were asked, with their latest reply. One that stops here is the user's turn."""
     recipients = ", ".join(audience_label(view, referral.audience or "") for referral in referrals)

@@ -82,7 +82,7 @@ class Addressee:
     other_side: OtherSide | None
     comment_readers: str
     delay_warning: str
-    """A warning if `person` is not connected."""
+    """A warning if `person` is not connected, and shares no mailbox with the user."""
     can_be_kept: bool = False
     """True if the note goes to the asker, and the question is for a team or for trusted people."""
 
@@ -132,14 +132,14 @@ class NoteAnswers:
         items: Items,
         remarks: RemarkService,
         enclosures: Enclosures,
-        online_people: Callable[[], Collection[AuthorId]],
+        reachable_people: Callable[[], Collection[AuthorId]],
     ) -> None:
         self._store = env.store
         self._people = people
         self._items = items
         self._remarks = remarks
         self._enclosures = enclosures
-        self._online_people = online_people
+        self._reachable_people = reachable_people
         self._previewed_sources = LRUCache[bytes, Cid](_MAX_REMEMBERED_PREVIEWS)
         """The note behind each recent preview, by `_preview_key`. Clients up to 0.8 do not name it again."""
 
@@ -238,11 +238,11 @@ class NoteAnswers:
         )
 
     def _delay_warning(self, view: PeopleView, person: AuthorId) -> str:
-        if person in self._online_people():
+        if person in self._reachable_people():
             return ""
         return (
-            f"{view.name(person)[0]} is not connected now. This waits until your computers connect,"
-            " since a team's mailbox carries nothing that is for one person."
+            f"{view.name(person)[0]} is not connected now, and no mailbox reaches them."
+            " This waits until your computers connect."
         )
 
     async def _read_own_note(self, ref: str, section: str | None) -> tuple[Cid, str, Mapping[str, str]]:

@@ -28,7 +28,12 @@ from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.referrals import CLOSED, MAX_RECIPIENTS, may_pass_on
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
-from pknd.finding.questions.next_steps import describe_outcome, next_step_as_asker, next_step_as_helper
+from pknd.finding.questions.next_steps import (
+    describe_outcome,
+    next_step_as_asker,
+    next_step_as_helper,
+    with_delivery_marks,
+)
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
@@ -61,7 +66,7 @@ _MAX_HINTED_QUESTIONS = 200
 _MAX_HINTED_HOME_QUESTIONS = 12
 """The limit that replaces `_MAX_HINTED_QUESTIONS` on a home page, which is opened far more often."""
 _MAX_CACHED_LISTS = 8
-_CACHE_INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE)
+_CACHE_INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE, Topic.RECEIPTS)
 _HINT_TOPICS = (Topic.STATES, Topic.EMBEDDED, Topic.SETTINGS)
 """The changes, beside those of the index, that may alter which notes and people the hints name."""
 _LAST_ACTIVITY_SQL = (
@@ -290,6 +295,7 @@ class QuestionList:
         else:
             referrals = [read_side(db, parse_cid(referral)) for referral in conversation.referrals]
             step = next_step_as_helper(view, conversation_side, referrals, passing or Passing())
+            step = with_delivery_marks(step, conversation)
         if with_hints:
             self._is_turn_by_guess[cid_text(conversation_side.item)] = step.act in (SEND_NOTE, PASS_ON)
         can_pass_on = (

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from pkn_protocol.control.comments import Comment
-from pkn_protocol.control.referrals import Conversation, PassedOn
+from pkn_protocol.control.referrals import Conversation, PassedOn, UndeliveredReferral
 from pkn_protocol.questions.crossing import ForwardingObstacle
 from pkn_protocol.questions.facts import Post, Side
 from pkn_protocol.questions.state import (
@@ -29,9 +29,11 @@ from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.referrals import CLOSED
 from pknd.library.remarks.answer_notes import describe_answer_note, is_note_withdrawn
 from pknd.library.remarks.onward import OtherSide, describe_other_side, is_enclosure_recipient
+from pknd.network.deliveries.service import STAGE_NAMES
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.conversations import read_referrals, read_side
+from pknd.storage.store.records.deliveries import delivery_stages
 from pknd.storage.store.records.remarks import first_version_id
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.settings import SKIPPED_QUESTION
@@ -52,7 +54,13 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         for referral_progress in forwarding_reports(side)
         if side.owner == view.me and view.search_distances.get(referral_progress.carrier) == 1
     ]
-    referrals = (referral_candidate.side for referral_candidate in read_referrals(db, side, view.me))
+    candidates = (referral_candidate.side for referral_candidate in read_referrals(db, side, view.me))
+    referrals = [referral.version for referral in candidates if referral.version and not referral.has_ended]
+    undelivered = [
+        UndeliveredReferral(cid_text(referral.item_id), audience_label(view, audience), STAGE_NAMES[stage])
+        for referral in referrals
+        for _, _, audience, stage in delivery_stages(db, [referral.id])
+    ]
     return Conversation(
         question_status_of(side, view).value,
         own=side.owner == view.me and side.referral is None,
@@ -60,12 +68,11 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
         solved_by=_format_answer_author(view, side, solution) if solution else None,
         edited_solution=cid_text(edited_answer.comment_id) if edited_answer else None,
         progress=_keep_one_per_forwarder(forwardings),
-        referrals=tuple(
-            cid_text(referral.item) for referral in referrals if referral.version and not referral.has_ended
-        ),
+        referrals=tuple(cid_text(referral.item_id) for referral in referrals),
         skipped=SKIPPED_QUESTION.of(side.item).exists(db),
         connected=side.referral is not None and _has_private_channel_with(view, side.referral.asker),
         note_withdrawn=solution is not None and is_note_withdrawn(db, side, solution),
+        undelivered=tuple(undelivered),
     )
 
 

@@ -53,7 +53,7 @@ from pknd.storage.store.store import Store
 
 SAFE = "safe"
 FAILING = "failing"
-_STAGE_NAMES: Mapping[int, str] = {
+STAGE_NAMES: Mapping[int, str] = {
     DeliveryStage.LOCAL: LOCAL,
     DeliveryStage.OWN_DEVICES: OWN_DEVICES,
     DeliveryStage.MAILBOX: MAILBOX,
@@ -181,7 +181,7 @@ class Deliveries:
             self._team_delivery_stage = await self._store.read(lambda db: pending_stage(db, audiences))
             self._team_stage_cache_version = stamp
         if self._team_delivery_stage is not None:
-            return _STAGE_NAMES.get(self._team_delivery_stage)
+            return STAGE_NAMES.get(self._team_delivery_stage)
         if await self._may_depend_on_former_member():
             return None
         return SAFE
@@ -249,7 +249,7 @@ class Deliveries:
         files_stage = self._lowest_stage(db, file_ids)
         comments = self._read_comment_stages(db, item, own_comments)
         reason = self._explain_stage(db, heads[0], text_stage or files_stage)
-        return PageStages(_STAGE_NAMES.get(text_stage), _STAGE_NAMES.get(files_stage), comments, reason)
+        return PageStages(STAGE_NAMES.get(text_stage), STAGE_NAMES.get(files_stage), comments, reason)
 
     def _lowest_stage(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> int:
         """Return the stage of the record that has got least far, or 0 if none waits for a receipt."""
@@ -272,7 +272,7 @@ class Deliveries:
                 note_stage = self._lowest_stage(db, _note_with_pictures(db, parse_cid(comment.enclosure)))
                 if note_stage:
                     stages[comment.id] = min(note_stage, stages.get(comment.id, note_stage))
-        return {comment_id: _STAGE_NAMES[stage] for comment_id, stage in stages.items()}
+        return {comment_id: STAGE_NAMES[stage] for comment_id, stage in stages.items()}
 
     def _explain_stage(self, db: sqlite3.Connection, version: Cid, stage: int) -> str | None:
         """Return the reason why the mailbox takes a version no further, if there is one."""
@@ -351,7 +351,7 @@ class Deliveries:
             reason = f"{view.join_names(stalled)} may have the title, but not the whole text"
         return Undelivered(
             label,
-            _STAGE_NAMES[stage],
+            STAGE_NAMES[stage],
             pages=pages,
             files=files,
             comments=comments,

@@ -13,6 +13,7 @@ from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from tests.support.harness import running, wait_for
 from tests.support.homes import back_up, go_back
 from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.page import browser_of
 from tests.support.released import ReleasedNode
 
 pytestmark = pytest.mark.slow
@@ -93,6 +94,35 @@ def test_a_large_file_reaches_its_one_reader_and_leaves_the_folder_after_a_month
     assert not bridge.files("parcel") and not bridge.files("part")
 
 
+def test_a_go_between_sees_how_far_the_question_has_got(bridge) -> None:
+    carla, bea, dora = bridge.people
+
+    async def read_page(path):
+        async with browser_of(carla.inside.daemon) as browser:
+            return (await browser.get(path))[1]
+
+    def count_marks():
+        texts = [carla.run("questions").stdout, carla.run("show", question).stdout]
+        texts += [Background.current().run(read_page(path)) for path in ("/questions", f"/items/{question}")]
+        return sum("put into the mailbox" in text.lower() for text in texts)
+
+    with awake(dora):
+        question = dora.pkn("ask", "Why does it trip?", "--to", "Carla", "--onward")["item"]
+    with awake(carla):
+        assert "put into the mailbox" in carla.run("share", question, "--to", "Bea").stderr
+        assert count_marks() == 4
+    with awake(bea):
+        [referral] = bea.pkn("questions")["questions"]
+        note = bea.publish("# Log\n\nThe element leaks.", "--to", "private")
+        answered = bea.run("answer", referral["item"], "See my log.", "--with", note, "--yes")
+        assert "put into the mailbox" in answered.stderr
+    visit(carla)
+    with awake(dora):
+        assert "Log" in titles(dora)
+    with awake(carla):
+        assert count_marks() == 0
+
+
 def test_a_parcel_is_mended_and_a_returning_one_revives_nothing(bridge) -> None:
     carla, bea, _ = bridge.people
     with awake(carla):
@@ -160,6 +190,7 @@ def test_blocking_and_removal_end_parcels_and_their_marks(bridge) -> None:
         assert marks(bea) == {"Dora": "local"} and not bridge.files("parcel")
 
 
+@pytest.mark.long
 def test_more_than_a_parcel_holds_goes_in_turns_and_is_marked_truly(bridge, tmp_path) -> None:
     carla, bea, _ = bridge.people
     with awake(carla):
