@@ -20,7 +20,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.site import serving, told
 
 WRITTEN_MS = 1_798_740_300_000
-WRITTEN_IN = "/tmp/homes-0.8"  # noqa: S108 - only replaced
+WRITTEN_IN = "/tmp/homes-0.8"
 REST_SECONDS = 60
 DAY_MS = 24 * 3600 * 1000
 QUESTION = "Why does my kettle trip the fuse?"
@@ -36,7 +36,7 @@ def people(tmp_path: Path) -> list[InsideNode]:
         node.home.chmod(0o700)
         node.inside.offset = WRITTEN_MS - node.inside.now()
     for table in ("source", "followed_folder"):
-        statement = f"UPDATE {table} SET path = CAST(replace(CAST(path AS TEXT), ?, ?) AS BLOB)"  # noqa: S608
+        statement = f"UPDATE {table} SET path = CAST(replace(CAST(path AS TEXT), ?, ?) AS BLOB)"
         change(nodes[0], statement, WRITTEN_IN, str(tmp_path))
     return nodes
 
