@@ -42,6 +42,7 @@ BY_NAME = (
     "may_know",
     "meaning_at_size",
     "organisations",
+    "questions",
     "quotes",
     "recognition",
     "reconciliation",

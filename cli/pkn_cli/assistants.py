@@ -386,6 +386,7 @@ def _item_summary_json(item: ItemSummary | ItemDetail) -> JsonObject:
         **({"from_web": True, "saved_by": item.author_name} if is_from_web else {}),
         **({"dated": format_date(item.dated)} if item.dated is not None else {}),
         **({"name_is_claimed": True} if item.author_claimed else {}),
+        **({"original_writer": item.speaker} if item.speaker else {}),
         **({"through": item.through} if item.through else {}),
         **({"unconfirmed_since": format_date(item.unconfirmed_since)} if item.unconfirmed_since else {}),
         **({"begun_by": item.begun_by.author_name} if item.begun_by else {}),

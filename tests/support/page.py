@@ -18,6 +18,7 @@ from pkn_protocol.control.items import PublishRequest
 from pknd.daemon import Daemon
 from pknd.formats.html.renderer import Renderer
 from tests.support.inside import Inside
+from tests.support.inside_node import Background, InsideNode
 
 KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\n" + "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ" * 8
 
@@ -83,6 +84,18 @@ async def browser_of(daemon: Daemon) -> AsyncIterator[Browser]:
         async with session.get(invitation) as answer:
             assert answer.status == 200
         yield Browser(session, address)
+
+
+def read_view(node: InsideNode, path: str) -> html.HtmlElement:
+    """Load a view from a test that is not asynchronous."""
+
+    async def load() -> tuple[int, str]:
+        async with browser_of(node.inside.daemon) as opened:
+            return await opened.get(path)
+
+    status, page = Background.current().run(load())
+    assert status == 200, path
+    return html.fromstring(page)
 
 
 async def published(anna: Inside, text: str, audience: str | None = None) -> str:

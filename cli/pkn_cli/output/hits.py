@@ -84,6 +84,8 @@ def _comment_lines(comment: FoundComment) -> list[str]:
 
 def _list_hit_details(hit: Hit) -> list[str]:
     parts = [writers_of(hit), *relationship_labels(hit)]
+    if hit.sent:
+        parts.append("sent with an answer")
     if hit.doubted:
         parts.append("summaries found false")
     parts.append(age_of(hit))

@@ -76,7 +76,7 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
                 writers_of(item),
                 age_of(item),
                 size(item.size) if item.size else "",
-                item.audience,
+                f"{item.audience}, sent" if item.sent else item.audience,
                 ", ".join(item.tags),
             ]
             for item in items
