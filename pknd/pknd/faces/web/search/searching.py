@@ -254,7 +254,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         near=known_people,
         asking=peer_names,
         is_asking=asks_peers_later,
-        longer=2 * wait_ms // 1000,
+        longer=_longer_wait_seconds(wait_ms, result),
         waiting=lambda how: str(request.rel_url.without_query_params("order").update_query(wait=how)),
         ordered=str(request.rel_url.update_query(order="meaning")),
         cursor=None if listing is None else listing.cursor,
@@ -448,6 +448,13 @@ async def _folder_choices(face: Face, params: _SearchParams) -> list[tuple[str, 
         full_labels.items(),
         key=lambda pair: [name_sort_key(labels[ancestor]) for ancestor in trail(pair[0])[1:]],
     )
+
+
+def _longer_wait_seconds(wait_ms: int, result: QueryResult | None) -> int:
+    """Return twice the last wait. On a slow line, the default has waited longer than it says."""
+    if result is not None and wait_ms == DEFAULT_TIMEOUT_MS:
+        return 2 * int(max(wait_ms, result.elapsed_ms) // 1000)
+    return 2 * wait_ms // 1000
 
 
 async def _run_query(face: Face, ordering: RerankTiming, query_request: QueryRequest) -> QueryResult:

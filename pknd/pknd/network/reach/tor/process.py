@@ -63,14 +63,7 @@ class TorProcess:
         except TimeoutError:
             raise TorFailed("it did not answer") from None
         except (OSError, ValueError) as error:
-            raise TorFailed(await self.last_complaint() or str(error)) from error
-
-    async def last_complaint(self) -> str:
-        """Return the last warning in tor's log, or else its last line."""
-        lines = await asyncio.to_thread(_read_last_lines, self._log_file)
-        warnings = [line.partition("[warn] ")[2] for line in lines if "[warn] " in line]
-        complaints = warnings or [line for line in lines if line.strip() and "[notice]" not in line]
-        return complaints[-1].strip().rstrip(".")[:_MAX_COMPLAINT_CHARS] if complaints else ""
+            raise TorFailed(await self._last_complaint() or str(error)) from error
 
     async def close(self) -> None:
         """End tor, and wait for that."""
@@ -83,6 +76,13 @@ class TorProcess:
             # Without an owner, tor would not notice the end of the control connection.
             self._child.kill()
         await asyncio.to_thread(_wait_or_kill, self._child)
+
+    async def _last_complaint(self) -> str:
+        """Return the last warning in tor's log, or else its last line."""
+        lines = await asyncio.to_thread(_read_last_lines, self._log_file)
+        warnings = [line.partition("[warn] ")[2] for line in lines if "[warn] " in line]
+        complaints = warnings or [line for line in lines if line.strip() and "[notice]" not in line]
+        return complaints[-1].strip().rstrip(".")[:_MAX_COMPLAINT_CHARS] if complaints else ""
 
     def _prepare_folder(self) -> None:
         # An empty file takes the place of the system's configuration, which may be that of a relay.

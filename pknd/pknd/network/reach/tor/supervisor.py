@@ -7,6 +7,7 @@ import socket
 from collections.abc import Callable
 from contextlib import suppress
 
+from cachetools import LRUCache
 from yarl import URL
 
 from pkn_protocol.control.reach import TorState, TorStatus
@@ -39,6 +40,7 @@ _START_WAIT_SECONDS = 10.0
 _BLOCKED_AFTER_SECONDS = 180.0
 """Time without a connection to Tor's network after which the user is told."""
 _ACCEPT_RETRY_SECONDS = 1.0
+_MAX_COUNTED_ONIONS = 1024
 _ANY_PUBLIC_LISTENER = ("192.0.2.1", 443)
 """An address for asking whether a proxy applies to the internet. It is never dialled."""
 
@@ -104,6 +106,7 @@ class Tor:
         self._started_at = 0.0
         self._addresses: set[str] = set()
         self._needs_restart = False
+        self._failure_counts = LRUCache[bytes, int](_MAX_COUNTED_ONIONS)
         self._wake = Wakeup()
         self._status_changed = asyncio.Event()
 
@@ -156,10 +159,13 @@ class Tor:
             raise ConnectionError(TOR_IS_OFF)
         if self._process is None or not self.is_ready:
             raise ConnectionError(f"Tor is not ready here: {self.status.summary}")
-        proxy = URL.build(scheme="socks5h", host=LOOPBACK, port=self._process.socks_port)
+        # tor takes new circuits for a new password. Else a retry would wait on the one that is stuck.
+        failure_count = self._failure_counts.get(onion, 0)
+        proxy = URL(f"socks5h://pkn:{failure_count}@{LOOPBACK}:{self._process.socks_port}")
         try:
             return await open_socks_socket(proxy, onion_name(onion), ONION_PORT, seconds=TOR_STREAM_SECONDS)
         except SocksFailed:
+            self._failure_counts[onion] = failure_count + 1
             raise ConnectionError("no answer through Tor; that computer or its Tor may be off") from None
 
     async def alerts(self) -> list[Alert]:
@@ -239,7 +245,7 @@ class Tor:
         """Report tor's progress, until tor has to stop or restart. Raises TorFailed if it ends by itself."""
         while not await self._find_obstacle() and self._config.config.tor and not self._needs_restart:
             if process.has_ended:
-                raise TorFailed(await process.last_complaint() or "it has ended")
+                raise TorFailed("it has ended")
             self._set_status(self._describe_progress(process.progress))
             await self._wake.wait(_RECHECK_SECONDS)
 
