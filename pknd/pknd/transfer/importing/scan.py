@@ -235,6 +235,7 @@ class ImportScan:
     _shown_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _shown_files: set[int] = field(default_factory=set)
     """The files that a canvas or drawing shows without a link."""
+    _ignored_paths: set[Path] = field(default_factory=set)
     _hidden_hrefs: dict[int, tuple[str, ...]] = field(default_factory=dict)
     _outside_embedder_audiences: dict[int, set[str]] = field(default_factory=dict)
     _reread_errors: dict[int, DomainError] = field(default_factory=dict)
@@ -623,10 +624,14 @@ class ImportScan:
                 if not is_link:
                     self._shown_files.add(number)
         outside_items = {item for number, item in self.items.items() if number not in self.files}
+        has_drawings = any(scanned.is_drawing for scanned in self.files.values())
+        ignored_items = {
+            source.item for source in published_sources if has_drawings and self._is_ignored(source)
+        }
         for scanned in self.files.values():
             if scanned.is_attachment and scanned.source is not None:
                 for item, audience in imported_items_linking_to(db, scanned.source.item):
-                    if item in outside_items:
+                    if item in outside_items and not (scanned.is_drawing and item in ignored_items):
                         self._add_outside_audience(scanned.number, audience)
 
     def add_left_out(self, left_out: Sequence[FoundFile]) -> None:
@@ -636,6 +641,7 @@ class ImportScan:
         """
         if not any(scanned.is_attachment for scanned in self.files.values()):
             return
+        self._ignored_paths = {file.path for file in left_out if file.remember_as and not file.is_kept_back}
         for found_file in left_out:
             self._record_read_error(found_file.path, found_file.cause)
         for path, href in links_in_left_out_notes(
@@ -693,7 +699,18 @@ class ImportScan:
     def _is_attachment_of(self, number: int, note: Source) -> bool:
         """Tell whether a file that a note links to is a picture or an attachment of that note."""
         scanned = self.files.get(number)
-        return scanned is not None and scanned.is_attachment and not self._is_plain_note(number, [note.path])
+        if scanned is None or not scanned.is_attachment:
+            return False
+        if scanned.is_drawing and self._is_ignored(note):
+            return False
+        return not self._is_plain_note(number, [note.path])
+
+    def _is_ignored(self, note: Source) -> bool:
+        """Tell whether the file of a published note is ignored now.
+
+        Such a note lends a drawing no readers. Making the note private would take only its pictures along.
+        """
+        return not self._ignored_paths.isdisjoint((note.path, *note.path.parents))
 
     def resolve_links(self) -> None:
         """Resolve all links, and from them decide who may read pictures and attachments. Blocking."""

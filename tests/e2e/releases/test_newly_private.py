@@ -1,0 +1,65 @@
+"""After an upgrade, pkn names what 0.8.0 shared although another program had hidden it."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+
+from tests.support.folders import KALE, write
+from tests.support.harness import Node, running, wait_for
+from tests.support.released import ReleasedNode
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
+ADDRESS = "https://example.org/map?z=1&center=5"
+
+
+def test_a_followed_folder_names_what_is_covered_now(tmp_path):
+    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), Node("Ann", tmp_path)
+    files = {
+        "logseq/config.edn": '{:hidden ["/personal"]}',
+        "personal/monday.md": "# Monday\n\nInsufferable. ![[plan.excalidraw]]",
+        "plan.excalidraw.md": "Reasons to resign",
+        "links.json": json.dumps([{"url": ADDRESS, "tag_names": []}]),
+        "kale.md": KALE,
+    }
+    with running(old):
+        old.pkn("follow", str(write(tmp_path / "notes", files)), "--rest", "0", "--yes")
+    with running(new):
+        wait_for("the private drawing", lambda: "private" in str(new.pkn("list", "--mine")["items"]))
+        assert "were shared earlier" in str(new.pkn("status"))
+        report = " ".join(new.run("follow").stderr.split())
+        assert re.search(r"plan.excalidraw.md is now for you alone[^:]+: pkn retract \w+", report)
+        assert re.search(r"links.json: it is still for .+? `pkn retract \w+`", report)
+        [item] = re.findall(r"monday.md is left out now[^:]+: pkn move (\w+) --to private", report)
+        assert "were shared earlier" not in str(new.pkn("status"))
+        new.pkn("move", item, "--to", "private", "--yes")
+        assert {hit["audience"] for hit in new.query("insufferable")} == {"private"}
+        assert len(new.pkn("history", "Kale")["versions"]) == 1
+
+
+def test_an_import_corrects_or_names_earlier_bookmarks(tmp_path):
+    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), Node("Ann", tmp_path)
+    pin = {
+        "href": "https://example.org/law",
+        "description": "Solicitors",
+        "extended": "",
+        "tags": "law .divorce",
+    }
+    files = {
+        "pins.json": json.dumps([pin]),
+        "map.html": f'<!DOCTYPE NETSCAPE-Bookmark-file-1>\n<DT><A HREF="{ADDRESS}">Route</A>',
+        "drops.csv": "sep=,\ntitle,url,excerpt,cover,created,folder\nClinic,https://example.org/c,,,,Private\n",
+    }
+    paths = [str(write(tmp_path / "lists", files) / name) for name in files]
+    with running(old):
+        old.pkn("import", *paths)
+    with running(new):
+        report = " ".join(new.run("import", *paths).stderr.split())
+        assert re.search(r"private tags \(.divorce\).+? --drop-old", report)
+        assert re.search(r"drops.csv is left out now[^:]+: pkn move \w+ --to private", report)
+        assert [hit["tags"] for hit in new.query("solicitors")] == [["law"]]
+        listing = str(new.pkn("bookmarks"))
+        assert ADDRESS in listing and "¢" not in listing
+        assert "pkn move" not in new.run("import", *paths).stderr
