@@ -149,11 +149,11 @@ def folders_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
             entries += listing.entries
             continue
         entries.append(listing.root)
-        files = sorted(entry for entry in listing.entries if entry.extent is Extent.FILE)
+        files = [entry for entry in listing.entries if entry.extent is Extent.FILE]
         if remaining_samples and not _is_generated(Path(listing.root.path), [file.path for file in files]):
             remaining_samples -= 1
-            # The sample is spread over the folder.
-            entries += files[:: len(files) // _SAMPLE_FILES + 1]
+            # This sample is spread over the folder, and hardly changes when files are added.
+            entries += sorted(files, key=lambda file: hash_path(file.path))[:_SAMPLE_FILES]
     return entries
 
 

@@ -5,6 +5,7 @@ A new folder is that folder if it holds its files at their relative paths. All f
 
 from __future__ import annotations
 
+import os
 import sqlite3
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import field
@@ -26,8 +27,10 @@ from pknd.storage.store.sources.kept_folders import (
     KeptFolder,
     describe_folder,
     hash_member,
+    is_mass_departure,
     list_kept_folders,
     mark_folders_gone,
+    place_of_departure,
     remember_kept_folders,
 )
 from pknd.storage.store.sources.source_files import has_sources_below, source_at
@@ -87,6 +90,7 @@ class RenamedFolderSearch:
     ) -> None:
         self._db = db
         self._roots = frozenset(roots)
+        self._locator = FolderLocator(roots)
         self._changed_files = changed_files
         self._old_paths = old_paths
         self._left_out = left_out
@@ -105,20 +109,24 @@ class RenamedFolderSearch:
         if not kept_folders:
             return self._result
         self._group_files()
-        locator = FolderLocator(self._roots)
-        presences = {kept.place: locator.locate(kept) for kept in kept_folders}
+        presences = {kept.place: self._locator.locate(kept) for kept in kept_folders}
         vanished = [
             kept for kept in kept_folders if not kept.is_gone and presences[kept.place] is Presence.MISSING
         ]
         if not self._new_folders and not vanished:
             return self._result
         files_by_member = self._index_files()
-        found_places = set()
+        found_places: set[bytes] = set()
         for kept in kept_folders:
             for match in self._find_matches(kept, presences[kept.place], files_by_member):
                 self._hold_match(match, kept)
                 if _has_current_file(match, kept):
-                    found_places.add(kept.place)
+                    # A subfolder that turns up also explains why the folders above it have vanished.
+                    places = (
+                        kept.place,
+                        *(() if presences[kept.place] is Presence.PRESENT else kept.parents),
+                    )
+                    found_places.update(places, map(place_of_departure, places))
         lost = [kept for kept in vanished if kept.place not in found_places]
         self._result.gone = {kept.place for kept in vanished if due_files is None or kept not in lost}
         if self._new_folders and self._is_any_untraceable(lost):
@@ -164,7 +172,7 @@ class RenamedFolderSearch:
     ) -> list[_Match]:
         is_missing = presence in (Presence.MISSING, Presence.UNREADABLE)
         has_just_vanished = is_missing and not kept.is_gone
-        if kept.role == FolderRole.PARTIAL and not has_just_vanished:
+        if kept.role == FolderRole.PARTIAL and (kept.is_gone or presence is Presence.ELSEWHERE):
             return []
         files_by_folder: dict[Path, list[Path]] = {}
         for member in kept.members:
@@ -177,12 +185,15 @@ class RenamedFolderSearch:
             match = self._compare_files(folder, files)
             if is_missing:
                 is_match = self._is_renamed(match, kept, has_just_vanished=has_just_vanished)
+            elif self._have_files_left(match, kept):
+                is_match = self._is_renamed(match, kept, has_just_vanished=True)
             else:
-                is_match = _is_copy(match, kept)
+                is_match = kept.role != FolderRole.PARTIAL and _is_copy(match, kept)
             if is_match:
                 matches.append(match)
         # Two folders of daily notes have the same names, and the contents tell them apart.
-        return [match for match in matches if match.same_count] or matches
+        confirmed = [match for match in matches if match.same_count]
+        return confirmed if any(_has_current_file(match, kept) for match in confirmed) else matches
 
     def _compare_files(self, folder: Path, files: Iterable[Path]) -> _Match:
         telling_files = [
@@ -190,9 +201,17 @@ class RenamedFolderSearch:
         ]
         return _Match(folder, telling_files, sum(map(self._has_kept_content, telling_files)))
 
+    def _have_files_left(self, match: _Match, kept: KeptFolder) -> bool:
+        """Tell whether a folder is still there, but has lost the matching files since the last look."""
+        old_folder = self._locator.paths.get(kept.place)
+        if old_folder is None or not _has_current_file(match, kept):
+            return False
+        old_paths = (old_folder / file.relative_to(match.folder) for file in match.files)
+        return is_mass_departure(sum(not os.path.lexists(path) for path in old_paths), kept)
+
     def _is_renamed(self, match: _Match, kept: KeptFolder, *, has_just_vanished: bool) -> bool:
         # A pull may have added many files, and an older commit may have few.
-        smaller_size = min(len(kept.members), len(self._files_by_folder[match.folder]))
+        smaller_size = min(kept.current_count, len(self._files_by_folder[match.folder]))
         if 2 * len(match.files) < smaller_size:
             return False
         return has_just_vanished or match.same_count > 0 or len(match.files) >= _MIN_NAMES_WITHOUT_CONTENT

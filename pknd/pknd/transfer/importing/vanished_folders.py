@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from enum import Enum, auto
 from pathlib import Path
 
+from pknd.formats.capture.files.clutter import NEVER_IMPORTED_NAMES
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.kept_folders import KeptFolder, list_expected_folders
 
@@ -16,7 +17,7 @@ class Presence(Enum):
     """The result of looking for a folder."""
 
     PRESENT = auto()
-    MISSING = auto()
+    MISSING = auto()  # It is not there, or has no files.
     UNREADABLE = auto()  # A folder above it cannot be listed.
     ELSEWHERE = auto()  # It lay outside the folders that are imported.
 
@@ -26,6 +27,8 @@ class FolderLocator:
 
     def __init__(self, roots: Iterable[Path]) -> None:
         self._roots = {hash_path(root): str(root) for root in roots}
+        self.paths: dict[bytes, Path] = {}
+        """The path of each folder that was found, by its hash."""
         self._subfolders: dict[str, dict[bytes, str] | None] = {}
 
     def locate(self, folder: KeptFolder) -> Presence:
@@ -42,6 +45,9 @@ class FolderLocator:
             if place not in subfolders:
                 return Presence.MISSING
             path = subfolders[place]
+        if not _may_have_files(path):
+            return Presence.MISSING
+        self.paths[folder.place] = Path(path)
         return Presence.PRESENT
 
 
@@ -51,6 +57,23 @@ def find_vanished_folders(db: sqlite3.Connection, root: Path) -> frozenset[bytes
     return frozenset(
         folder.place for folder in list_expected_folders(db) if locator.locate(folder) is Presence.MISSING
     )
+
+
+def _may_have_files(folder: str) -> bool:
+    """Tell whether a folder has a file at any depth, other than such files as `.DS_Store`."""
+    folders = [folder]
+    try:
+        while folders:
+            with os.scandir(folders.pop()) as entries:
+                for entry in entries:
+                    if entry.name in NEVER_IMPORTED_NAMES:
+                        continue
+                    if not entry.is_dir(follow_symlinks=False):
+                        return True
+                    folders.append(entry.path)
+    except OSError:
+        return True
+    return False
 
 
 def _list_subfolders(folder: str) -> dict[bytes, str] | None:

@@ -60,6 +60,22 @@ async def test_only_the_folder_with_the_files_waits(tmp_path, removed, added, wa
     assert all(("may be that folder" in note) == (waiting == "Home/") for note in kept.values())
 
 
+@pytest.mark.parametrize("leftover", ["Journal/.DS_Store", "Journal/uncommitted.md"])
+async def test_a_file_that_git_leaves_behind_hides_no_renaming(tmp_path, leftover):
+    moved = {**diary("Edited.\n"), "Home/Diary/new.md": "# New\n"}
+    kept = await kept_after(tmp_path, VAULT, ["Journal"], {**moved, **SIBLING, leftover: "Left."})
+    assert kept.keys() == moved.keys()
+
+
+async def test_new_folders_are_in_doubt_when_most_files_have_left_without_a_trace(tmp_path):
+    async with following(tmp_path, {**VAULT, "Journal/stays.md": "# Stays\n"}) as garden:
+        for name in JOURNAL:
+            (garden.folder / name).unlink()
+        write(garden.folder, {"Diary/1.md": MONDAY + "Edited.\n"})
+        await garden.rests()
+        assert await garden.kept() == {"Diary/1.md"}
+
+
 @pytest.mark.parametrize("rule", ["Journal/*", "/Journal/**/*.md"])
 async def test_a_folder_whose_files_are_ignored_one_by_one_is_known_too(tmp_path, rule):
     added = {**diary("Edited.\n"), **SIBLING}

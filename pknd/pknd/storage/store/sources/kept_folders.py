@@ -6,7 +6,7 @@ Like the table of kept-back files, it has only hashes.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Container, Iterable
 from enum import StrEnum
 from itertools import islice
 from pathlib import Path
@@ -66,6 +66,16 @@ def describe_folder(folder: Path, role: FolderRole, files: Iterable[Path]) -> Ke
     return KeptFolder(hash_path(folder), parents, role, members, len(members))
 
 
+def place_of_departure(place: bytes) -> bytes:
+    """Return the key of the row for the files that have left a folder. No folder on disk has this hash."""
+    return hash_path(place.hex())
+
+
+def is_mass_departure(file_count: int, folder: KeptFolder) -> bool:
+    """Tell whether so many files have left a folder that they may have taken its place elsewhere."""
+    return file_count > 1 or (file_count == 1 and folder.current_count <= 2)
+
+
 def list_kept_folders(db: sqlite3.Connection) -> list[KeptFolder]:
     return _select_folders(db, "1")
 
@@ -92,8 +102,12 @@ def merge_kept_folders(
         current = dict.fromkeys(folder.current_members)
         if not are_complete and not stored.is_gone:
             current.update(dict.fromkeys(stored.current_members))
+        elif not stored.is_gone:
+            merged += merge_kept_folders(db, _describe_departure(stored, current), are_complete=False)
         # A folder stays kept back as a whole when its rule gives way to rules for single files.
         role = stored.role if folder.role == FolderRole.PARTIAL else folder.role
+        if not are_complete and not stored.is_gone and stored.role == FolderRole.TOP:
+            role = stored.role
         if stored.is_gone or role != stored.role or current.keys() != set(stored.current_members):
             members = tuple(current | dict.fromkeys(stored.members))[:MAX_MEMBERS]
             merged.append(folder._replace(role=role, members=members, current_count=len(current)))
@@ -126,6 +140,20 @@ def mark_folders_gone(db: sqlite3.Connection, places: Iterable[bytes]) -> None:
 
 def forget_kept_folder(db: sqlite3.Connection, place: bytes) -> None:
     db.execute("DELETE FROM kept_folder WHERE place = ?", (place,))
+
+
+def _describe_departure(stored: KeptFolder, current: Container[bytes]) -> list[KeptFolder]:
+    """Describe the files that have left a folder as a folder of their own, which has vanished.
+
+    Git leaves a renamed folder in place if one of its files is not committed.
+    """
+    departed = tuple(member for member in stored.current_members if member not in current)
+    if not is_mass_departure(len(departed), stored):
+        return []
+    role = stored.role
+    if role == FolderRole.TOP and 2 * len(departed) <= stored.current_count:
+        role = FolderRole.INNER
+    return [KeptFolder(place_of_departure(stored.place), stored.parents, role, departed, len(departed))]
 
 
 def _select_folders(db: sqlite3.Connection, where: str, *values: bytes) -> list[KeptFolder]:
