@@ -88,8 +88,10 @@ async def test_a_followed_folder_names_the_files_that_went_out_before_their_expo
         folders = garden.one.daemon.transfer.folders
         [alert] = await folders.list_alerts()
         assert "before pkn could tell" in alert.text
-        for item in left:
-            await garden.one.daemon.library.items.retract(item.id)
+        for _ in left:
+            # A page takes its attached table along.
+            for item in (await garden.state()).left[:1]:
+                await garden.one.daemon.library.items.retract(item.id)
         assert not await folders.list_alerts() and not (await garden.state()).left
         assert await garden.shared() == {"Kale", "Sweep", "broom.png"}
 
