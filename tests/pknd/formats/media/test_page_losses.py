@@ -149,6 +149,7 @@ def test_a_picture_that_a_style_sheet_covers_is_named(tmp_path: Path) -> None:
 def slide_warnings(media_type: str, data: bytes) -> str:
     with closing(MediaReader()) as reader:
         facts = reader.read_facts(media_type, lambda offset, count: data[offset : offset + count], len(data))
+    assert facts is not None
     return " ".join(facts.warnings)
 
 

@@ -52,6 +52,10 @@ async def item_id(person: Inside, title: str) -> str:
     return found.item
 
 
+async def text_titled(person: Inside, title: str) -> str:
+    return await text_of(person.daemon, await item_id(person, title)) or ""
+
+
 async def edit(person: Inside, name: str, **request) -> None:
     await person.daemon.library.items.edit(await item_id(person, name), EditRequest(**request))
 
@@ -107,7 +111,7 @@ async def test_an_old_export_changes_nothing(anna, tmp_path, handle):
     assert (summary["imported"], summary["unchanged"], summary["failed"]) == (0, 5, [])
     assert [Path(file["path"]).name for file in summary["skipped"]] == ["monday.md"]
     assert await readers(anna) == before
-    assert "three" in await text_of(anna.daemon, await item_id(anna, "Soup"))
+    assert "three" in await text_titled(anna, "Soup")
     for _ in range(2):
         await imported(anna, out, again=True)
         assert await readers(anna) == before | {"Monday": ["public"]}
@@ -118,12 +122,12 @@ async def test_an_edited_file_is_merged_into_its_item(anna, tmp_path):
     out = await export_and_live_on(anna, tmp_path)
     before = await readers(anna)
     bread = await item_id(anna, "Bread")
-    await edit(anna, "Bread", text=NOTES["bread.md"].replace("Knead it", "Knead it well"), title="Loaf")
+    await edit(anna, "Bread", text=str(NOTES["bread.md"]).replace("Knead it", "Knead it well"), title="Loaf")
     for old, new in (("Bake it.", "Bake it hot."), ("Bake it hot.", "Bake it very hot.")):
         change(out / "bread.md", old, new)
         assert (await imported(anna, out / "bread.md"))["imported"] == 1
         assert (await imported(anna, out))["imported"] == 0
-        text = await text_of(anna.daemon, bread)
+        text = await text_titled(anna, "Loaf")
         assert "Knead it well" in text and new in text and text.count("Bake") == 1
     shown = await seen(anna.daemon, bread)
     assert shown.title == "Loaf"
@@ -132,7 +136,7 @@ async def test_an_edited_file_is_merged_into_its_item(anna, tmp_path):
     change(out / "tuesday.md", "next week", "tomorrow")
     summary = await imported(anna, out, audience="public", widen=True)
     assert summary["by_audience"] == {"private": 1}
-    assert "tomorrow" in await text_of(anna.daemon, await item_id(anna, "Tuesday"))
+    assert "tomorrow" in await text_titled(anna, "Tuesday")
     before["Loaf"] = before.pop("Bread")
     assert await readers(anna) == before
 
@@ -179,7 +183,9 @@ async def test_an_export_in_a_followed_folder(tmp_path):
         assert await garden.shared() == before
         assert all(len(found) == 1 for found in (await items(garden.one)).values())
         shown = await seen(garden.one.daemon, await item_id(garden.one, "Bread"))
-        assert "Bake it hot." in shown.text and list(shown.links) == [await item_id(garden.one, "Soup")]
+        assert "Bake it hot." in (shown.text or "") and list(shown.links) == [
+            await item_id(garden.one, "Soup")
+        ]
 
 
 async def test_the_files_of_an_unfinished_export_wait(anna, tmp_path):
