@@ -127,7 +127,12 @@ class FindingWing:
         self.referrals = Referrals(env, publisher, remarks, items.contents, self.expert_search)
         enclosures = Enclosures(env, publisher, items.contents)
         self.note_answers = NoteAnswers(
-            env, self._people, items, remarks, enclosures, network.channel.connected_authors
+            env,
+            self._people,
+            items,
+            remarks,
+            enclosures,
+            lambda: network.channel.connected_authors() | network.mailboxes.parcel_readers(),
         )
         self.kept_notes = KeptNotes(env, publisher, remarks, enclosures)
         self.questions = QuestionList(env, publisher, remarks, self.referrals.describe_passing)

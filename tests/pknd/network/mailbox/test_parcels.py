@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from PIL import Image
 
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from tests.support.harness import running, wait_for
@@ -94,7 +96,7 @@ def test_a_large_file_reaches_its_one_reader_and_leaves_the_folder_after_a_month
     assert not bridge.files("parcel") and not bridge.files("part")
 
 
-def test_a_go_between_sees_how_far_the_question_has_got(bridge) -> None:
+def test_a_go_between_sees_how_far_the_question_has_got(bridge, tmp_path) -> None:
     carla, bea, dora = bridge.people
 
     async def read_page(path):
@@ -113,12 +115,20 @@ def test_a_go_between_sees_how_far_the_question_has_got(bridge) -> None:
         assert count_marks() == 4
     with awake(bea):
         [referral] = bea.pkn("questions")["questions"]
-        note = bea.publish("# Log\n\nThe element leaks.", "--to", "private")
+        (notes := tmp_path / "notes").mkdir()
+        Image.frombytes("RGB", (700, 700), os.urandom(3 * 700 * 700)).save(notes / "seal.png")
+        (notes / "log.md").write_text("# Log\n\nThe element leaks.\n\n![Seal](seal.png)\n")
+        bea.pkn("import", str(notes), "--to", "private", "--yes")
+        [note] = [item["item"] for item in bea.pkn("list")["items"] if item["title"] == "Log"]
         answered = bea.run("answer", referral["item"], "See my log.", "--with", note, "--yes")
-        assert "put into the mailbox" in answered.stderr
+        assert "put into the mailbox" in answered.stderr and "This waits" not in answered.stderr
     visit(carla)
     with awake(dora):
-        assert "Log" in titles(dora)
+        [note] = [item["item"] for item in dora.pkn("list")["items"] if item["title"] == "Log"]
+        [picture] = re.findall(r"\(pkn:(\w+)\)", dora.run("get", note).stdout)
+        dora.pkn("get", picture, "-o", str(tmp_path / "got.png"))
+        with Image.open(tmp_path / "got.png") as image:
+            assert image.size == (700, 700)
     with awake(carla):
         assert count_marks() == 0
 
