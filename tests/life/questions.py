@@ -49,6 +49,10 @@ class Answer:
     is_deleted: bool = False
     is_copy_deleted: bool = False
     is_kept: bool = False
+    source: str | None = None
+    """Bea's private note."""
+    note_word: str = ""
+    """A word in the note's text, and not in its title."""
 
 
 class Life:
@@ -120,6 +124,12 @@ class Life:
         self.do(node, *words)
         return comment_with(node, item, word)["id"]
 
+    def check_more(self):
+        """Run a variant's own checks, at each meeting."""
+
+    def end(self):
+        """Run a variant's last steps, after which the common checks no longer hold."""
+
     def meet(self):
         for node in self.nodes:
             self.on(node)
@@ -169,13 +179,16 @@ def answer(life):
     life.answers.append(Answer(written, asked, referral, word))
 
 
-def answer_with_note(life, subject=None):
+def answer_with_note(life, subject=None, *, for_readers=False):
     (asked, referral), word, secret = subject or pick_referral(life), life.word(), life.word()
-    bea, for_readers = life.on(life.bea), life.chance.random() < 0.7
-    note = bea.publish(f"# Log {secret}\n\nReplace the seal.", "--to", "private")
+    bea, for_readers = life.on(life.bea), life.chance.random() < 0.7 or for_readers
+    note_word = secret[::-1]
+    note = bea.publish(f"# Log {secret}\n\nReplace the seal {note_word}.", "--to", "private")
     options = ["--with", note, "--yes", *["--for-readers"] * for_readers]
     written = life.write(bea, referral, word, "answer", referral, f"See {word}.", *options)
-    life.answers.append(Answer(written, asked, referral, word, secret, for_readers))
+    life.answers.append(
+        Answer(written, asked, referral, word, secret, for_readers, source=note, note_word=note_word)
+    )
 
 
 def speak_aside(life):
@@ -202,11 +215,13 @@ def solve(life):
     life.do(life.anna, "comment", copy_at(life, life.anna)[1], "--solved")
 
 
-def keep(life):
+def keep(life, answers=None):
     with suppress(NothingToDo):
         _, copy = copy_at(life, life.anna, [answer for answer in life.answers if not answer.for_readers])
         assert life.anna.run("comment", copy, "--solved", "--keep").returncode == 1
-    chosen, copy = copy_at(life, life.anna, [answer for answer in life.answers if answer.for_readers])
+    chosen, copy = copy_at(
+        life, life.anna, [answer for answer in answers or life.answers if answer.for_readers]
+    )
     life.do(life.anna, "comment", copy, "--solved", "--keep")
     chosen.is_kept = True
 
@@ -376,6 +391,12 @@ def check_agreement(life, asked):
         assert theirs == state or {theirs, state} == {"open", "answered"}, asked
 
 
+def notes_of(node, answer):
+    """List a computer's copies of an answer's note, without the private rescues of erased words."""
+    items = node.pkn("list", "--limit", "500")["items"]
+    return [item for item in items if answer.note in item["title"] and "(kept)" not in item["title"]]
+
+
 def check_answer(life, answer):
     question, referral = show(life.anna, answer.asked.item), show(life.bea, answer.referral)
     stands, copies = answer.word in words_on(referral), words_on(question).count(answer.word)
@@ -391,8 +412,7 @@ def check_answer(life, answer):
         (life.anna, is_there + is_kept),
         (life.dora, is_kept and answer.asked.audience == "lab"),
     ):
-        notes = [item for item in node.pkn("list", "--limit", "500")["items"] if answer.note in item["title"]]
-        assert [note["speaker"] for note in notes] == ["Bea"] * expected, (node.name, answer)
+        assert [note["speaker"] for note in notes_of(node, answer)] == ["Bea"] * expected, (node.name, answer)
     if not answer.is_kept or answer.asked.audience != "lab":
         assert not life.dora.files_with(answer.note.encode()), answer
     if not stands:
@@ -413,6 +433,7 @@ def check(life):
         assert not any(has_word(node, item, word, team) for node in life.nodes), (item, word)
     for word in life.asides:
         assert not life.anna.files_with(word.encode()) and not life.dora.files_with(word.encode())
+    life.check_more()
 
 
 def live(life, rounds, weights=STEPS):
@@ -433,6 +454,7 @@ def live(life, rounds, weights=STEPS):
                 if number % STEPS_BETWEEN_MEETINGS == 0:
                     check(life)
             check(life)
+            life.end()
         finally:
             life.laptop.stop()
     print({step.__name__: number for step, number in life.taken.items()})

@@ -4,6 +4,12 @@ import os
 
 import pytest
 
+from tests.life.kept_notes import (
+    edit_kept_note,
+    erase_kept_note,
+    erase_word_of_kept_note,
+    live_with_kept_notes,
+)
 from tests.life.questions import (
     Life,
     erase_word_of_question,
@@ -39,3 +45,11 @@ def test_a_long_life_of_questions(tmp_path, seed):
 @pytest.mark.parametrize("seed", LONG_SEEDS)
 def test_a_life_of_questions_through_a_folder(tmp_path, seed):
     live_apart(tmp_path, seed)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("seed", LONG_SEEDS)
+def test_a_life_of_kept_notes_with_a_leaver(tmp_path, seed):
+    taken = live_with_kept_notes(tmp_path, seed, leaver="Carla" if seed % 2 else "Anna")
+    assert taken & {edit_kept_note, erase_word_of_kept_note, erase_kept_note}
