@@ -31,6 +31,7 @@ from pkn_protocol.control.discovering import (
 from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.summaries import ItemSummary
 
 ONWARD_CONSENT = "pass it on to a friend, a colleague or a team, with your name"
 """Wording of what `--onward` allows the readers of a question to do, for prompts and help."""
@@ -110,12 +111,18 @@ def _print_solved_questions(app: App, question: str) -> None:
 
 def _describe_expert(expert: Expert) -> str:
     name = author_name(expert.author, expert.author_name, claimed=expert.author_claimed, own=False)
-    return f'{name} (wrote "{sanitized(expert.items[0].title)}")' if expert.items else name
+    return f"{name} ({_describe_evidence(expert.items[0])})" if expert.items else name
+
+
+def _describe_evidence(item: ItemSummary) -> str:
+    verb = "solved" if item.kind == Kind.QUESTION else "wrote"
+    return f'{verb} "{sanitized(item.title)}"'
 
 
 def _print_experts(app: App, question: str, audience: str) -> None:
     reply = app.client.json(WHO, WhoRequest(question, audience=audience, question=True))
-    others = [expert for expert in read(Experts, reply).people if expert.trust is not Trust.SELF]
+    experts = read(Experts, reply)
+    others = [expert for expert in experts.people if expert.trust is not Trust.SELF]
     names = [*map(_describe_expert, others[:_MAX_LISTED_EXPERTS])]
     if names:
         more = f" and {len(others) - _MAX_LISTED_EXPERTS} more" if len(others) > _MAX_LISTED_EXPERTS else ""
@@ -123,3 +130,6 @@ def _print_experts(app: App, question: str, audience: str) -> None:
             f"a guess at who may know the answer: {', '.join(names)}{more}; "
             "it is news to colleagues, and to people who trust you or somebody who vouches for you"
         )
+    for expert in experts.friends_friends[:_MAX_LISTED_EXPERTS]:
+        name = sanitized(f"{expert.author_name}, through {expert.through_name}")
+        app.note(f"a guess: {name}, may know ({_describe_evidence(expert.items[0])})")

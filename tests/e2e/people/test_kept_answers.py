@@ -231,7 +231,9 @@ def test_a_solved_answer_tells_the_go_between_who_may_know(four):
     story = Story(four)
     for number in range(6):
         anna.publish(f"# Minutes {number}\n\nWe met.", "--to", "lab")
-    again = do(anna, "ask", "Why use a megohmmeter when the element leaks?", "--onward", "--to", "lab")
+    asked = printed(anna, "ask", "Why use a megohmmeter when the element leaks?", "--onward", "--to", "lab")
+    assert f'Bea, through Carla, may know (solved "{QUESTION}")' in asked
+    again = anna.pkn("questions")["questions"][0]["item"]
     assert f'A guess: Bea may know (solved "{QUESTION}")' in printed(carla, "questions")
     assert row(carla, again)["passing"]["because"][0]["id"] == story.question
     lines = [line for line in carla.pkn("news")["lines"] if line["reason"] == "published"]
