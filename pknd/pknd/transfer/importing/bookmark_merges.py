@@ -70,11 +70,7 @@ def prepare_merge(
     # Each browser notes when it got the bookmark.
     is_first_browser = source.digest != MERGED_BOOKMARK_DIGEST and parsed.dated == current.record.dated
     adds_content = note not in (old_note or "") or not set(parsed.tags) <= set(item.tags)
-    if (
-        adds_content
-        and not is_first_browser
-        and widens_audience(rules.decide(None)[0], old_audience, rules.people)
-    ):
+    if adds_content and widens_audience(rules.decide(None)[0], old_audience, rules.people):
         return None
     is_corrected = parsed.url != item.url or find_private_tags(source, item.tags)
     if adds_content or is_corrected or (is_first_browser and parsed.title != item.title):
