@@ -117,6 +117,24 @@ def test_an_unsent_comment_loses_words_of_another_page(chromium: Browser, anna: 
         expect(below).to_have_value("Typed later: qqsesame")
 
 
+def test_an_unsent_comment_without_its_base_gets_a_warning(chromium: Browser, anna: InsideNode) -> None:
+    item = team_page("# Door\n\nThe code is qqsesame.\n", anna)
+    with tab(chromium, anna, f"items/{item}") as page:
+        page.get_by_label("Your comment").fill("Is that right?")
+        page.wait_for_function("() => sessionStorage.typed?.includes('since')")
+        address = page.url
+        page.goto(address.replace(f"items/{item}", "static/workplace/typed.js"))
+        # The daemon then no longer knows the base, as after a restart.
+        page.evaluate(
+            "() => { const kept = JSON.parse(sessionStorage.typed); kept[0][1].start += ' ';"
+            " sessionStorage.typed = JSON.stringify(kept); }"
+        )
+        anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+        page.goto(address)
+        expect(page.get_by_text("Words were erased from this page")).to_be_visible()
+        expect(page.get_by_label("Your comment")).to_have_value("Is that right?")
+
+
 def test_a_new_comment_in_the_editor_keeps_its_passage(chromium: Browser, anna: InsideNode) -> None:
     item = team_page("# Door\n\nKnock twice.\n\nThen ring the **old** bell.\n", anna)
     with tab(chromium, anna, f"items/{item}/edit") as page:

@@ -20,7 +20,7 @@ RangeReader = Callable[[int, int], bytes]
 IDLE_SECONDS = 30
 """How long an idle reader process is kept.
 
-That is longer than the pauses within an import. The process is not kept for ever, since it takes 60 MB.
+That is longer than the pauses within an import. The process is not kept for ever, since it takes 80 MB.
 """
 _START_TIMEOUT_SECONDS = 60
 """Time limit for starting the process. It is long, since a virus scanner reads each library at first use."""
