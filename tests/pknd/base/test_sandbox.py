@@ -139,6 +139,6 @@ def test_the_numbers_are_those_of_the_kernels_headers(processor: str) -> None:
         pytest.skip("the kernel's headers are not installed")
     definitions = re.findall(r"#define __NR(?:3264)?_(\w+)\s+(\d+)", header.read_text())
     numbers = {name: int(number) for name, number in definitions}
-    numbers.setdefault("newfstatat", numbers.get("fstatat"))
+    numbers.setdefault("newfstatat", numbers.get("fstatat", -1))
     for name, call in (COMPUTING_CALLS | SOCKET_CALLS).items():
         assert getattr(call, processor) == numbers.get(name), name

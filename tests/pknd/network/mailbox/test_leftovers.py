@@ -117,7 +117,8 @@ async def test_an_erasure_hides_the_title_of_a_page_that_waits(tmp_path: Path) -
         assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == ("Bruno's work",)
         await settle(70)
         work = (await daemon.social.circles.circle(CIRCLE)).work
-        assert work.missed_erasure and [change.title for change in work.withheld] == [""]
+        assert work and work.missed_erasure
+        assert [change.title for change in work.withheld] == [""]
         await anna.env.store.erase_traces()
         assert not files_with(anna.env.store.home, b"About qqsesame7")
         accepted = await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
