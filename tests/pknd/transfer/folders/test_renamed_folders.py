@@ -27,7 +27,9 @@ def diary(more: str = "") -> dict[str, str]:
     return {name.replace("Journal", "Home/Diary"): text + more for name, text in JOURNAL.items()}
 
 
-async def kept_after(tmp_path: Path, before: dict, removed: list[str], added: dict) -> dict[str, str]:
+async def kept_after(
+    tmp_path: Path, before: dict[str, str], removed: list[str], added: dict[str, str]
+) -> dict[str, str]:
     """Import a folder, change it, and import it again. Return the files that wait, with the reasons."""
     notes = write(tmp_path / "notes", before)
     async with (ann := Inside("Ann", tmp_path)).running():
