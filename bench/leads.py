@@ -1,7 +1,8 @@
-"""What 50,000 summaries of friends' friends cost their holder: queries, lists, an idle hour and the disk.
+"""What 50,000 summaries of friends' friends, and a full room of their texts, cost their holder.
 
 Anna and her twin have the same 1,000 notes. Her friend Carla has 1,000 friends with 50 public notes each,
-in the same words. All daemons run in this process, on a clock that skips the time without work.
+in the same words. A new note is also measured with a tenth of these friends, and a tenth of the room.
+All daemons run in this process, on a clock that skips the time without work.
 """
 
 from __future__ import annotations
@@ -24,14 +25,15 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
+from pkn_protocol.trust.leads import LEADS_DISK_DIVISOR, MAX_LEADS_BYTES
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.lead_texts import all_lead_texts
 from pknd.storage.store.records.lookup import lead_counts
 from pknd.storage.store.records.retention import database_bytes
 from pknd.storage.store.social.people import set_opinion
@@ -44,14 +46,33 @@ _HOUR_SECONDS = 3600
 _OWN_NOTES = 1000
 _NOTE_BYTES = 500
 _SYNC_SECONDS = 400
+_NEW_NOTES = 40
+_FULL_DISK = MAX_LEADS_BYTES * LEADS_DISK_DIVISOR
+"""The least `max_disk` that gives leads their whole room."""
 
 
 def run(people: int = 1000, each: int = 50) -> list[Figure]:
     with TemporaryDirectory(prefix="pkn-bench-") as folder:
-        return settling.run(_measure(Path(folder), people, each))
+        at_a_tenth = settling.run(_measure_tenth(Path(folder) / "tenth", people // 10, each))
+        return settling.run(_measure(Path(folder), people, each, at_a_tenth))
 
 
-async def _measure(folder: Path, people: int, each: int) -> list[Figure]:
+async def _measure_tenth(folder: Path, people: int, each: int) -> float:
+    """Return the CPU time of a lead's new note in ms, in a home with a tenth of the room."""
+    anna, carla = (Inside(name, folder) for name in ("Anna", "Carla"))
+    async with anna.running(), carla.running():
+        await anna.config.set("max_disk", f"{_FULL_DISK // 10 // 2**20} MiB")
+        await carla.config.set("give_leads", "false")
+        await _write(anna, notes(_OWN_NOTES).values())
+        await befriend(anna, carla)
+        later_texts = await _make_friends(carla, people, each)
+        carlas_part = await _new_notes(carla, later_texts[:_NEW_NOTES])
+        await carla.config.set("give_leads", "true")
+        await _await_summaries(anna, people * each)
+        return await _new_notes(carla, later_texts[_NEW_NOTES:]) - carlas_part
+
+
+async def _measure(folder: Path, people: int, each: int, note_at_a_tenth: float) -> list[Figure]:
     anna, twin, carla = (Inside(name, folder) for name in ("Anna", "Twin", "Carla"))
     own = notes(_OWN_NOTES)
     async with anna.running(), carla.running():
@@ -59,7 +80,8 @@ async def _measure(folder: Path, people: int, each: int) -> list[Figure]:
         await _write(anna, own.values())
         await befriend(anna, carla)
         alone = await _idle_hour() / 2
-        await _make_friends(carla, people, each)
+        later_texts = await _make_friends(carla, people, each)
+        carlas_part = await _new_notes(carla, later_texts[:_NEW_NOTES])
         before = await _idle_hour()
         size = await anna.env.store.read(database_bytes)
         await carla.config.set("give_leads", "true")
@@ -67,9 +89,12 @@ async def _measure(folder: Path, people: int, each: int) -> list[Figure]:
         # Carla's part of the increase is charged to Anna too.
         idle = alone + await _idle_hour() - before
         size = await anna.env.store.read(database_bytes) - size
+        new_note = await _new_notes(carla, later_texts[_NEW_NOTES:]) - carlas_part
+        stored = [text for text in await anna.env.store.read(all_lead_texts) if text.is_stored]
         figures = [
+            Figure("CPU time of a lead's new note", new_note, "ms", beside=("at a tenth", note_at_a_tenth)),
             Figure("CPU time of an idle hour", 1000 * idle, "ms", beside=("without leads", 1000 * alone)),
-            Figure(f"disk for {people * each:,} summaries", size / 1e6, "MB"),
+            Figure(f"disk for {people * each:,} summaries and {len(stored):,} texts", size / 1e6, "MB"),
         ]
         async with twin.running():
             await _write(twin, own.values())
@@ -92,27 +117,48 @@ async def _write(home: Inside, written: Iterable[str]) -> None:
         await home.daemon.library.items.publish(PublishRequest(text=f"# {text}", audience="private"))
 
 
-async def _make_friends(carla: Inside, people: int, each: int) -> None:
-    chance, now = random.Random(1), carla.now()
+async def _make_friends(carla: Inside, people: int, each: int) -> list[str]:
+    """Give Carla friends with notes, and return further texts for new notes."""
+    chance = random.Random(1)
+    count = _OWN_NOTES + people * each + 2 * _NEW_NOTES
     # The first notes would begin as Anna's do.
-    drawn = islice(notes(_OWN_NOTES + people * each, size=_NOTE_BYTES).values(), _OWN_NOTES, None)
+    drawn = islice(notes(count, size=_NOTE_BYTES).values(), _OWN_NOTES, None)
+    for number in range(people):
+        person = Person(f"Person {number}")
+        dated = {text: carla.now() - chance.randrange(365 * 86_400_000) for text in islice(drawn, each)}
+        await _store_notes(carla, person, dated, is_new_friend=True)
+    await carla.daemon.social.people.on_circles_changed(())
+    return [*drawn]
 
-    def store(db: sqlite3.Connection, records: Sequence[Record], texts: Mapping[Cid, bytes]) -> None:
-        set_opinion(db, records[0].author, Trust.TRUSTED, None, now)
-        ingest_many(db, [IncomingRecord(record) for record in records], now=now)
+
+async def _store_notes(
+    carla: Inside, person: Person, dated: Mapping[str, int], *, is_new_friend: bool = False
+) -> list[Record]:
+    sign = partial(sign_record, author=person.author, key=person.device_key, kind="note")
+    written = [sign(time=time_ms, body=_summary(text)) for text, time_ms in dated.items()]
+    texts = {note.id: text.encode() for note, text in zip(written, dated, strict=True)}
+    devices = [person.device_record()] if is_new_friend else []
+
+    def store(db: sqlite3.Connection) -> None:
+        if is_new_friend:
+            set_opinion(db, person.author, Trust.TRUSTED, None, carla.now())
+        ingest_many(db, [IncomingRecord(record) for record in (*devices, *written)], now=carla.now())
         # Without the texts Carla would keep asking for them, and no hour would be idle.
         put_payloads(db, carla.env.store.files, texts)
 
-    for number in range(people):
-        person = Person(f"Person {number}")
-        sign = partial(sign_record, author=person.author, key=person.device_key, kind="note")
-        records, texts = [person.device_record()], {}
-        for text in islice(drawn, each):
-            note = sign(time=now - chance.randrange(365 * 86_400_000), body=_summary(text))
-            records.append(note)
-            texts[note.id] = text.encode()
-        await carla.env.store.write(partial(store, records=records, texts=texts))
-    await carla.daemon.social.people.on_circles_changed(())
+    await carla.env.store.write(store)
+    return written
+
+
+async def _new_notes(carla: Inside, texts: Sequence[str]) -> float:
+    """Let Carla get one new note of a friend at a time. Return the mean CPU time of all daemons, in ms."""
+    await _rest(600)
+    began = time.process_time()
+    for number, text in enumerate(texts):
+        written = await _store_notes(carla, Person(f"Person {number}"), {text: carla.now()})
+        carla.daemon.network.sync.announce(written)
+        await _rest(10)
+    return 1000 * (time.process_time() - began) / len(texts)
 
 
 def _summary(text: str) -> Item:
