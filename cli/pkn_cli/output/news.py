@@ -117,8 +117,10 @@ def _actor_name(line: NewsLine) -> str:
             return f"{credit_owner(line.item, signer_of(line.item))},"
         return sanitized(line.item.feed or "") or signer_of(line.item)
     name = author_name(source.author, source.author_name, claimed=source.author_claimed, own=source.own)
-    speaker = line.comment.speaker if line.comment and not line.by else None
-    return f"{name_with_speaker(speaker, name)}," if speaker else name
+    comment = None if line.by else line.comment
+    if comment and comment.speaker:
+        return f"{name_with_speaker(comment.speaker, name)},"
+    return f"{name}, through {sanitized(comment.through)}," if comment and comment.through else name
 
 
 def _list_news_details(line: NewsLine) -> list[str]:

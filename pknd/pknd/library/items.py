@@ -88,6 +88,7 @@ from pknd.library.references import exact_ref, find_item, find_record, is_old_id
 from pknd.library.remarks.comment_pages import find_page_number
 from pknd.library.remarks.note_warnings import warn_of_outdated_copies
 from pknd.library.remarks.service import RemarkService
+from pknd.library.remarks.telling import warn_of_far_edit
 from pknd.library.remarks.unanswered import list_unanswered
 from pknd.library.remarks.verdicts import find_texts_to_review
 from pknd.library.remarks.views import describe_comments, with_remark_details
@@ -393,6 +394,7 @@ class Items:
                 *content_warnings(parsed),
                 *file_notes,
                 *warn_of_kind_change(db, signed_draft.record),
+                *warn_of_far_edit(self._people.view, plan.state, signed_draft.record),
             )
 
         return await self.build_publish_reply(signed_draft.record, collect_warnings)

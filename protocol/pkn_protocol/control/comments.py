@@ -164,6 +164,8 @@ class Comment:
     """The friend or colleague who supplied this comment with a stranger's item, or who named its writer."""
     item: str | None = field(default=None, kw_only=True)
     """The item that the comment is on."""
+    tells: bool = field(default=False, kw_only=True)
+    """Whether the writer has agreed to be named to the item's owner, a friend's friend."""
     words: str | None = field(default=None, kw_only=True)
     """The `text` of a comment on a question, without the `speaker`'s name and the link to the `note`."""
     note: AnswerNote | None = field(default=None, kw_only=True)

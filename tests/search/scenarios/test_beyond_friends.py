@@ -93,11 +93,13 @@ def test_a_public_page_follows_its_writers(chain):
         assert word in opened(anna, word)["text"]
     bea.pkn("edit", item, "-", text="# Autoclave\n\nSteam.\n")
     settle()
-    assert "Acid" in anna.pkn("show", item, "--local")["text"]
+    assert "Steam" in anna.pkn("show", item, "--local")["text"]
+    dora.pkn("edit", item, "-", text="# Autoclave\n\nBorax.\n")
+    settle()
     anna.stop()
     anna.start().connect(chain[1])
     settle()
-    assert "Steam" in anna.pkn("show", item, "--local")["text"]
+    assert "Borax" in anna.pkn("show", item, "--local")["text"]
     chain[1].trust(dora)
     settle()
     dora.pkn("retract", item, "--yes")

@@ -97,7 +97,7 @@ def test_neither_an_assistants_reading_nor_a_share_makes_the_user_await_a_text(c
     anna, carla, bea, _ = chain
     short = publish(bea)
     long = publish(bea, note("Resin", "The end.", 400))
-    assert "vinegar" in connect(anna.home).call(ITEM.of(short), ShowOptions(fetch=False)).text
+    assert "vinegar" in str(connect(anna.home).call(ITEM.of(short), ShowOptions(fetch=False)).text)
     assert listed(anna) == []
     carla.pkn("share", long)
     anna.stop()

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from playwright.sync_api import expect
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.records.ids import did_key, parse_cid, raw_cid
 from pkn_protocol.records.model import Comment, Item, Profile
 from pknd.storage.store.contents.missing import missing_content_rows
 from pknd.storage.store.index.embeddings import choose_model
@@ -415,7 +415,7 @@ def test_a_strangers_answers_do_not_depend_on_leads(chain, tmp_path):
         lead, now = Person(f"lead {next(numbers)}"), anna.inside.now()
         texts = [f"{title} of {lead.name}, {number}" for number, title in enumerate(titles)]
         notes = [lead.text_note(text, time=now - number) for number, text in enumerate(texts)]
-        blocks = tuple(note.body.payload.cid for note in notes)
+        blocks = tuple(raw_cid(text.encode()) for text in texts)
         records = [lead.device_record(), lead.record("profile", Profile("Lead")), *notes]
         records.append(lead.retraction(notes[-1].id, time=now))
         ids = [record.id for record in records]

@@ -109,6 +109,7 @@ def describe_comments(
             onward=record.body.onward,
             through=supplier_name if copy and copy.covers(record) else go_between_of(db, view, record),
             item=cid_text(record.item_id),
+            tells=record.body.tells is not None,
         )
         described.append(comment)
     described = add_conversation_details(db, view, newest.values(), described)

@@ -1,0 +1,181 @@
+"""Anna answers Bea, who is her friend Carla's friend, if she agrees to be named."""
+
+# ruff: noqa: F811
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import urljoin
+
+import pytest
+from playwright.sync_api import expect
+
+from pkn_protocol.records.ids import parse_cid, parse_did_key
+from pkn_protocol.records.model import Comment
+from tests.support.chain import chain, found, invent, link, listed, on_terminal, opened, publish, records_of  # noqa: F401
+from tests.support.chromium import Visit, chromium, go  # noqa: F401
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import InsideNode, settle
+from tests.support.people import Person
+from tests.support.released import ReleasedNode
+
+slow = pytest.mark.slow
+
+
+def comments(reader, item):
+    return [comment["text"] for comment in reader.pkn("show", item)["comments"]]
+
+
+def remarks_in_news(reader):
+    return [line["remark"] for line in reader.pkn("news")["lines"] if line["remark"]]
+
+
+@slow
+def test_only_a_comment_with_consent_names_its_writer_and_only_while_it_lasts(chain, tmp_path):
+    anna, carla, bea, dora = chain
+    item = publish(bea)
+    assert "may never get it" in anna.run("comment", item, "Poppycock.").stderr
+    anna.pkn("rate", item, "1")
+    carla.pkn("share", item)
+    settle()
+    assert records_of(bea, anna) == 0
+    assert anna.pkn("show", item)["telling"] == {"name": "Bea", "through": "Carla", "earlier_remarks": 2}
+    assert carla.pkn("show", item)["telling"] is None
+
+    told = anna.pkn("comment", item, "--out-of-date", "Use borax.", "--tell-author")
+    anna.pkn("edit", told["id"], "-", text="Use citric acid.")
+    settle()
+    page = bea.pkn("show", item)
+    [comment] = page["comments"]
+    assert "citric" in comment["text"] and comment["through"] == "Carla"
+    assert page["verdicts"] == [] and page["ratings"]["count"] == 0
+    assert "through Carla, marked as out of date" in bea.run("news").stdout and records_of(dora, anna) == 0
+    bea.pkn("export", "bundle", str(tmp_path / "out.car"))
+    assert parse_did_key(anna.id) not in (tmp_path / "out.car").read_bytes()
+
+    bea.pkn("comment", comment["id"], "Thank you.")
+    settle()
+    assert "reply" in remarks_in_news(anna)
+    anna.pkn("retract", told["id"], "--yes")
+    settle()
+    assert comments(bea, item) == ["Thank you."] and records_of(bea, anna) == 0
+
+
+@slow
+def test_the_authors_warning_on_a_watched_copy_is_news(chain):
+    anna, _, bea, _ = chain
+    watched, unwatched = publish(bea), publish(bea, "# Kiln\n\nFire it.\n")
+    anna.pkn("watch", "--page", watched)
+    opened(anna, "kiln")
+    for item in watched, unwatched:
+        bea.pkn("comment", item, "--out-of-date", "It leaks.")
+    settle()
+    assert [line["item"]["item"] for line in anna.pkn("news")["lines"]] == [watched]
+
+
+@slow
+def test_invented_people_get_ten_news_a_day_also_after_a_restart(chain):
+    _, carla, bea, _ = chain
+    item = parse_cid(publish(bea))
+    comment = Comment(item, "Buy pills.", tells=parse_did_key(bea.id))
+    for batch in range(2):
+        now = bea.inside.now()
+        records = []
+        for person in (Person(f"invented {batch} {number}") for number in range(15)):
+            records += [person.device_record(), person.record("comment", comment, item=item, time=now)]
+        invent(carla, records)
+        assert bea.pkn("status")["news"] == 10
+        bea.stop()
+        bea.start()
+        bea.connect(carla)
+        settle()
+    assert bea.asked_of_disk("SELECT count(*) FROM record WHERE kind = 'comment'") == [(30,)]
+
+
+@slow
+@pytest.mark.needs("posix")
+def test_a_terminal_asks_and_enter_means_no_and_an_edit_points_to_suggesting(chain):
+    anna, _, bea, _ = chain
+    item = publish(bea, "# Kiln\n\nFire it.\n", "--kind", "page")
+    assert "Tell Bea? Carla, or anybody" in on_terminal(anna, "comment", item, "Quietly.", typed="")
+    [first] = anna.pkn("show", item)["comments"]
+    assert "your 1 earlier remark" in on_terminal(anna, "comment", first["id"], "Aloud.", typed="y")
+    assert "suggest a change" in anna.run("edit", item, "--append", "Slowly.").stderr
+    settle()
+    assert comments(bea, item) == ["Aloud."] and "Slowly" not in bea.pkn("show", item)["text"]
+
+
+@slow
+def test_in_the_browser_a_correction_reaches_the_author_and_her_yes_comes_back(chain, chromium):
+    anna, carla, bea, dora = chain
+    item = publish(bea)
+    for person in carla, bea:
+        person.stop()
+    page = (visit := Visit(chromium, anna)).page
+    go(page, urljoin(page.url, "/search?q=autoclave"))
+    page.get_by_role("link", name="Autoclave").first.click()
+    expect(page.locator("article")).to_contain_text("Descale it with vinegar.")
+    page.get_by_role("link", name="Suggest a change").click()
+    page.locator(".ProseMirror").get_by_text("Descale it").click()
+    page.keyboard.press("End")
+    page.keyboard.type(" Rinse it twice.")
+    expect(page.get_by_label("Tell Bea?").first).not_to_be_checked()
+    page.get_by_label("Tell Bea?").first.check()
+    page.get_by_role("button", name="Publish the suggestion").click()
+    expect(page.locator("main")).to_contain_text("Bea gets it if")
+    expect(page.locator(".notice.calm", has_text="waits for a decision")).to_be_visible()
+
+    carla.start().connect(anna)
+    settle()
+    bea.start().connect(carla)
+    bea.connect(dora)
+    settle()
+    beas = (beas_visit := Visit(chromium, bea)).page
+    go(beas, urljoin(beas.url, "/inbox"))
+    expect(beas.locator("main")).to_contain_text("through Carla, suggested a change to")
+    beas.get_by_role("link", name="Autoclave").first.click()
+    expect(beas.locator("li.comment")).to_contain_text("through Carla")
+    beas.get_by_role("button", name="Accept").click()
+    expect(beas.locator("article")).to_contain_text("Rinse it twice.")
+    settle()
+
+    go(page, urljoin(page.url, "/inbox"))
+    expect(page.locator("main")).to_contain_text("accepted a change to")
+    assert len([line for line in anna.pkn("news")["lines"] if line["item"]["item"] == item]) == 1
+    assert "Rinse it twice." in anna.pkn("show", item)["text"]
+    assert "Anna" not in dora.run("show", item).stdout and "twice" in dora.pkn("show", item)["text"]
+    visit.close()
+    beas_visit.close()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("old_name", ["Anna", "Carla", "Bea"])
+def test_with_a_release_in_any_place_notes_open_and_the_word_arrives_after_the_upgrade(tmp_path, old_name):
+    people: dict[str, Any] = {name: InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")}
+    upgraded = people[old_name]
+    old = people[old_name] = ReleasedNode(old_name, tmp_path, "0.8.0")
+    anna, carla, bea = people.values()
+    with running(anna, carla, bea):
+        link(anna, carla, bea)
+        item = bea.publish("# Autoclave\n\nDescale it with vinegar.\n", "--to", "public")
+        wait_for("the summary", lambda: found(anna, "autoclave"))
+        if anna is not old:
+            wait_for("the text", lambda: anna.query("autoclave", "--local")[0]["have_payload"])
+        assert "vinegar" in anna.pkn("show", item)["text"]
+        bea.pkn("edit", item, "--append", "Rinse it.")
+        wait_for("the edit", lambda: "Rinse" in (anna.pkn("show", item)["text"] or ""))
+        anna.pkn("comment", item, "Use borax.", *([] if anna is old else ["--tell-author"]))
+        wait_for("the comment at Carla's", lambda: comments(carla, item) == ["Use borax."])
+        if anna is old:
+            settle()
+            assert records_of(bea, anna) == 0
+            return
+        if bea is old:
+            wait_for("the comment on Bea's disk", lambda: records_of(bea, anna) >= 3)
+        assert comments(bea, item) == []
+        old.stop()
+        with running(upgraded):
+            for other in people.values():
+                if other is not old and carla in (old, other):
+                    upgraded.connect(other)
+            author = upgraded if bea is old else bea
+            wait_for("the comment at Bea's", lambda: comments(author, item) == ["Use borax."])
