@@ -95,10 +95,10 @@ def check_olga(life):
     """The member on 0.8.0 stays in step with her team, and learns nothing that was for one person."""
     olga = life.olga
     with running(life.bea):
-        life.bea.publish("# Wings", "--to", "works")
+        page = life.bea.publish("# Wings", "--to", "works")
         settle()
     with running(olga):
-        wait_for("a new page", lambda: olga.titles("wings", "--local") == ["Wings"])
+        wait_for("a new page", lambda: "Wings" in olga.run("get", page).stdout)
         assert not olga.pkn("team", "mailbox", "works")["problem"]
     for answer in life.answers:
         assert not (answer.note and olga.files_with(answer.note.encode())), answer
