@@ -57,6 +57,9 @@ _UNLISTED_NOTICE = Notice(
     code=NoticeCode.READERS_OF_SOURCES,
 )
 _LAST_COPY_NOTICE = Notice("its item has fewer readers by now", code=NoticeCode.READERS_OF_SOURCES)
+_RETURNED_NOTICE = Notice(
+    "it was deleted, and may have lost readers before that", code=NoticeCode.READERS_OF_SOURCES
+)
 _FRONT_MATTER_END = b"\n---\n"
 
 
@@ -162,11 +165,7 @@ class OwnExports:
         state = state_of(db, current_item_id(db, item))
         is_unchanged = is_unchanged_since_export(read.path, entry, read.parsed)
         if not state.heads or state.ended:
-            # The file may have returned as a new item before.
-            has_other_item = read.stored_source is not None and read.stored_source.item != state.item
-            if self._again or (has_other_item and (read.is_imported or not is_unchanged)):
-                return None
-            return ListedFile(ExportMatch(skip_reason=ENDED_NOTICE if state.ended else DELETED_REASON))
+            return self._recognise_deleted(db, read, state, is_unchanged=is_unchanged)
         audience = state.audience or PUBLIC
         if _is_last_copy(db, read.path, entry, state, is_moved=state.item != item):
             return SeparateCopy(audience, _LAST_COPY_NOTICE)
@@ -178,6 +177,22 @@ class OwnExports:
         if read.is_imported:
             return ListedFile(unchanged, audience)
         return self._recognise_edit(db, files, read, entry, state)
+
+    def _recognise_deleted(
+        self, db: sqlite3.Connection, read: ReadFile, state: ItemState, *, is_unchanged: bool
+    ) -> ListedFile | SeparateCopy:
+        """Skip the file of a deleted item, or bring it back as a private item.
+
+        Nothing tells who the item's last readers were, and the file may name more. A file that has returned
+        before keeps the readers that the user has given it since.
+        """
+        returned = read.stored_source
+        if returned is not None and returned.item == state.item:
+            returned = None
+        if not (self._again or (returned is not None and (read.is_imported or not is_unchanged))):
+            return ListedFile(ExportMatch(skip_reason=ENDED_NOTICE if state.ended else DELETED_REASON))
+        audience = None if returned is None else audience_of_source(db, returned)
+        return SeparateCopy(audience or PRIVATE, _RETURNED_NOTICE, state.item)
 
     def _recognise_edit(
         self,

@@ -114,7 +114,23 @@ async def test_an_old_export_changes_nothing(anna, tmp_path, handle):
     assert "three" in await text_titled(anna, "Soup")
     for _ in range(2):
         await imported(anna, out, again=True)
-        assert await readers(anna) == before | {"Monday": ["public"]}
+        assert await readers(anna) == before | {"Monday": ["private"]}
+
+
+@pytest.mark.slow
+async def test_a_deleted_item_returns_private_until_the_user_shares_it(anna, tmp_path):
+    out = await export_and_live_on(anna, tmp_path)
+    await anna.daemon.library.items.retract(await item_id(anna, "Tuesday"))
+    summary = await imported(anna, out, again=True, audience="public", widen=True)
+    assert set(summary["by_audience"]) == {"private"}
+    assert any("may have lost readers" in note["note"] for note in summary["notes"])
+    change(out / "tuesday.md", "next week", "tomorrow")
+    assert (await imported(anna, out, audience="public", widen=True))["by_audience"] == {"private": 1}
+    await change_audience(anna.daemon, await item_id(anna, "Monday"), "trusted")
+    change(out / "monday.md", "insufferable", "kind")
+    assert (await imported(anna, out))["by_audience"] == {"trusted": 1}
+    after = await readers(anna)
+    assert (after["Monday"], after["Tuesday"]) == (["trusted"], ["private"])
 
 
 @pytest.mark.slow
