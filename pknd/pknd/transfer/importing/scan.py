@@ -84,6 +84,7 @@ from pknd.transfer.importing.sites import SCAFFOLDING, SiteFinder
 from pknd.transfer.importing.team_files import TeamFiles
 from pknd.transfer.importing.unpacked_exports import (
     SHARED_EARLY_NOTICE,
+    UnconvertedNotionFiles,
     find_parts_shared_early,
     match_converted_notion_file,
 )
@@ -208,6 +209,7 @@ class ImportScan:
     may_have_conflicts: Container[Path] = ()
     """Files that the user has agreed to publish even with the marks of a merge conflict."""
     bookmarks: KnownBookmarks | None = None
+    unconverted_notion_files: UnconvertedNotionFiles | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     vault_folders: VaultFolders = field(default_factory=VaultFolders)
     content_cache: ContentCache = field(default_factory=ContentCache)
@@ -494,9 +496,11 @@ class ImportScan:
         if self.own_exports is None or read.path in self.team_files.by_path:
             return None
         exported = self.own_exports.recognise(db, files, read)
-        if exported is None and not self.again:
-            return match_converted_notion_file(db, self.converted, read)
-        return exported
+        if exported is not None or self.again:
+            return exported
+        if self.unconverted_notion_files and (listed := self.unconverted_notion_files.match(db, read)):
+            return listed
+        return match_converted_notion_file(db, self.converted, read)
 
     def _add_listed_file(
         self, number: int, read: ReadFile, hrefs: tuple[str, ...], listed: ListedFile
@@ -974,6 +978,7 @@ def begin_scan(
         if request.again or not was_any_retracted(db)
         else FingerprintIndex((fingerprint, True) for fingerprint in retracted_fingerprints(db)),
         bookmarks=KnownBookmarks(people.me) if converted.exports else None,
+        unconverted_notion_files=UnconvertedNotionFiles(db, converted),
         converted=converted,
     )
 

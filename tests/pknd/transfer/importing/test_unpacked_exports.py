@@ -12,6 +12,7 @@ from pkn_system import system
 from pknd.formats.capture.exports.layouts import ExportFolders
 from pknd.formats.capture.exports.notion_folders import NotionFolders
 from pknd.formats.capture.exports.unpacked import entries_by_name
+from tests.support.documents import zipped
 from tests.support.folders import KALE, imported, items, write
 from tests.support.following import following
 from tests.support.page import anna
@@ -131,6 +132,24 @@ async def test_notions_pages_are_not_doubled_when_their_folder_is_followed_after
         after = await items(garden.one)
         assert {title: len(found) for title, found in after.items() if "Last" not in title} == before
         assert any("from Notion's export" in note.note for note in (await garden.state()).notes)
+
+
+@pytest.mark.slow
+async def test_notions_zip_adds_only_new_pages_to_its_followed_folder(tmp_path):
+    files = NOTION | {"Tasks/film.bin": bytes(range(256)) * 40_000}
+    files[f"Tasks/Sweep {SWEEP}.md"] += "\n[Film](film.bin)\n"
+    async with following(tmp_path, {f"notion/{name}": data for name, data in files.items()}) as garden:
+        before = await items(garden.one)
+        newer = files | {f"Plan {'2' * 32}.md": "# Plan\n\nPaint the shed.\n"}
+        summary = await imported(garden.one, write(tmp_path, {"a.zip": zipped(newer)}) / "a.zip")
+        assert (summary["imported"], summary["failed"]) == (1, [])
+        assert summary["skipped"] and all("unpacked folder" in file["note"] for file in summary["skipped"])
+        after = await items(garden.one)
+        assert after.pop("Plan") and after == before
+        change = {f"notion/Tasks/Sweep {SWEEP}.md": "# Sweep\n\nAgain.\n"}
+        write(garden.folder, change)
+        await garden.rests()
+        assert await garden.versions("Sweep") == 2
 
 
 @pytest.mark.slow
