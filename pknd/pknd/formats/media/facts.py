@@ -20,6 +20,8 @@ PICTURE_TYPES = {
     ".svg": "image/svg+xml",
 }
 """Media type by suffix, for the picture formats in documents that browsers can show."""
+COVERED_PICTURE_PREFIX = "a shape may cover a part of its"
+"""The words with which each warning of a covered picture begins."""
 SIZE_HEADER = struct.Struct(">II")
 """The binary header before a picture's pixels. It holds the width and the height."""
 
@@ -97,7 +99,7 @@ def covered_picture_warnings(picture_numbers: tuple[str, ...]) -> tuple[str, ...
         return ()
     pictures = f"picture{'s' * (len(picture_numbers) > 1)} {', '.join(picture_numbers)}"
     return (
-        f"a shape may cover a part of its {pictures}, but pkn shows that part to every reader;"
+        f"{COVERED_PICTURE_PREFIX} {pictures}, but pkn shows that part to every reader;"
         " to hide it, paint over it in the picture itself",
     )
 

@@ -34,6 +34,7 @@ from pknd.base.threads import threadsafe_callback
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
+from pknd.formats.media.facts import COVERED_PICTURE_PREFIX
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
@@ -112,6 +113,10 @@ class FolderFollower:
         self.missing = MissingFiles()
         self.skipped_files: list[FoundFile] = []
         self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
+        self.picture_warnings: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
+        """Warnings of covered pictures in shared files. No other note on a file takes their place."""
+        self.unreported_picture_paths: set[str] = set()
+        """The files whose warning of a covered picture the user has not been shown yet."""
         self.newly_ignored: set[Path] = set()
         """Files and folders that are ignored now, but that an earlier release imported."""
         self.reported_paths: tuple[Path, ...] = ()
@@ -447,6 +452,8 @@ class FolderFollower:
         await self._disappearances.update(scan_result, self.missing)
         for path in self.file_notes.keys() - scan_result.stamps.keys():
             del self.file_notes[path]
+        for path in self.picture_warnings.keys() - scan_result.stamps.keys():
+            del self.picture_warnings[path]
         for path in self._failed.keys() - scan_result.changed.keys():
             del self._failed[path]
         await self._forget_stale_stamps(scan_result)
@@ -512,6 +519,7 @@ class FolderFollower:
         if selection.files:
             for file in selection.files:
                 self.file_notes.pop(format_path(file.path), None)
+                self.picture_warnings.pop(format_path(file.path), None)
             request = ImportRequest(
                 (str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages
             )
@@ -590,7 +598,14 @@ class FolderFollower:
                 f"the team already has it from {file_note.note}, so it is there twice now"
             )
         erased_notes = [FileNote(path, _ERASED_WORDS_NOTICE) for path in files_with_erased_words(summary)]
-        for file_note in (*summary.notes, *summary.cautions, *summary.skipped, *erased_notes):
+        other_notes = []
+        for file_note in summary.notes:
+            if file_note.note.startswith(COVERED_PICTURE_PREFIX):
+                self.picture_warnings[file_note.path] = file_note.note
+                self.unreported_picture_paths.add(file_note.path)
+            else:
+                other_notes.append(file_note)
+        for file_note in (*other_notes, *summary.cautions, *summary.skipped, *erased_notes):
             self.file_notes.pop(file_note.path, None)
             self.file_notes[file_note.path] = file_note.note
 

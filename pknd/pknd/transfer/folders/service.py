@@ -191,6 +191,9 @@ class FollowedFolderService:
             if early_paths := await self._find_shared_early(follower):
                 text = f"{early_paths[0]} was shared before pkn could tell that it belongs to an export"
                 alerts.append(Alert("folder-export-shared", text, list_folders_hint))
+            if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
+                text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
+                alerts.append(Alert("folder-covered-picture", text, list_folders_hint))
         return alerts
 
     async def _find_shared_early(self, follower: FolderFollower) -> list[str]:
@@ -339,7 +342,9 @@ class FollowedFolderService:
             audience = None if source is None else audience_of_source(db, source)
             return audience is not None and audience_label(people, audience) == step.facts["audience"]
 
-        notes = [FileNote(path, note) for path, note in follower.file_notes.items()]
+        paths_and_notes = (*follower.picture_warnings.items(), *follower.file_notes.items())
+        notes = [FileNote(path, note) for path, note in paths_and_notes]
+        follower.unreported_picture_paths.clear()
         file_count, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(
             format_path(folder.path),
