@@ -213,7 +213,7 @@ class TextState(StrEnum):
     """Whether an item's `text` is complete, or why it is missing.
 
     `cut` means that the text is too long for a reply, and that `/payload` has the whole text. `none` means
-    that the content is not a text. `unreachable` means that no online peer has the content.
+    that the content is not a text. `unreachable` means that the content is missing here.
     """
 
     WHOLE = "whole"
@@ -517,7 +517,7 @@ class ItemDetail:
     The author may have changed or deleted the item since.
     """
     content_problem: str = field(default="", kw_only=True)
-    """The reason why the peer that relays this item did not deliver the item's content."""
+    """The reason why the content is missing: it is still coming, or the peer that relays it has failed."""
     page_markdown: str | None = field(default=None, kw_only=True)
     """`page_text` as Markdown, with headings, links, lists, code and tables, if these were saved."""
     feed: str | None = field(default=None, kw_only=True)
