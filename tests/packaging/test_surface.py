@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from importlib import import_module
 from operator import attrgetter
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -91,8 +92,8 @@ def test_the_next_release_promises_only_what_other_programs_need(capsys: pytest.
 
 
 def test_old_names_act_as_the_new_ones() -> None:
-    code = NoticeCode.PASSED_ON
+    code: Any = NoticeCode.PASSED_ON
     assert code.marks(Notice("passed on", code=code)) and not code.marks("passed on")
-    arrivals = Arrivals()
+    arrivals: Any = Arrivals()
     arrivals.count += 2
     assert arrivals.unstored_count == arrivals.count == 2

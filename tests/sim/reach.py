@@ -24,6 +24,7 @@ from tempfile import TemporaryDirectory
 
 from bench.documents import COLLECTIONS, collection, is_there, questions, texts
 from pkn_protocol.channel.messages import MAX_THROUGH_STEPS
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, FanOut
@@ -116,7 +117,8 @@ class Searches:
         record = self._world.library.by_id[note]
         stored = node.store.authors.get(record.author)
         has_summary = stored is not None and any(summary.id == note for summary in stored.records.values())
-        is_short = record.body.payload.size <= LEAD_TEXT_BYTES
+        payload = body_of(record).payload
+        is_short = payload is not None and payload.size <= LEAD_TEXT_BYTES
         if has_summary and (record.author in node.distances or (lead_texts and is_short)):
             return True
         peers = [self._world.nodes[other] for other in sorted(node.by_node)]

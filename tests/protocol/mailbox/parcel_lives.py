@@ -103,7 +103,7 @@ class ParcelLife(Life):
 
     def _check_secrecy(self):
         yield from super()._check_secrecy()
-        owners = {machine.device: machine.me for machine in self.machines}
+        owners: dict[bytes, bytes] = {machine.device: machine.me for machine in self.machines}
         for file in self.files.values():
             for record in file.personal:
                 if any(owners.get(device, record.reader) != record.reader for device in file.slots):

@@ -35,7 +35,7 @@ from pknd.storage.store.records.audience_changes import (
     successor_items,
     unchecked_notices,
 )
-from pknd.storage.store.records.kept_copies import register_copy
+from pknd.storage.store.records.kept_copies import KeptCopy, register_copy
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import state_of
 
@@ -91,7 +91,8 @@ class MissedNotices:
         def save_drafts(db: sqlite3.Connection) -> None:
             put_missed_drafts(db, drafts)
             for copy in signed_copies:
-                register_copy(db, copy.record.id, b"", copy.draft.parsed.title, moving_author, has_moved=True)
+                details = KeptCopy(b"", copy.draft.parsed.title, moving_author, has_moved=True)
+                register_copy(db, copy.record.id, details)
 
         await self._publisher.commit(
             [*signed_copies, *await self._erasure_service.build_records([erasure])],

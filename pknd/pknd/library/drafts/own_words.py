@@ -32,7 +32,7 @@ from pknd.storage.store.private_drafts import (
     put_private_draft,
 )
 from pknd.storage.store.records.audience_changes import successor_items
-from pknd.storage.store.records.kept_copies import canonical_copy, register_copy
+from pknd.storage.store.records.kept_copies import KeptCopy, canonical_copy, register_copy
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.states import state_of
 
@@ -55,14 +55,9 @@ async def save_words_as_note(
 
     def finish(db: sqlite3.Connection) -> None:
         for signed_note in signed_notes:
-            register_copy(
-                db,
-                signed_note.record.id,
-                signed_note.draft.fields.handle or b"",
-                signed_note.draft.parsed.title,
-                deleting_author,
-                has_page_moved,
-            )
+            handle = signed_note.draft.fields.handle or b""
+            details = KeptCopy(handle, signed_note.draft.parsed.title, deleting_author, has_page_moved)
+            register_copy(db, signed_note.record.id, details)
         delete_draft(db)
         schedule_erasure(db)
 

@@ -488,7 +488,7 @@ class FolderFollower:
             return
         empty_paths = {path for path in paths if not settled[path].size}
         # Failed notes come along, since they decide who sees their pictures.
-        if self._failed and await run_in_own_thread(lambda: any(map(may_be_attachment, paths))):
+        if bool(self._failed) and await run_in_own_thread(lambda: any(map(may_be_attachment, paths))):
             paths += [path for path in self._failed if is_note(path) and path not in self._debouncer]
         stamps = {path: self._last_scan.stamps[path] for path in paths}
         postponed_paths: set[str] = set()

@@ -24,7 +24,9 @@ def converted(folder, text):
     """Return the output of converting an export, and the text of all its notes."""
     path = write(folder, {"export": text}) / "export"
     out = ConversionOutput(folder / "out", path.name, lambda size: None)
-    list(detect_export_format(path).convert(path, out))
+    export_format = detect_export_format(path)
+    assert export_format is not None
+    list(export_format.convert(path, out))
     return out, "".join((out.folder / name).read_text("utf-8") for name in out.keys)
 
 

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import islice, takewhile
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -134,7 +134,8 @@ class AnswerSearch:
             return []
         docs_by_term = [np.intersect1d(docs, parsed.question_docs) for docs in parsed.all_docs_by_term]
         covering_docs = find_covering_notes(parsed.statistics.weights(), docs_by_term)
-        marked_docs = [doc for (doc,) in select_in(self._db, _SELECT_MARKED_QUESTIONS, list(covering_docs))]
+        marked_rows = select_in(self._db, _SELECT_MARKED_QUESTIONS, list(covering_docs))
+        marked_docs = [cast(int, doc) for (doc,) in marked_rows]
         if not marked_docs:
             return []
         scores = RankedMatches(self._db, parsed.query, parsed.statistics, self._index).scores_of(marked_docs)
