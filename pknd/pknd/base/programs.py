@@ -60,9 +60,12 @@ def _needs_full_rights(program: str) -> bool:
 
     The trial has no input, so no hostile file can sway it.
     """
-    return _fails_to_start(system.start_read_only, program) and not _fails_to_start(
-        system.start_detached, program
-    )
+    if not _fails_to_start(system.start_read_only, program):
+        return False
+    if _fails_to_start(system.start_detached, program):
+        return False
+    # A passing failure, as for lack of memory, must not turn the sandbox off until the daemon restarts.
+    return _fails_to_start(system.start_read_only, program)
 
 
 def _fails_to_start(start: Callable[..., Popen[bytes]], program: str) -> bool:

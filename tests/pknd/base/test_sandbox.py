@@ -115,6 +115,19 @@ def test_a_program_that_needs_to_write_runs_and_is_named(tmp_path: Path, monkeyp
     assert "does not start in the sandbox" in alert.text and not alert.next
 
 
+def test_one_failed_trial_does_not_turn_the_sandbox_off(tmp_path: Path) -> None:
+    require_protection("writes")
+    program = tmp_path / "pandoc"
+    # It fails until it has run once outside the sandbox.
+    program.write_text(
+        '#!/bin/sh\n[ -e "$0.ran" ] || touch "$0.ran" || exit 1\n[ "$1" = --help ] || rm "$0.ran"\n'
+    )
+    program.chmod(0o700)
+    with start_converter([str(program)]) as process:
+        process.communicate()
+    assert (tmp_path / "pandoc.ran").exists()
+
+
 def test_on_another_processor_files_are_still_read_and_doctor_says_so(tmp_path: Path, monkeypatch) -> None:
     program = tmp_path / "ffmpeg"
     program.write_text("#!/bin/sh\necho converted\n")

@@ -112,7 +112,7 @@ async def test_a_scan_is_tried_again_after_its_reader_was_killed(
     (programs := tmp_path / "bin").mkdir()
     (programs / "tesseract").write_text(
         # The first line keeps it out of the sandbox, in which it could not count.
-        f'#!/bin/sh\ntouch "$0.runs" || exit 1\nif [ "$1" = stdin ]; then echo >> "$0.runs"\n'
+        f'#!/bin/sh\ntrue >> "$0.runs" || exit 1\nif [ "$1" = stdin ]; then echo >> "$0.runs"\n'
         f'[ $(wc -l < "$0.runs") -gt {kills} ] || kill -9 $$; fi\n'
         f'exec {shutil.which("tesseract")} "$@"\n'
     )
