@@ -10,6 +10,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import RetractRequest
 from pknd.network.mailbox.places.folder import FolderPlace
 from tests.support.apart import OFFLINE, Apart, alerts, awake, visit
@@ -19,7 +20,7 @@ from tests.support.machines import another_machine, join, readable, write
 from tests.support.office import invite
 from tests.support.settling import settle
 from tests.support.sharing import rows
-from tests.support.wiki import CIRCLE, change, page
+from tests.support.wiki import CIRCLE, change, erase, page
 
 pytestmark = pytest.mark.slow
 BRUNO = CircleRequest(("Bruno",), yes=True)
@@ -123,6 +124,27 @@ async def test_an_erasure_hides_the_title_of_a_page_that_waits(tmp_path: Path) -
         assert not files_with(anna.env.store.home, b"About qqsesame7")
         accepted = await daemon.social.circles.accept_withheld(CIRCLE, BRUNO)
         assert "erase the words again" in accepted.warnings[-1]
+
+
+async def test_a_deletion_hides_no_waiting_title_but_erased_words_of_a_comment_do(tmp_path: Path) -> None:
+    anna, bruno = await Apart(tmp_path, "Anna", "Bruno").found()
+    async with awake(anna):
+        item = await page(anna, "# Plan\n\nWe meet on Monday.\n")
+    async with awake(bruno):
+        await change(bruno, item, "Monday", "Friday")
+        await bruno.daemon.library.remarks.comment(item, CommentRequest("The door has qqsesame7."))
+    await visit(anna)
+    async with awake(bruno):
+        await write(bruno, "Handover", CIRCLE)
+    with patch.object(FolderPlace, "list", side_effect=OFFLINE):
+        async with awake(anna) as daemon:
+            await daemon.social.circles.remove(CIRCLE, BRUNO)
+    async with awake(anna) as daemon:
+        await daemon.library.items.retract(item)
+        assert rows(anna, "SELECT 1 FROM record WHERE kind = 'drop'")
+        assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == HANDOVER
+        await erase(anna, "qqsesame7")
+        assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == ("Bruno's work",)
 
 
 async def test_a_removed_computers_unread_work_is_told_for_a_week(tmp_path: Path) -> None:

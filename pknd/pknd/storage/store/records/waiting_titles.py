@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any, TypeAlias
 
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import read_drop
+from pkn_protocol.records.drops import Drop, read_drop
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.lookup import decode_stored
@@ -21,10 +21,15 @@ UnreadRecordRow: TypeAlias = list[Any]
 
 
 def has_erased_text(db: sqlite3.Connection, circle: str) -> bool:
-    """Tell whether an admin has erased versions or comments of a page that lives on in the circle."""
+    """Tell whether an admin may have erased words in the circle."""
     query = "SELECT block FROM record WHERE kind = ? AND +audience = ? AND understood"
     drops = (decode_stored(block) for (block,) in db.execute(query, (DROP, circle)).fetchall())
-    return any(read_drop(drop).ended is None and has_admin_right(db, drop) for drop in drops)
+    return any(_may_erase_words(read_drop(drop)) and has_admin_right(db, drop) for drop in drops)
+
+
+def _may_erase_words(drop: Drop) -> bool:
+    # A drop without `about` looks the same whether it erased words from comments, or whole comments.
+    return drop.about is None or bool(drop.cleaned)
 
 
 def hide_unread_titles(db: sqlite3.Connection, rows: Sequence[UnreadRecordRow]) -> list[UnreadRecordRow]:
