@@ -42,7 +42,9 @@ def import_eagerly() -> None:
         set_lazy_import_filter(lambda *_: False)
 
 
-def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]) -> None:
+def preload_and_confine(
+    memory_bytes: int, on_late_import: Callable[[str], None], *, guesses_encodings: bool = True
+) -> None:
     """Load every module that may be needed later, and then sandbox the process.
 
     These modules are all the codecs, and the targets of the import statements inside loaded functions.
@@ -69,7 +71,8 @@ def preload_and_confine(memory_bytes: int, on_late_import: Callable[[str], None]
             - sys.modules.keys()
             - absent
         )
-    _fill_chardet_caches()
+    if guesses_encodings:
+        _fill_chardet_caches()
     system.confine(memory_bytes)
     sys.meta_path.insert(0, _ImportBlocker(absent, on_late_import))
 
@@ -78,6 +81,7 @@ def _fill_chardet_caches() -> None:
     """Make chardet load its data tables now, by calling its cached functions that take no arguments.
 
     chardet would otherwise read the tables on first use, when the process can no longer open files.
+    They take over 20 MB.
     """
     for name, module in list(sys.modules.items()):
         for member in list(vars(module).values()) if name.startswith("chardet.") else ():

@@ -77,7 +77,12 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
     """Load the parsers for `formats`, sandbox the process, and answer requests until the pipe closes."""
     import_eagerly()
     handlers = {"media": _media_handlers, "feeds": _feed_handlers, "articles": _article_handlers}[formats]()
-    preload_and_confine(MAX_MEMORY_BYTES, lambda name: pipes.send(FAILED, f"late import of {name}".encode()))
+    preload_and_confine(
+        MAX_MEMORY_BYTES,
+        lambda name: pipes.send(FAILED, f"late import of {name}".encode()),
+        # The daemon sends feeds as UTF-8.
+        guesses_encodings=formats != "feeds",
+    )
 
     def handle_request(data: bytes) -> bytes:
         request = json.loads(data)
