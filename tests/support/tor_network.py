@@ -35,7 +35,7 @@ class TorNetwork:
     def __init__(self, folder: Path, net: Internet) -> None:
         self._folder = folder
         # The first tor on the PATH is the stand-in.
-        self._programs = Path(shutil.which("tor-gencert")).parent
+        self._programs = Path(str(shutil.which("tor-gencert"))).parent
         self._namespace = net.site().namespace
         self._empty_file = folder / "empty"
         self._options = ["TestingTorNetwork 1", "UseDefaultFallbackDirs 0", "PathsNeededToBuildCircuits 0.5"]
@@ -97,7 +97,7 @@ class TorNetwork:
             f"DirAuthority x 127.0.0.1:1 {'f' * 40}",
         ]
         self._namespace.run(*self._tor_command(offline), "--list-fingerprint")
-        authority_id = re.search(r"fingerprint (\w+)", Path(certificate).read_text())[1]
+        authority_id = re.findall(r"fingerprint (\w+)", Path(certificate).read_text())[0]
         relay_id = (data / "fingerprint").read_text().split()[1]
         return f"DirAuthority relay{number} orport=9001 no-v2 v3ident={authority_id} {directory} {relay_id}"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from functools import partial
 
 import pytest
 
@@ -53,7 +54,7 @@ def test_homes_meet_search_and_fetch_also_after_a_restart_and_a_move(tmp_path):
                 film = tmp_path / f"{owner.name}.bin"
                 film.write_bytes(os.urandom(3_000_000))
                 item = owner.pkn("publish", str(film), "--to", "trusted")["id"]
-                wait_for("the file", lambda reader=reader, item=item: reader.pkn("show", item, "--local"))
+                wait_for("the file", partial(reader.pkn, "show", item, "--local"))
                 reader.pkn("get", item, "-o", str(film.with_suffix(".copy")))
                 assert film.with_suffix(".copy").read_bytes() == film.read_bytes()
 

@@ -6,6 +6,7 @@ import os
 import shutil
 import socket
 from dataclasses import replace
+from functools import partial
 
 import psutil
 import pytest
@@ -44,18 +45,18 @@ def tor_of(node):
     return node.control.call(STATUS).reach.tor
 
 
+def is_ready(node):
+    return tor_of(node).state == "ready"
+
+
 def turn_on(*nodes):
     for node in nodes:
         node.pkn("config", "set", "tor", "true")
-        wait_for("Tor", lambda node=node: tor_of(node).state == "ready")
+        wait_for("Tor", partial(is_ready, node))
 
 
 def tor_processes(node):
-    found = []
-    for child in psutil.Process().children():
-        with_home = any(word.startswith(f"{node.home}/tor") for word in _words_of(child))
-        found += [child] if with_home else []
-    return found
+    return [child for child in psutil.Process().children() if f"{node.home}/tor/data" in _words_of(child)]
 
 
 def _words_of(process):
@@ -118,7 +119,7 @@ def test_two_homes_meet_exchange_and_meet_again(tmp_path):
             film.write_bytes(os.urandom(1_500_000))
             item = owner.pkn("publish", str(film), "--to", "trusted")["id"]
             copy = tmp_path / f"{reader.name}.copy"
-            wait_for("the file", lambda reader=reader, item=item: bool(reader.pkn("show", item, "--local")))
+            wait_for("the file", partial(reader.pkn, "show", item, "--local"))
             reader.pkn("get", item, "-o", str(copy))
             assert copy.read_bytes() == film.read_bytes()
         assert bruno.pkn("query", "anna")["complete"]
@@ -259,7 +260,7 @@ async def test_the_browser_warns_and_turns_tor_on_and_off(tmp_path):
 
 
 def test_no_onion_name_is_looked_up(tmp_path, monkeypatch):
-    looked_up = []
+    looked_up = list[str]()
     real_lookup = socket.getaddrinfo
 
     def look_up(host, *more, **options):

@@ -20,7 +20,7 @@ LINK = replace(PLAIN, kind=Kind.CIRCLE, pin=bytes(12))
 
 def test_a_name_and_its_key_give_each_other():
     name = EXAMPLE_OF_TORS_SPECIFICATION
-    assert onion_name(onion_key(name)) == name
+    assert onion_name(onion_key(name) or b"") == name
     assert onion_key(name.upper() + ".") == onion_key(name)
 
 

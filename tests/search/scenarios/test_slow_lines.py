@@ -6,6 +6,7 @@ import asyncio
 import os
 from contextlib import contextmanager, suppress
 from itertools import pairwise
+from typing import Any
 
 import pytest
 
@@ -25,7 +26,7 @@ class Line:
     def __init__(self, target):
         self.round_trip = 0.0
         self._port = int(target.address.rpartition(":")[2])
-        self._tasks = set()
+        self._tasks = set[Any]()
         self._server = Background.current().run(asyncio.start_server(self._join, "127.0.0.1", 0))
         self.address = f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
 

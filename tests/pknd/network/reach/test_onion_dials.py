@@ -4,23 +4,25 @@ from __future__ import annotations
 
 from collections import Counter
 from types import SimpleNamespace
+from typing import Any
 
 from pkn_protocol.channel.messages import Contact
+from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base.tasks import Tasks
 from pknd.network.reach.tor.dialer import OnionDialer
 
 BYTES_OF_A_FAILED_DIAL = 53_000
 """Measured with tor 0.4.9 in a private network."""
 DAY_SECONDS = 24 * 3600
+stub: Any = SimpleNamespace
 
 
 async def test_thirty_absent_friends_cost_under_50_mb_a_day():
-    onions = {
-        Contact(bytes([number]) * 32, bytes([number]) * 32): bytes([number]) * 32 for number in range(30)
-    }
+    keys = [bytes([number]) * 32 for number in range(30)]
+    onions = {Contact(DeviceId(key), AuthorId(key)): key for key in keys}
     friends = {contact.author for contact in onions}
     now = 0.0
-    dials = Counter()
+    dials = Counter[bytes]()
 
     async def dial_in_vain(onion, **_):
         dials[onion] += 1
@@ -29,9 +31,9 @@ async def test_thirty_absent_friends_cost_under_50_mb_a_day():
     tasks = Tasks()
     dialer = OnionDialer(
         lambda: now,
-        SimpleNamespace(view=SimpleNamespace(me=b"", trusted=friends, neighbours=friends)),
-        SimpleNamespace(connections={}, is_connected=lambda _: False, dial_onion=dial_in_vain),
-        SimpleNamespace(onions=onions),
+        stub(view=stub(me=b"", trusted=friends, neighbours=friends)),
+        stub(connections={}, is_connected=lambda _: False, dial_onion=dial_in_vain),
+        stub(onions=onions),
         tasks,
         wake=lambda: None,
     )
@@ -39,7 +41,7 @@ async def test_thirty_absent_friends_cost_under_50_mb_a_day():
         delay = dialer.start_due_dials()
         assert len(tasks) <= 4
         if not tasks:
-            now += delay
+            now += delay or DAY_SECONDS
         await tasks.stop(grace=10)
 
     assert len(dials) == 30
