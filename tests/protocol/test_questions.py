@@ -127,6 +127,11 @@ def test_a_dropped_copy_forbids_its_original():
     assert plan_duties(case, People(), DESK) == [ForbidDuty(COPY.id, case.question, ANSWER.id)]
 
 
+def test_a_copy_goes_if_its_original_turns_out_to_be_forbidden():
+    case = carried(BEGUN, ANSWER, COPY, forbidden=frozenset({ANSWER.id}))
+    assert plan(case, device=LAPTOP) == [["retract", cid_text(COPY.id)]]
+
+
 def test_each_side_is_told_when_the_other_is_out_of_reach():
     for people, told in (
         (People(search_distances={ANNA: 1}), [QUESTION, REFERRAL]),

@@ -425,7 +425,9 @@ class _DutyPlanner:
         is_stale = copy.comment_id in self._oldest_copy_by_duplicate or (
             original is not None and self._is_copy_outdated(copy, original)
         )
-        if is_deleted or (is_stale and self._is_responsible_for_device(copy.record.by)):
+        # After a restore, a comment may be copied again before the retraction that forbids it has returned.
+        is_forbidden = original_id in self._carried_question.forbidden
+        if is_deleted or is_forbidden or (is_stale and self._is_responsible_for_device(copy.record.by)):
             yield RetractDuty(copy.comment_id, copy.record.audience)
 
 
