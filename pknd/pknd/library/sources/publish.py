@@ -21,6 +21,7 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import derive_title
+from pknd.formats.capture.notes.unsaved_fields import dropped_property_notices
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_url_reason
 from pknd.library.contents.hidden_comments import restore_hidden_comments
@@ -187,7 +188,8 @@ def prepare_publication(
                 ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward` and `relays`"
             )
         planned = replace(planned, draft=planned.draft.with_fields(onward=True, relays=request.relays))
-    planned = replace(planned, draft=with_source_hash(planned.draft))
+    warnings = (*planned.warnings, *dropped_property_notices(publish_input.parsed))
+    planned = PlannedWrite(with_source_hash(planned.draft), warnings)
     if not request.secret:
         check_secret(request.path, request.text, planned.draft.audience)
     [signed_draft] = publisher.sign_all([planned.draft])

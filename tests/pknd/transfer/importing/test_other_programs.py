@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.items import PublishRequest
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.transfer.folders.attachments import find_waiting_attachments
 from tests.support.folders import KALE, imported, items, write
@@ -118,6 +119,13 @@ async def test_the_plan_says_that_unmarked_notes_are_shared(anna, tmp_path, sett
 def test_dropped_properties_are_named(fields, dropped):
     parsed = capture_markdown(f"---\n{fields}\n---\nkept:: here\n", fallback_title="A", is_typed=False)
     assert [name for _, name in parsed.omissions] == dropped
+
+
+@pytest.mark.slow
+async def test_publishing_a_file_names_its_dropped_properties(anna, tmp_path):
+    film = write(tmp_path, {"film.md": "---\ndirector: Kim\ntags: [film]\n---\nGood."}) / "film.md"
+    published = await anna.daemon.library.items.publish(PublishRequest(path=str(film)))
+    assert "these properties were left out: director" in published.warnings
 
 
 @pytest.mark.slow

@@ -13,6 +13,7 @@ from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.fields.parsing import Field
 from pknd.formats.capture.notes.stated_fields import StatedMetadata, extract_metadata, is_field_used
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 
 _METADATA_ATTRIBUTES = ("title", "tags", "lang", "dated", "url", "kind")
@@ -35,6 +36,12 @@ def dropped_properties(
     kept_fields = parse_leading_properties(front_matter.body)[0] if front_matter.content_start else []
     fields = front_matter.entries[: len(front_matter.entries) - len(kept_fields)]
     return tuple((DROPPED_PROPERTY, field.name) for field in fields if not is_field_used(field, metadata))
+
+
+def dropped_property_notices(parsed: ParsedContent) -> tuple[str, ...]:
+    """Name a file's dropped properties where no import's report does."""
+    names = ", ".join(name for kind, name in parsed.omissions if kind == DROPPED_PROPERTY)
+    return (f"these properties were left out: {names}",) if names else ()
 
 
 def unsaved_field_warnings(text: str, *, overridden: Collection[str] | None = None) -> tuple[str, ...]:
