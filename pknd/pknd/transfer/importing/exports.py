@@ -28,7 +28,7 @@ from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import file_names_in
 from pknd.transfer.importing.converted_exports import ConvertedExport, ConvertedExports
 from pknd.transfer.importing.former_addresses import FormerAddresses
-from pknd.transfer.importing.known_entries import assign_note_keys
+from pknd.transfer.importing.known_entries import assign_note_keys, keep_garbled_bookmark_keys
 from pknd.transfer.importing.same_archives import assign_archive_keys
 
 _STEP_SECONDS = 0.2
@@ -141,6 +141,7 @@ class ExportConverter:
         converted.export_folders = ExportFolders((*map(Path, request.paths), *converted.folders))
         if converted.exports:
             await self._env.store.read(lambda db: assign_note_keys(db, converted.exports))
+            await self._env.store.read(lambda db: keep_garbled_bookmark_keys(db, converted.exports))
             if not is_cached:
                 await self._env.store.read(lambda db: assign_archive_keys(db, converted.exports))
 

@@ -26,7 +26,7 @@ from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.records.states import current_version
 from pknd.storage.store.records.visibility import no_feed_entry_sql
-from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
+from pknd.storage.store.sources.source_files import Source, SourceFile, is_path_known, sources_below
 from pknd.transfer.importing.converted_exports import ConvertedExport
 from pknd.transfer.importing.vault_folders import nested_tag
 
@@ -84,6 +84,27 @@ class KnownBookmarks:
             and isinstance(bookmark.record.body, Item)
             and bookmark.record.body.url is not None
         }
+
+
+def keep_garbled_bookmark_keys(db: sqlite3.Connection, exports: Sequence[ConvertedExport]) -> None:
+    """Give each bookmark the key that it got when a release up to 0.8 garbled its address.
+
+    The key is a hash of the address. Under a new key, a bookmark that the user has deleted would return.
+    """
+    for export in exports:
+        output = export.output
+        old_keys = {}
+        for url in output.bookmarks:
+            garbled_url = unescape(url)
+            if garbled_url in output.bookmarks:  # As is each address that was never garbled.
+                continue
+            key = make_import_key(url)
+            old_key = make_import_key(garbled_url)
+            has_old_key = is_path_known(db, export.stable_root / f"{old_key}.md")
+            if has_old_key and not is_path_known(db, export.stable_root / f"{key}.md"):
+                old_keys[key] = old_key
+        for path, key in output.keys.items():
+            output.keys[path] = old_keys.get(key, key)
 
 
 @value_class

@@ -205,6 +205,12 @@ def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     return any(mark.exists(db) for mark in _file_marker_settings(file))
 
 
+def is_path_known(db: sqlite3.Connection, path: Path) -> bool:
+    """Tell whether an item was published from this path, even if the item is retracted now."""
+    path_mark = _file_marker_settings(SourceFile(path, b""))[0]
+    return source_at(db, path) is not None or path_mark.exists(db)
+
+
 def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
     """Mark files whose items may have been retracted.
 
