@@ -178,7 +178,9 @@ def import_paths(
             )
         changes_placement = plan.moved or plan.continued or request.folder_names is not None
         # Only a real import remembers what it left out, and notes that the user was told.
-        has_files_to_remember = plan.kept_back or any(file.note != HIDDEN for file in plan.ignored)
+        has_files_to_remember = (
+            plan.kept_back or plan.withheld or any(file.note != HIDDEN for file in plan.ignored)
+        )
         if not (plan.imported or plan.feeds or plan.bundles or changes_placement or has_files_to_remember):
             report_import(app, reply, "imported", should_ask=True, pages=request.pages)
             return

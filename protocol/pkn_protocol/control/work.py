@@ -118,6 +118,7 @@ class LeftItem:
 
     `id` and `audience` describe the earlier item. `now` is the file's new audience, or `nobody` if the import
     leaves the file out. An earlier item that has more readers than `now` is reported until it is retracted.
+    That of an unchanged drawing, or of a picture on it, is reported by only one import.
 
     `widened` says that the file's new item has readers whom the earlier item lacks. `too_wide` says that the
     earlier item has readers whom the file no longer allows. Older daemons leave `too_wide` null.

@@ -31,7 +31,7 @@ def test_a_followed_folder_names_what_is_covered_now(tmp_path):
         assert "were shared earlier" in str(new.pkn("status"))
         report = " ".join(new.run("follow").stderr.split())
         assert re.search(r"plan.excalidraw.md is now for you alone[^:]+: pkn retract \w+", report)
-        assert re.search(r"links.json: it is still for .+? `pkn retract \w+`", report)
+        assert re.search(r"links.json: it is still for .+? `pkn move \w+ --to private`", report)
         [item] = re.findall(r"monday.md is left out now[^:]+: pkn move (\w+) --to private", report)
         assert "were shared earlier" not in str(new.pkn("status"))
         new.pkn("move", item, "--to", "private", "--yes")
@@ -63,3 +63,44 @@ def test_an_import_corrects_or_names_earlier_bookmarks(tmp_path):
         listing = str(new.pkn("bookmarks"))
         assert ADDRESS in listing and "¢" not in listing
         assert "pkn move" not in new.run("import", *paths).stderr
+
+
+def test_an_import_names_drawings_and_lists_once(tmp_path):
+    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), Node("Ann", tmp_path)
+    files = {
+        ".pknignore": "journal/",
+        "journal/monday.md": "![[plan.excalidraw]]",
+        "journal/board.canvas": json.dumps({"nodes": [{"type": "file", "file": "knee.svg"}]}),
+        "plan.excalidraw.md": "Reasons to resign",
+        "knee.svg": "<svg><title>Knee</title></svg>",
+        "links.json": json.dumps([{"url": ADDRESS, "tag_names": []}]),
+        "kale.md": KALE,
+    }
+    notes = write(tmp_path / "notes", files)
+    with running(old):
+        old.pkn("import", str(notes))
+    with running(new):
+
+        def named(*options):
+            report = " ".join(new.run("import", str(notes), *options).stderr.split())
+            return set(re.findall(r"([\w.]+)(?: is now for you alone|: it is still for)", report))
+
+        assert named("--dry-run") == named() == {"plan.excalidraw.md", "knee.svg", "links.json"}
+        assert named() == set()
+        write(notes, {"kale.md": f"{KALE}\n#private"})
+        assert named() == named() == {"kale.md"}
+
+
+def test_a_deleted_bookmark_with_a_garbled_address_stays_deleted(tmp_path):
+    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), Node("Ann", tmp_path)
+    export = tmp_path / "map.html"
+    export.write_text(f'<!DOCTYPE NETSCAPE-Bookmark-file-1>\n<DT><A HREF="{ADDRESS}">Route</A>')
+    with running(old):
+        old.pkn("import", str(export))
+        [item] = old.pkn("list", "--mine")["items"]
+        old.pkn("retract", item["id"], "--yes")
+    with running(new):
+        assert new.pkn("import", str(export))["imported"] == 0
+        assert new.pkn("import", str(export), "--again")["imported"] == 1
+        assert new.pkn("import", str(export))["imported"] == 0
+        assert ADDRESS in str(new.pkn("bookmarks"))

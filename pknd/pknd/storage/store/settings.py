@@ -175,6 +175,7 @@ DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: i
 LEFT_ITEM = Setting("left-item:", BYTES)  # by item: the path of its file, which is now another item
 """Marks a former item of a file that is now published as another item."""
 IGNORED_ITEM = Setting("ignored-item:", BYTES)  # by item, empty: the user knows that its file is left out
+NAMED_ONCE = Setting("named-once:", BYTES)  # by former item, empty: imports report it only once
 STANDALONE_ITEM = Setting("standalone-item:", _flag_codec(b"1"))  # by item: a file published on its own
 WITHDRAWN_ITEM = Setting("withdrawn-item:", BYTES)  # by item, empty: taken from its readers by hand
 SAVED_CONTENT = Setting("saved-content:", JSON)  # by hash and item: audience, item and fingerprint

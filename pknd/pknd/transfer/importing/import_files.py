@@ -68,6 +68,11 @@ from pknd.transfer.importing.kept_back_rows import (
 from pknd.transfer.importing.left_behind import describe_left_item, find_replaced_versions, publish_redirects
 from pknd.transfer.importing.missing_files import find_missing_files
 from pknd.transfer.importing.moved_folders import match_moved_folders
+from pknd.transfer.importing.newly_private import (
+    find_earlier_drawings,
+    mark_newly_private,
+    skip_named_archives,
+)
 from pknd.transfer.importing.older_sources import migrate_sources
 from pknd.transfer.importing.ordering import apply_navigations
 from pknd.transfer.importing.own_exports import DELETED_REASON
@@ -318,6 +323,8 @@ class Importer:
             await asyncio.to_thread(_skip_postponed, scan, selection)
         await asyncio.to_thread(scan.add_left_out, all_left_out)
         import_plan = await asyncio.to_thread(self._plan_import, scan, request, kept_back_check)
+        # Nobody reads the summary of a followed folder's own import.
+        archives = [] if scan.keeps_audience else await store.read(partial(skip_named_archives, scan=scan))
         withheld = await asyncio.to_thread(withheld_file_notes, scan, people, strict=selection is None)
         picture_warnings = check_uncovered_pictures(scan, import_plan.to_write)
         writer = BatchWriter(
@@ -409,6 +416,11 @@ class Importer:
             for number, plan in import_plan.to_write.items()
             if number in written.stored or request.dry_run
         }
+        left_items = {number: left for number, left in import_plan.left_items.items() if number in imported}
+        if not request.dry_run:
+            drawings = await asyncio.to_thread(find_earlier_drawings, scan, left_items, all_left_out)
+            if archives or drawings:
+                await store.write(lambda db: mark_newly_private(db, archives, drawings))
         shared_files = [scan.path(number) for number, plan in imported.items() if plan.audience != PRIVATE]
         unmarked_warnings = await asyncio.to_thread(
             warn_of_unmarked_notes, () if scan.keeps_audience else shared_files
@@ -433,8 +445,7 @@ class Importer:
             ),
             tuple(
                 describe_left_item(left_item, people, moves=number in replaced)
-                for number, left_item in import_plan.left_items.items()
-                if number in imported
+                for number, left_item in left_items.items()
             ),
             relinked_count,
             tuple(missing_files),

@@ -1,7 +1,8 @@
 """The old items that remain when a file's audience changes, and the file becomes a new item.
 
 If no reader loses access, the old item is closed with a redirect to the new item. If the old item has readers
-that the file no longer allows, each import reports the item until the user retracts it.
+that the file no longer allows, each import reports the item until the user retracts it. `newly_private` has
+the exceptions.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import has_head
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.settings import IGNORED_ITEM
+from pknd.storage.store.settings import IGNORED_ITEM, NAMED_ONCE
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.source_files import source_at, sources_below
 from pknd.storage.store.store import Store
@@ -139,10 +140,20 @@ async def report_overshared_items(
     unreported_items = await store.read(
         partial(find_still_shared, paths=paths, people=people, only_unreported=True)
     )
+    summary = replace(summary, left=(*summary.left, *unreported_items))
+    summary = await store.read(partial(with_overshared_items, summary=summary, roots=roots, people=people))
+    left_items = await store.read(lambda db: [left for left in summary.left if not _was_named(db, left)])
+    unreported_items += await store.read(
+        lambda db: [left for left in left_items if NAMED_ONCE.of(left.id).exists(db)]
+    )
     if unreported_items and not summary.dry_run:
         await store.write(partial(mark_reported, items=unreported_items))
-    summary = replace(summary, left=(*summary.left, *unreported_items))
-    return await store.read(partial(with_overshared_items, summary=summary, roots=roots, people=people))
+    return replace(summary, left=tuple(left_items))
+
+
+def _was_named(db: sqlite3.Connection, left_item: LeftItem) -> bool:
+    """Tell whether an item is to be reported only once, and has been."""
+    return NAMED_ONCE.of(left_item.id).exists(db) and IGNORED_ITEM.of(left_item.id).exists(db)
 
 
 def find_unreported_attachments(db: sqlite3.Connection, root: Path, people: PeopleView) -> list[LeftItem]:

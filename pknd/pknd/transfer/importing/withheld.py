@@ -33,8 +33,8 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
                 f"{scanned.rules.reason}"
             )
             advice = "publish the file by itself to keep it shared"
-            retraction = NextStep(Step.RETRACT_ITEM, {"item": cid_text(scanned.source.item)})
-            notes.append(FileNote(format_path(scanned.file.path), Notice(f"{text}; {advice}", retraction)))
+            make_private = NextStep(Step.MAKE_PRIVATE, {"item": cid_text(scanned.source.item)})
+            notes.append(FileNote(format_path(scanned.file.path), Notice(f"{text}; {advice}", make_private)))
         (actual, _), (desired, _) = (
             scanned.rules.decide(scanned.old_audience),
             scanned.rules.desired_audience(scanned.old_audience),
