@@ -27,7 +27,7 @@ from pknd.formats.capture.files.media_types import OCTET_STREAM
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import find_read_error, unreadable_error
 from pknd.formats.capture.notes.drawings import is_canvas, shown_files
-from pknd.formats.capture.notes.unsaved_fields import DROPPED_PROPERTY
+from pknd.formats.capture.notes.unsaved_fields import dropped_property_notices
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.library.contents.fingerprints import FingerprintIndex
@@ -462,7 +462,7 @@ class ImportScan:
                 self._shown_hrefs[number] = shown_hrefs
             if self.keeps_audience and source is None:
                 # A followed folder shows no report of its later imports.
-                scanned.notices += _dropped_property_notices(parsed)
+                scanned.notices += dropped_property_notices(parsed)
             for kind, name in parsed.omissions:
                 self.converted.omissions.add(kind, name or path.name)
             old_audience = None if source is None else audience_of_source(db, source)
@@ -996,11 +996,6 @@ def _is_note(parsed: ParsedContent) -> bool:
     """Tell whether a file is a note, which never becomes an attachment, even if another note links to it."""
     name = (parsed.name or "").lower()
     return not parsed.is_drawing and (parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES))
-
-
-def _dropped_property_notices(parsed: ParsedContent) -> tuple[str, ...]:
-    names = ", ".join(name for kind, name in parsed.omissions if kind == DROPPED_PROPERTY)
-    return (f"these properties were left out: {names}",) if names else ()
 
 
 def describe_failure(path: Path, error: DomainError | None) -> FailedFile:
