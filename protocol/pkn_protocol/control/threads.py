@@ -93,6 +93,8 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
         return "resolved"
     if comment.aside:
         return comment.aside
+    if comment.onward and comment.note and comment.note.for_readers:
+        return f"for {comment.reply_name or 'the asker'} and the readers"
     if comment.onward and comment.reply_name:
         return f"for {comment.reply_name}"
     if comment.onward:

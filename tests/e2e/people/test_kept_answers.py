@@ -93,10 +93,10 @@ def test_the_writer_sees_her_note_and_the_team_sees_one_copy(four, direct):
     assert KEPT in printed(writer, "show", source)
     for item in (source, story.asked):
         assert "Sent to Anna, kept for the readers of the question" in view(writer, f"/items/{item}")
-    assert "can read this note; a copy is for Anna" in view(writer, f"/items/{source}")
+    assert "A copy is for Anna" in view(writer, f"/items/{source}")
     assert "Only for you" not in view(writer, "/search?q=megohmmeter&only=here")
     if not direct:
-        assert "answers go to Anna and Anna's team" in view(writer, f"/items/{story.asked}")
+        assert "Answers go to Anna and Anna's team" in view(writer, f"/items/{story.asked}")
         assert not writer.files_with(b"/lab")
     for act in (
         ("edit", source, "--append", "Or a multimeter."),
