@@ -23,6 +23,10 @@ CREATE TABLE arrival (
 CREATE INDEX arrival_record ON arrival(record);
 CREATE TRIGGER lead_arrived BEFORE INSERT ON arrival
     WHEN EXISTS (SELECT 1 FROM lead) AND EXISTS (SELECT 1 FROM unopened_lead WHERE record = new.record)
+    AND NOT EXISTS (
+        SELECT 1 FROM record WHERE rowid = new.record
+        AND +tells = (SELECT value FROM setting WHERE key = 'owner')
+    )
 BEGIN SELECT RAISE(IGNORE); END;
 
 CREATE TABLE author_total (
@@ -521,8 +525,19 @@ CREATE TABLE kept_copy (
     handle BLOB NOT NULL,
     title TEXT NOT NULL,
     eraser BLOB NOT NULL,
-    moved INTEGER NOT NULL DEFAULT 0
+    moved INTEGER NOT NULL DEFAULT 0,
+    withdrawn INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
+
+CREATE TABLE kept_folder (
+    place BLOB PRIMARY KEY,
+    parents BLOB NOT NULL,
+    role TEXT NOT NULL,
+    is_gone INTEGER NOT NULL,
+    seen INTEGER NOT NULL,
+    current_count INTEGER NOT NULL,
+    members BLOB NOT NULL
+);
 
 CREATE TABLE kept_record (
     id BLOB PRIMARY KEY,
@@ -883,7 +898,9 @@ CREATE TABLE record (
     has_feed INTEGER NOT NULL DEFAULT 0,
     feed_url TEXT,
     is_enclosure INTEGER NOT NULL DEFAULT 0,
-    brings BLOB
+    brings BLOB,
+    speaker TEXT,
+    tells BLOB
 );
 CREATE INDEX record_about ON record(item, subject) WHERE kind = 'comment' AND shown;
 CREATE INDEX record_author ON record(author, time);
@@ -912,6 +929,8 @@ CREATE INDEX record_remark_shown ON record(item, kind, author)
     WHERE kind IN ('comment', 'rating', 'share', 'tagging') AND shown;
 CREATE INDEX record_sealed_remark ON record(audience)
     WHERE kind IN ('comment', 'rating', 'tagging') AND audience NOT NULL;
+CREATE INDEX record_teller ON record(author, tells) WHERE tells NOT NULL AND shown;
+CREATE INDEX record_tells ON record(tells, received) WHERE tells NOT NULL;
 CREATE INDEX record_unopened ON record(scope) WHERE kind = 'sealed' AND inner IS NULL;
 CREATE INDEX record_url ON record(url, kind) WHERE url IS NOT NULL;
 CREATE INDEX record_without_effect ON record(author) WHERE NOT understood;
@@ -1088,7 +1107,8 @@ CREATE TABLE supplied (
     confirmed INTEGER NOT NULL,
     opened INTEGER NOT NULL,
     lapsed INTEGER NOT NULL DEFAULT 0,
-    records BLOB NOT NULL DEFAULT x''
+    records BLOB NOT NULL DEFAULT x'',
+    awaited INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
 CREATE TABLE tag (
