@@ -161,8 +161,8 @@ class Post:
     def _state(self):
         machine = self.machine
         desk = self.desk
-        outgoing = {}
-        incoming = {}
+        outgoing: dict[AuthorId, dict[Cid, LocalRecord]] = {}
+        incoming: dict[Cid, LocalRecord] = {}
         for record in desk.records:
             is_own = record.writer == machine.me
             has_payload = desk.parts.issuperset(record.parts) if record.parts else None
