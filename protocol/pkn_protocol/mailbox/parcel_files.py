@@ -25,6 +25,10 @@ def recipient_label(secret: bytes, recipient: AuthorId) -> bytes:
     return derive_key(b"parcel label", secret, recipient)[:_LABEL_BYTES]
 
 
+def label_in(cover: Cover) -> bytes:
+    return cover.digest[:_LABEL_BYTES]
+
+
 def digest_prefix(
     secret: bytes, recipient: AuthorId, devices: Iterable[DeviceId], grants: Iterable[Cid]
 ) -> bytes:

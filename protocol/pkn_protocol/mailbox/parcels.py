@@ -6,13 +6,15 @@ Each device keeps one parcel for each such member. The member's receipt confirms
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import field
 from functools import cached_property
+from itertools import zip_longest
 
 from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus
 from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind, derive_key
-from pkn_protocol.mailbox.parcel_files import digest_prefix, payload_confirmation, recipient_label
+from pkn_protocol.mailbox.parcel_files import digest_prefix, label_in, payload_confirmation, recipient_label
 from pkn_protocol.mailbox.reading import may_store_pack, pack_state_hash
 from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxSnapshot, SignedFile, missing_records
 from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, slot_devices
@@ -105,19 +107,26 @@ class Inbox:
         ]
 
     def confirmations(self) -> tuple[bytes, ...]:
-        """List the hashes of the parcels that are wholly stored, and of their stored payloads in parts."""
+        """List the hashes of the parcels that are wholly stored, and of their stored payloads in parts.
+
+        The writers take turns in a full receipt, so that nobody's parcels crowd out those of the others.
+        """
         stored = self._state.incoming
-        hashes = []
+        hashes_by_writer = defaultdict[AuthorId, set[bytes]](set)
         for parcel in self._parcels:
+            hashes = hashes_by_writer[parcel.cover.author]
             contents = parcel.entry.contents
             if missing_records(contents, stored) <= contents.erased.keys():
-                hashes.append(parcel.entry.confirmation)
-            hashes += [
+                hashes.add(parcel.entry.confirmation)
+            hashes.update(
                 payload_confirmation(parcel.entry.confirmation, cid)
                 for cid in contents.records
                 if cid in stored and stored[cid].parts is not None and stored[cid].has_payload
-            ]
-        return tuple(sorted(set(hashes)))[:MAX_FILE_NAMES]
+            )
+        queues = [sorted(hashes_by_writer[writer])[:MAX_FILE_NAMES] for writer in sorted(hashes_by_writer)]
+        in_turns = [confirmation for turn in zip_longest(*queues) for confirmation in turn if confirmation]
+        # Sorted again, since the order would tell the members something about the writers.
+        return tuple(sorted(set(in_turns[:MAX_FILE_NAMES])))
 
     @cached_property
     def _parcels(self) -> list[SignedFile]:
@@ -167,7 +176,7 @@ class Outbox:
         """Find the person for whom this device has written a parcel."""
         team = self._local_state.team
         for person in team.people | team.former:
-            if cover.digest.startswith(recipient_label(self._state.secret, person)):
+            if label_in(cover) == recipient_label(self._state.secret, person):
                 return person
         return None
 
@@ -175,8 +184,7 @@ class Outbox:
         """List the members for whom this device keeps an up-to-date parcel now."""
         if not self._snapshot.may_write:
             return []
-        candidates = self.readers.intersection(self._state.outgoing).difference(self._state.without_keys)
-        return [person for person in sorted(candidates) if self._choose_records(person)]
+        return sorted(person for person in self._chosen_records if person not in self._state.without_keys)
 
     def plans(self) -> list[ParcelPlan]:
         """Plan a parcel for each recipient whose parcel is outdated, lost or damaged."""
@@ -185,7 +193,7 @@ class Outbox:
             if self._find_up_to_date(person) is None:
                 devices = tuple(slot_devices(self._local_state, person))
                 replaces = tuple(sorted(parcel.name for parcel in self._parcels_for(person)))[:MAX_FILE_NAMES]
-                records = self._choose_records(person)
+                records = self._chosen_records[person]
                 plans.append(ParcelPlan(person, devices, records, self._digest_prefix(person), replaces))
         return plans
 
@@ -248,11 +256,34 @@ class Outbox:
     def _kept_parcels(self) -> dict[AuthorId, list[SignedFile]]:
         """The parcels that stay, by recipient. An outdated one stays until it can be replaced."""
         kept = {}
-        for person in self.readers.intersection(self._state.outgoing):
-            if self._choose_records(person):
-                up_to_date = self._find_up_to_date(person)
-                kept[person] = [up_to_date] if up_to_date else self._parcels_for(person)
+        for person in self._chosen_records:
+            up_to_date = self._find_up_to_date(person)
+            kept[person] = [up_to_date] if up_to_date else self._parcels_for(person)
         return kept
+
+    @cached_property
+    def _chosen_records(self) -> dict[AuthorId, tuple[Cid, ...]]:
+        """The records for each reader's parcel. A reader for whom nothing is due is left out."""
+        people = self.readers.intersection(self._state.outgoing)
+        return {person: records for person in people if (records := self._choose_records(person))}
+
+    @cached_property
+    def _own_parcels_by_label(self) -> dict[bytes, list[SignedFile]]:
+        parcels = defaultdict(list)
+        for parcel in self._snapshot.own_files(FileKind.PARCEL):
+            parcels[label_in(parcel.cover)].append(parcel)
+        return parcels
+
+    @cached_property
+    def _unreplaced_names(self) -> set[str]:
+        return {parcel.name for parcel in self._snapshot.current_files(FileKind.PARCEL)}
+
+    @cached_property
+    def _confirmations_by_author(self) -> dict[AuthorId, set[bytes]]:
+        confirmations = defaultdict[AuthorId, set[bytes]](set)
+        for file, receipt in self._snapshot.receipts:
+            confirmations[file.cover.author].update(receipt.confirmations)
+        return confirmations
 
     def _choose_records(self, person: AuthorId) -> tuple[Cid, ...]:
         """Choose the records that a person's parcel must have: undelivered ones first, then the smallest."""
@@ -280,9 +311,9 @@ class Outbox:
 
     def _find_up_to_date(self, person: AuthorId) -> SignedFile | None:
         """Find a parcel that has all chosen records, and nothing that the store has deleted."""
-        chosen = self._choose_records(person)
-        for parcel in self._snapshot.current_files(FileKind.PARCEL):
-            if parcel.cover.device != self._local_state.device or not self._has_present_keys(person, parcel):
+        chosen = self._chosen_records[person]
+        for parcel in self._parcels_for(person):
+            if parcel.name not in self._unreplaced_names or not self._has_present_keys(person, parcel):
                 continue
             contents = parcel.entry.contents
             stored = self._stored_records(person, parcel)
@@ -302,9 +333,7 @@ class Outbox:
         return digest_prefix(self._state.secret, person, devices, self._state.grants.get(person, ()))
 
     def _parcels_for(self, person: AuthorId) -> list[SignedFile]:
-        label = recipient_label(self._state.secret, person)
-        own_parcels = self._snapshot.own_files(FileKind.PARCEL)
-        return [parcel for parcel in own_parcels if parcel.cover.digest.startswith(label)]
+        return self._own_parcels_by_label.get(recipient_label(self._state.secret, person), [])
 
     def _stored_records(self, person: AuthorId, parcel: SignedFile) -> dict[Cid, LocalRecord]:
         records = self._state.outgoing[person]
@@ -312,12 +341,7 @@ class Outbox:
 
     def _confirmations_by(self, person: AuthorId) -> set[bytes]:
         """Collect a person's confirmations. Another member could only have copied them."""
-        return {
-            confirmation
-            for file, receipt in self._snapshot.receipts
-            if file.cover.author == person
-            for confirmation in receipt.confirmations
-        }
+        return self._confirmations_by_author.get(person, set())
 
 
 def _has_inline_payload(record: LocalRecord) -> bool:

@@ -22,7 +22,7 @@ from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.sections import read_stale_members
 from pknd.social.circles.team_membership import TeamMembership
 from pknd.social.trust.view import PeopleView, is_participant
-from pknd.storage.store.records.deliveries import undelivered_ids
+from pknd.storage.store.records.deliveries import pending_deliveries
 from pknd.storage.store.records.lookup import current_record, decode_stored
 from pknd.storage.store.records.removed_devices import removed_devices
 from pknd.storage.store.social.circles import circle_choices, epoch_of, latest_grants
@@ -114,7 +114,6 @@ def read_parcel_state(
     outgoing = {}
     grants = {}
     incoming: dict[Cid, LocalRecord] = {}
-    undelivered = set[Cid]()
     recent = set[Cid]()
     for (writer, reader), tags in _read_personal_tags(db).items():
         if writer == reader or not everybody.issuperset((writer, reader)):
@@ -127,12 +126,12 @@ def read_parcel_state(
             outgoing[reader] = {cid: record for cid, record in records if record.is_own}
             newest_tags = tags[:_MAX_KEYS_PER_PARCEL]
             grants[reader] = tuple(grant.id for tag in newest_tags for grant in latest_grants(db, me, tag))
-            undelivered |= undelivered_ids(db, circle)
             recent.update(_read_recent_ids(db, circle, tags, since=local_state.now - RETENTION_MS))
+    pending = pending_deliveries(db, [circle_of_one(person) for person in outgoing])
     return ParcelState(
         deps.env.keys.device_key.seed,
         outgoing,
-        undelivered,
+        {delivery.sealed_id for delivery in pending},
         recent,
         grants,
         incoming,

@@ -105,7 +105,11 @@ class Parcels:
             mark_in_mailbox(db, withdrawn, is_posted=False)
 
         def find_oversized(db: sqlite3.Connection) -> dict[str, dict[Cid, str]]:
-            circles = {circle_of_one(person): records for person, records in state.outgoing.items()}
+            circles = {
+                circle_of_one(person): records
+                for person, records in state.outgoing.items()
+                if any(cid in state.undelivered and cid not in posted for cid in records)
+            }
             return {
                 circle: dict(self._upload_limit.oversized_records(db, circle, records))
                 for circle, records in circles.items()
@@ -166,9 +170,8 @@ class Parcels:
                 if record.expires is not None and record.expires <= self._deps.env.now():
                     continue
             records[dag_cbor_cid(block)] = block, payload
-        return replace(entry, confirmation=confirmation_of(slot.body_key)), _OpenedParcel(
-            cover, grants, records
-        )
+        entry = replace(entry, confirmation=confirmation_of(slot.body_key))
+        return entry, _OpenedParcel(cover, grants, records)
 
     async def _write_planned(self, local_state: MailboxLocalState) -> bool:
         """Write the parcels that are due. Return False if smaller ones are needed."""
