@@ -523,7 +523,7 @@ class NetworkWing:
 
     async def _on_config_changed(self, config: Config) -> None:
         """Apply the settings for the proxy, hidden mode, reach, Tor and disk space."""
-        await self.channel.close_forbidden_connections()
+        await self.channel.apply_route_settings()
         if config.hidden != self._was_hidden:
             self._was_hidden = config.hidden
             await self._disconnect_strangers(include_dialled=True)

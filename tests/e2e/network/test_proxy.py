@@ -139,6 +139,52 @@ async def test_proxy_only_dials_nobody_directly(anna, proxy, dns, tmp_path):
         assert (await daemon.network.directory.connect(request)).state == "online"
 
 
+@pytest.mark.slow
+async def test_new_settings_reach_open_connections_and_those_being_dialled(anna, proxy, dns, tmp_path):
+    bruno, port = Inside("Bruno", tmp_path), anna.daemon.network.channel.port
+    async with bruno.running() as daemon:
+        channel = daemon.network.channel
+        await bruno.config.set("proxy", "off")
+        dns.append("127.0.0.1")
+        connection = await channel.dial(NAME, port)
+        await bruno.config.set("proxy", proxy.url())
+        (alert,) = await bypasses(daemon)
+        assert f"to reach {NAME}, because the connection is older" in alert
+        await bruno.config.set("proxy_only", "true")
+        await connection.wait_closed()
+
+    carla = Inside("Carla", tmp_path)
+    async with carla.running() as daemon:
+
+        async def forbid():
+            await carla.config.set("proxy", proxy.url())
+            await carla.config.set("proxy_only", "true")
+
+        await carla.config.set("proxy", "off")
+        dns.append("127.0.0.1")
+        assert (await daemon.network.channel.dial(NAME, port, await_turn=forbid)).closed
+
+
+async def test_a_name_cannot_smuggle_another_host_past_the_proxy(anna):
+    channel = anna.daemon.network.channel
+    for host in ("a@127.0.0.1", "127.0.0.1\n"):
+        with pytest.raises(ConnectionError, match="not an address"):
+            await channel.dial(host, channel.port)
+
+
+@pytest.mark.parametrize("traffic", Traffic)
+async def test_an_odd_address_of_the_proxy_is_no_reason_to_go_around_it(traffic):
+    async def route(setting):
+        config = build_config({"proxy": setting, "proxy_only": "true"})
+        return await RouteChooser(lambda: config.route_settings).choose(traffic, NAME, 443)
+
+    windows_login = await route(r"http://FIRM\ada:secret@127.0.0.1:3128")
+    assert (windows_login.direct, windows_login.proxy.user) == (Direct.NEVER, r"FIRM\ada")
+    for setting in ("http://ada:secret@pro\u200bxy:3128", "http://xn--a:3128"):
+        unusable = await route(setting)
+        assert unusable.direct is Direct.NEVER and "secret" not in unusable.problem
+
+
 async def direct_part(host, traffic=Traffic.PEER, **settings):
     routes = RouteChooser(lambda: build_config(settings).route_settings)
     return (await routes.choose(traffic, host, 7867)).direct

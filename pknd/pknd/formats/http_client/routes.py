@@ -197,7 +197,12 @@ def _proxy_for(url: URL, setting: str) -> URL | None:
     """Return the proxy of the setting or the system, unless `no_proxy` exempts the URL. The call blocks."""
     if proxy_bypass(url.host_port_subcomponent or ""):
         return None
-    return _system_proxy(url.scheme) if setting == "system" else _parse_proxy(setting)
+    if setting == "system":
+        return _system_proxy(url.scheme)
+    proxy = _parse_proxy(setting)
+    if proxy is None:
+        raise _UnusableProxy("the setting proxy is not a valid address")
+    return proxy
 
 
 def _system_proxy(scheme: str) -> URL | None:
@@ -218,11 +223,13 @@ def _system_proxy(scheme: str) -> URL | None:
 
 
 def _parse_proxy(address: str) -> URL | None:
+    # A Windows login has a backslash after its domain, which a URL must escape.
+    address = address.replace("\\", "%5C")
     try:
         proxy = URL(address if "://" in address else f"http://{address}")
+        if not proxy.host:
+            return None
     except ValueError:
-        return None
-    if not proxy.host:
         return None
     if proxy.scheme in SOCKS_SCHEMES and proxy.port is None:
         return proxy.with_port(_DEFAULT_SOCKS_PORT)

@@ -16,6 +16,7 @@ from typing import Any
 
 import aiohttp
 from aiohttp.client_proto import ResponseHandler
+from yarl import URL
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import ClientHandshake, Local, PeerAuthenticated
@@ -282,11 +283,15 @@ class DialClient:
                 raise ConnectionError("the connection ended before the handshake") from error
 
     async def _open_websocket(self, host: str, port: int) -> aiohttp.ClientWebSocketResponse:
-        address = f"[{host}]" if ":" in host else host
+        try:
+            # Within a URL's text, "a@b.example" would name another host than the route was chosen for.
+            url = URL.build(scheme="https", host=host, port=port, path=CHANNEL_PATH)
+        except ValueError as error:
+            raise ConnectionError("not an address") from error
         try:
             async with asyncio.timeout(self._limits.dial_seconds):
                 return await self._http.ws_connect(
-                    f"https://{address}:{port}{CHANNEL_PATH}",
+                    url,
                     ssl=self._context,
                     compress=0,
                     autoping=False,

@@ -307,6 +307,7 @@ class Network:
     ) -> Connection:
         if self._clients is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
+        route_settings = self.routes.settings()
         token = self._random_bytes(_TOKEN_BYTES)
         client = self._clients.tor_client if route.is_tor else self._clients.dial_client
         dial_result = await client.dial(
@@ -334,7 +335,10 @@ class Network:
         )
         registration_future: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
         self._tasks.begin(self._register_and_run(connection, registration_future))
-        return await registration_future
+        kept_connection = await registration_future
+        if self.routes.settings() != route_settings:
+            await self._review_route(kept_connection)
+        return kept_connection
 
     async def drop(self, device: DeviceId, reason: str) -> None:
         """Close the connection to a device, and send the close code that means "too many connections"."""
@@ -342,21 +346,26 @@ class Network:
         if connection is not None:
             await connection.close(CloseCode.TOO_MANY, reason)
 
-    async def close_forbidden_connections(self) -> None:
-        """After a change of the proxy's settings, close the connections that may no longer go around it."""
+    async def apply_route_settings(self) -> None:
+        """After a change of the proxy's settings, close or report the connections that go around it."""
         settings = self.routes.settings()
         if settings == self._enforced_settings:
             return
         self._enforced_settings = settings
-        if not settings.proxy_only:
+        for connection in self._registry:
+            await self._review_route(connection)
+
+    async def _review_route(self, connection: Connection) -> None:
+        """Close or report a connection that went directly, if a proxy applies to it by now."""
+        was_accepted = connection.route.kind is RouteKind.DIALLED and not connection.outbound
+        if was_accepted or connection.route.tunnel is not None or connection.route.is_tor:
             return
-        for connection in list(self.connections.values()):
-            was_accepted = connection.route.kind is RouteKind.DIALLED and not connection.outbound
-            if was_accepted or connection.route.tunnel is not None or connection.route.is_tor:
-                continue
-            route = await self.routes.choose(Traffic.PEER, *connection.remote)
-            if route.direct is Direct.NEVER:
-                await connection.close(CloseCode.GOING_AWAY, "it connects only through its proxy now")
+        route = await self.routes.choose(Traffic.PEER, *connection.remote)
+        if route.direct is Direct.NEVER:
+            await connection.close(CloseCode.GOING_AWAY, "it connects only through its proxy now")
+        # A relayed connection's address may be the proxy's own.
+        elif route.direct is Direct.FALLBACK and not connection.is_relayed:
+            self.routes.note_bypass(route, "the connection is older than the proxy's settings")
 
     def check_connection(self, device: DeviceId) -> None:
         """Check soon whether the connection to a device still lives."""
