@@ -11,8 +11,8 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base.tasks import Tasks
 from pknd.network.reach.tor.dialer import OnionDialer
 
-BYTES_OF_A_FAILED_DIAL = 53_000
-"""Measured with tor 0.4.9 in a private network."""
+BYTES_OF_A_FAILED_DIAL = 66_000
+"""Measured with tor 0.4.9 in a private network, with the traffic in the background."""
 DAY_SECONDS = 24 * 3600
 stub: Any = SimpleNamespace
 
@@ -45,5 +45,5 @@ async def test_thirty_absent_friends_cost_under_50_mb_a_day():
         await tasks.stop(grace=10)
 
     assert len(dials) == 30
-    assert min(dials.values()) >= 24
+    assert min(dials.values()) >= 12
     assert dials.total() * BYTES_OF_A_FAILED_DIAL < 50_000_000

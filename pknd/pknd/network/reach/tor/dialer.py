@@ -19,10 +19,10 @@ from pknd.network.peers.dial_plan import SHORT_CONNECTION_SECONDS
 from pknd.network.reach.memory import ReachMemory
 from pknd.social.trust.view import CurrentView
 
-_BACKOFF_SECONDS = (60.0, 300.0, 3600.0)
+_BACKOFF_SECONDS = (60.0, 300.0, 3600.0, 7200.0)
 """Pauses after failures in a row. The last one repeats.
 
-A dial to an absent onion costs 53 kB. Long pauses lose little, since a computer that comes back dials too.
+A dial to an absent onion costs up to 66 kB. Long pauses lose little, since a computer that returns dials too.
 """
 _MAX_CONCURRENT_DIALS = 4
 """These are apart from the slots of ordinary dials, which a minute-long dial would hold up."""
