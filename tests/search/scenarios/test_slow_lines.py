@@ -5,11 +5,14 @@ from __future__ import annotations
 import asyncio
 import os
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from itertools import pairwise
 from typing import Any
 
 import pytest
 
+from pkn_protocol.invitations.invitation import Address
+from pkn_protocol.invitations.text import read_invitation, write_invitation
 from tests.support.chain import publish, without_leads
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import Background, InsideNode, settle
@@ -75,6 +78,22 @@ def chain_over_lines(folder, *names):
 async def _close(lines):
     for line in lines:
         await line.close()
+
+
+def test_a_guest_joins_and_is_told_the_inviters_name(tmp_path):
+    anna, carla = InsideNode("Anna", tmp_path), InsideNode("Carla", tmp_path)
+    with running(anna, carla):
+        line = Line(carla)
+        line.round_trip = 2.0
+        address = Address("127.0.0.1", int(line.address.rpartition(":")[2]))
+        invitation = replace(read_invitation(carla.pkn("invite")["invitation"]), addresses=(address,))
+        try:
+            joining = anna.pkn("join", write_invitation(invitation), "--yes")
+        finally:
+            anna.stop()
+            carla.stop()
+            Background.current().run(asyncio.wait_for(line.close(), 10))
+    assert joining["person"]["name"] == "Carla"
 
 
 def test_a_friends_friends_note_is_found_and_shown(tmp_path):

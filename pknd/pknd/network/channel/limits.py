@@ -28,10 +28,10 @@ class Limits:
     Sizes are in bytes, and times in seconds unless their name ends in `_ms`. Only tests change the times.
     """
 
-    handshake_seconds: float = 5.0
+    handshake_seconds: float = 8.0
     """Time from accepting a connection to authenticating the peer, TLS included.
 
-    It is enough for a slow radio link, and so short that idle connections cannot occupy all slots.
+    It covers three round trips of 2.5 s, and is so short that idle connections cannot occupy all slots.
     """
     dial_seconds: float = 10.0
     """Time for connecting and TLS, before the handshake. It allows three retransmissions of a lost SYN."""
@@ -62,6 +62,8 @@ class Limits:
 
     It is short because the daemon must be able to stop within two seconds.
     """
+    race_seconds: float = 5.0
+    """Age up to which a connection is kept if a second one to its device arrives, as when both dialled."""
     duplicate_seconds: float = 5.0
     """Time for the other side to decide which of two duplicate connections stays."""
     ping_seconds: float = 30.0
@@ -149,6 +151,7 @@ class Limits:
             self,
             handshake_seconds=TOR_HANDSHAKE_SECONDS,
             dial_seconds=TOR_HANDSHAKE_SECONDS,
+            race_seconds=TOR_HANDSHAKE_SECONDS,
             duplicate_seconds=TOR_HANDSHAKE_SECONDS,
             bulk_connect_seconds=TOR_HANDSHAKE_SECONDS,
             check_seconds=self.pong_seconds,

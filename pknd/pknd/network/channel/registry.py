@@ -47,13 +47,13 @@ def resolve_duplicate(
         return DuplicateVerdict.OTHER_SIDE_DECIDES
     if old_relayed and not new_relayed:
         return DuplicateVerdict.TAKE_NEW
-    if new_relayed and not old_relayed and old_age_seconds < limits.handshake_seconds:
+    if new_relayed and not old_relayed and old_age_seconds < limits.race_seconds:
         # The relayed connection has lost the race against a direct one.
         return DuplicateVerdict.KEEP_OLD
     if new_outbound:
         # We dialled because there was no connection, so the old one was made meanwhile.
         return DuplicateVerdict.KEEP_OLD
-    if old_outbound and old_age_seconds < limits.handshake_seconds:
+    if old_outbound and old_age_seconds < limits.race_seconds:
         # Both dialled at once: theirs may have begun before they knew of ours.
         return DuplicateVerdict.KEEP_OLD
     # They dial because they have no connection, so ours is dead and we have not noticed yet.

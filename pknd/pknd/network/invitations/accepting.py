@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sqlite3
+from dataclasses import replace
 
 from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.invitations.invitation import REMEMBERED_MS, BadInvitation, Flaw, Invitation, Kind
 from pkn_protocol.invitations.text import read_invitation, write_invitation
@@ -274,9 +275,7 @@ class JoinService:
             mailbox=content.mailbox,
             late=saved.text in mailbox_invitations and content.expires <= self._env.now(),
             knocking=saved.text in mailbox_invitations and inviter is None and end_reason is None,
-            person=None
-            if inviter is None or content.kind is Kind.CIRCLE
-            else await self._people.person(did_key(inviter)),
+            person=None if attempt is None else await self._describe_inviter(attempt),
             through_tor=self._joiner.goes_through_tor(content),
             needs_tor=is_trying and bool(content.onion) and not self._joiner.goes_through_tor(content),
             out_of_range=None if attempt is None else _find_range_obstacle(attempt),
@@ -284,6 +283,12 @@ class JoinService:
             if circle is None
             else await self._env.store.read(lambda db: describe_circle(db, view, circle)),
         )
+
+    async def _describe_inviter(self, attempt: JoinAttempt) -> Person | None:
+        if attempt.inviter is None or attempt.content.kind is Kind.CIRCLE:
+            return None
+        person = await self._people.person(did_key(attempt.inviter))
+        return replace(person, name=person.name or attempt.inviter_name or None)
 
 
 def checked_invitation(text: str) -> Invitation:

@@ -145,6 +145,8 @@ class JoinAttempt:
     end_reason: str | None = None
     """The reason why there will be no further try, if the attempt has failed for good."""
     inviter: AuthorId | None = None
+    inviter_name: str = ""
+    """The name that the inviter claimed in the reply. Their profile may arrive much later."""
     circle: str | None = None
     rival: AnyCircle | None = None
     """The continuation (a team's new beginning under another admin) that the link has led to.
@@ -370,6 +372,7 @@ class Joiner:
         await self._acceptance_handlers_by_kind[content.kind].accept(admitting_inviter, record_join)
         attempt.problems = ()
         attempt.inviter = inviter
+        attempt.inviter_name = reply.name
         log.event("invitation.accepted", number=saved.number, device=connection.peer.device.hex()[:16])
 
     async def _ask_other_hosts(self, attempt: JoinAttempt) -> bool:

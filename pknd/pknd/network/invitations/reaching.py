@@ -20,7 +20,7 @@ from pknd.network.peers.dial_race import STAGGER_SECONDS, DialAttempt, race_dial
 from pknd.network.peers.service import join_address
 
 DIAL_TIMEOUT_SECONDS = 8.0
-"""Time limit for one address, from the first packet until the peer is authenticated."""
+"""Time limit for an address until its handshake begins, and for a whole dial through a friend."""
 _FRIEND_DIAL_DELAY_SECONDS = 0.3
 """Delay before dialling through a friend, who may not have heard of a new invitation yet."""
 _FALLBACK_STAGGER_SECONDS = 0.1
@@ -80,10 +80,6 @@ async def dial_inviter(
         InviterNotReached: no way worked. The error has the problem at each address.
     """
 
-    async def dial_and_check(dial: Callable[[], Awaitable[Connection]]) -> Connection:
-        async with asyncio.timeout(DIAL_TIMEOUT_SECONDS):
-            return check_person(await dial())
-
     async def dial_through_tor(*, await_turn: AwaitTurn) -> Connection:
         return check_person(await network.dial_onion(invitation.onion, await_turn=await_turn))
 
@@ -95,13 +91,21 @@ async def dial_inviter(
         return connection
 
     async def dial_directly(address: Address, *, await_turn: AwaitTurn) -> Connection:
-        return await dial_and_check(partial(network.dial, address.host, address.port, await_turn=await_turn))
+        async def begin_handshake() -> None:
+            # The handshake has a limit of its own. On a slow line, both steps do not fit into one.
+            if not timer.expired():
+                timer.reschedule(None)
+            await await_turn()
+
+        async with asyncio.timeout(DIAL_TIMEOUT_SECONDS) as timer:
+            return check_person(await network.dial(address.host, address.port, await_turn=begin_handshake))
 
     async def dial_via_friend(
         dial: Callable[[], Awaitable[Connection]], *, await_turn: AwaitTurn
     ) -> Connection:
         await asyncio.sleep(_FRIEND_DIAL_DELAY_SECONDS)
-        return await dial_and_check(dial)
+        async with asyncio.timeout(DIAL_TIMEOUT_SECONDS):
+            return check_person(await dial())
 
     dialers: dict[str, DialAttempt] = {
         join_address(address.host, address.port): partial(dial_directly, address)

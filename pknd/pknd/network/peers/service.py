@@ -65,7 +65,8 @@ from pknd.storage.store.social.people import author_of, devices_of
 
 _MIN_DEVICE_PREFIX_CHARS = 8
 _MAX_NAMED_PEERS = 3
-CONNECT_TIMEOUT_SECONDS = 10.0
+CONNECT_TIMEOUT_SECONDS = 15.0
+"""Time for connecting to a typed address. That takes five round trips, of up to 2.5 s on a slow line."""
 _ONION_TIMEOUT_SECONDS = 55.0
 """Replaces `CONNECT_TIMEOUT_SECONDS` through Tor. Clients wait a minute for the reply."""
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote, urlencode
@@ -22,7 +21,6 @@ from pknd.faces.web.teams.circles import confirm_or_raise
 from pknd.faces.web.teams.folders import BulkRun, begin_bulk_run
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 
-_DIAL_TIMEOUT_SECONDS = 15.0
 _QR_MODULE_PIXELS = 6
 _VALIDITY_MINUTES_BY_PERIOD = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
 
@@ -148,8 +146,7 @@ async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.Strea
         if joining.circle is not None:
             return redirect_to("/circle?" + urlencode({"name": joining.circle.name}))
         return redirect_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
-    async with asyncio.timeout(_DIAL_TIMEOUT_SECONDS):
-        peer = await face.network.directory.connect(ConnectRequest(address))
+    peer = await face.network.directory.connect(ConnectRequest(address))
     return redirect_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
 
 
