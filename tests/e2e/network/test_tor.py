@@ -28,6 +28,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
 
 @pytest.fixture(autouse=True)
 def tor_network(tmp_path, monkeypatch):
+    # Where the temporary folder forbids programs, a real tor would be found.
+    assert "pkn-tor-" in str(shutil.which("tor")), "the stand-in for tor cannot run here"
     folder = tmp_path / "tor-network"
     folder.mkdir()
     monkeypatch.setenv(stand_in_tor.NETWORK_VARIABLE, str(folder))
