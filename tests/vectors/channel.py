@@ -28,6 +28,8 @@ Json = dict[str, Any]
 TIME = 1_764_000_000_000
 ANN, BEN = (sha256(name).digest()[:8] for name in (b"ann", b"ben"))
 CID = record_cid(sha256(b"floor").digest())
+_RELEASED_TYPE_NAMES = {"draftstart": "start"}
+"""The names that released vectors have for classes that were renamed since."""
 
 
 def files() -> Json:
@@ -60,7 +62,8 @@ def _enveloped(message: m.Message) -> m.Envelope:
 def plain(value: object) -> Any:
     """A message with the names of its fields, bytes in hex."""
     if is_dataclass(value):
-        return {"type": type(value).__name__.lower()} | {
+        type_name = type(value).__name__.lower()
+        return {"type": _RELEASED_TYPE_NAMES.get(type_name, type_name)} | {
             field.name: plain(getattr(value, field.name)) for field in fields(value)
         }
     match value:
