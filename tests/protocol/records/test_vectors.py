@@ -23,24 +23,9 @@ def read(name: str) -> Any:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "name",
-    [
-        "records-valid.json",
-        "records-invalid.json",
-        "payloads.json",
-        "circles.json",
-        "relayed.json",
-        "devices.json",
-        "reconciliation.json",
-        "channel.json",
-        "connection.json",
-        "invitations.json",
-        "recovery.json",
-    ],
-)
-def test_the_code_still_makes_the_same_vectors(name: str) -> None:
-    assert generate.text_of(generate.files()[name]) == (FOLDER / name).read_text("utf-8")
+def test_the_code_still_makes_the_same_vectors() -> None:
+    for name, content in generate.files().items():
+        assert generate.text_of(content) == (FOLDER / name).read_text("utf-8"), name
 
 
 @pytest.mark.parametrize("vector", read("records-valid.json"), ids=lambda v: v["name"])
