@@ -135,10 +135,12 @@ class FolderFollower:
         self._disappearances = Disappearances(env, folder)
         self._problem_paths: set[str] = set()
         self._last_new_problem_at = 0.0
+        self._late_paths: set[str] = set()
+        """Waiting files that have not failed, but may be published after a note that links to them."""
         self._stamps_of_notes_to_relink: set[bytes] = set()
-        """State hashes of the notes that were published while other files could not be imported.
+        """State hashes of the notes that were published while other files had failed or were late.
 
-        These notes may lack their links to the failed files.
+        These notes may lack their links to those files.
         """
         self._known_stamps: set[bytes] = set()
         self._watcher: FolderWatcher | None = None
@@ -347,9 +349,9 @@ class FolderFollower:
             )
 
     def _update_problems(self) -> None:
-        """Update the set of files that failed or are unreadable.
+        """Update the sets of files that failed, are unreadable, or are late.
 
-        When one of these files recovers, retry all failed files, since they may have waited for it.
+        When a file recovers, retry all failed files, since they may have waited for it.
         """
         problems = {*self._failed, *(str(file.path) for file in self.skipped_files if file.cause)}
         # A problem lasts until its file is published.
@@ -357,15 +359,27 @@ class FolderFollower:
         problems.update(
             path for path, state in waiting_files if state is UNREADABLE_STATE or path in self._problem_paths
         )
-        if self._problem_paths - problems:
-            # Other files may have waited for these.
+        recovered_paths = self._problem_paths - problems
+        # The files of a folder that could not be listed have begun their rest anew.
+        if prefixes := tuple(folder + os.sep for folder in recovered_paths & self._last_scan.folders):
+            self._late_paths.update(path for path, _ in waiting_files if path.startswith(prefixes))
+        arrived_paths = {path for path in self._late_paths if path not in self._debouncer}
+        self._late_paths -= arrived_paths
+        if recovered_paths:
             self.retry_failed()
-            self._known_stamps -= self._stamps_of_notes_to_relink
-            self._stamps_of_notes_to_relink = set()
-            self._needs_rescan = True
+        if recovered_paths or arrived_paths:
+            self._relink_notes()
         if problems - self._problem_paths:
             self._last_new_problem_at = self._env.monotonic()
         self._problem_paths = problems
+
+    def _relink_notes(self) -> None:
+        """Have the next scan take the notes that may lack links as changed."""
+        if self._stamps_of_notes_to_relink:
+            self._known_stamps -= self._stamps_of_notes_to_relink
+            self._stamps_of_notes_to_relink = set()
+            # Without this, the next scan would wait fifty times as long as the last one took.
+            self._wakeup.set()
 
     def _retry_delay(self, tried_at: float) -> float:
         """Return the seconds to wait before a retry.
@@ -551,7 +565,9 @@ class FolderFollower:
             self._failed.pop(path, None)
             if path not in self._kept_back_files:
                 self._known_stamps.add(stamps[path])
-        if self._problem_paths or self._failed or any(file.cause for file in self.skipped_files):
+        self._late_paths |= postponed_paths
+        has_problems = self._problem_paths or self._failed or any(file.cause for file in self.skipped_files)
+        if has_problems or any(path in self._debouncer for path in self._late_paths):
             self._stamps_of_notes_to_relink = self._known_stamps & self._stamps_of_notes_to_relink.union(
                 stamps[path] for path in handled_paths if is_note(path)
             )
@@ -571,6 +587,7 @@ class FolderFollower:
         deferred |= self._move_tracker.find_dependent_files([*waiting, *deferred]).intersection(settled)
         for path in deferred:
             self._debouncer.defer(path, now + self.folder.quiet_seconds)
+        self._late_paths |= deferred
         return [path for path in settled if path not in deferred and path in self._last_scan.changed]
 
     async def _import(self, request: ImportRequest, selection: SelectedFiles) -> ImportSummary:

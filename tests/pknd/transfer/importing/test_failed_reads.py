@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections import Counter
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -14,11 +15,12 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.readers import ReadersRequest
 from pknd.base.errors import DomainError
 from pknd.storage.store.sources.source_files import audience_of_source, sources_below
+from pknd.transfer.folders import follower
 from tests.support.documents import said, word_file
 from tests.support.failing_reads import failing
 from tests.support.folders import KALE, imported, items, write
 from tests.support.foreign_exports import PICTURE, write_notion
-from tests.support.inside import Inside
+from tests.support.inside import Inside, until_so
 from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sizes import sizes
@@ -73,6 +75,18 @@ async def follow(ann: Inside, folder: Path) -> None:
         pass
 
 
+def fix_scan_duration(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
+    """Make the times of scans independent of the machine's speed."""
+    scan_folder = follower.scan_folder
+
+    def scan(*args, **options):
+        if result := scan_folder(*args, **options):
+            result.duration_s = seconds
+        return result
+
+    monkeypatch.setattr(follower, "scan_folder", scan)
+
+
 async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter[str]:
     spared = tuple(start for start in CONVERTED if name and not name.startswith(start))
     files = {path: file for path, file in FILES.items() if not path.startswith(spared)}
@@ -107,12 +121,47 @@ async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("how", ["imported", "followed"])
 @sizes("most", 4, 1000)
-async def test_each_read_fails_in_turn(tmp_path: Path, how: str, most: int) -> None:
+async def test_each_read_fails_in_turn(tmp_path: Path, monkeypatch, how: str, most: int) -> None:
+    fix_scan_duration(monkeypatch, 0.02)
     reads = await trial(tmp_path, how)
     faults = [(name, turn) for name, count in sorted(reads.items()) for turn in range(count + 1)]
     Random(how).shuffle(faults)
     for number, fault in enumerate(faults[:most]):
         await trial(tmp_path / str(number), how, *fault)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("turn", [3, 4])
+async def test_links_follow_their_files_at_once_although_scans_are_slow(tmp_path, monkeypatch, turn) -> None:
+    fix_scan_duration(monkeypatch, 0.12)
+    await trial(tmp_path, "followed", "chat", turn)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cause", ["its folder is locked", "another note shows it"])
+async def test_a_note_gets_its_link_to_a_picture_that_is_late(tmp_path, monkeypatch, cause) -> None:
+    fix_scan_duration(monkeypatch, 0.001)
+    folder, ann = write(tmp_path / "notes", {"kale.md": KALE}), Inside("Ann", tmp_path)
+    async with ann.running():
+        async for _ in ann.daemon.transfer.folders.follow(FollowRequest(str(folder), None, 60)):
+            pass
+    write(folder, {"bread.md": "![[loaf.png]]", "pictures/loaf.png": PICTURE, "toast.md": "![[loaf.png]]"})
+    async with ann.running():
+        await settle(seconds=20)
+        if cause == "another note shows it":
+            write(folder, {"toast.md": "Toast ![[loaf.png]]"})
+        else:
+            with failing(folder, "pictures"):
+                write(folder, {"kale.md": KALE + "More."})
+                await until_so("the failure", partial(has_failures, ann), True)
+        await settle(seconds=400)
+        bread = await ann.daemon.library.items.show("bread", fetch=False, timeout_s=0)
+        assert "[[loaf.png]]" in bread.targets
+
+
+async def has_failures(ann: Inside) -> bool:
+    [state] = (await ann.daemon.transfer.folders.list_folders()).folders
+    return bool(state.failed)
 
 
 @pytest.mark.slow
