@@ -65,10 +65,12 @@ _MAX_SAMPLED_FOLDERS = 20
 _GENERATED_FOLDER_NAMES = frozenset(
     {
         *("build", "builds", "dist", "out", "output", "target", "bin", "obj", "site", "public", "vendor"),
-        *("gen", "generated", "coverage", "htmlcov", "cache", "caches", "tmp", "temp", "log", "logs", "venv"),
+        *("gen", "generated", "coverage", "htmlcov", "cache", "caches", "venv"),
     }
 )
 """Usual names of the ignored folders that programs fill, without any leading dot or underscore."""
+_AMBIGUOUS_FOLDER_NAMES = frozenset({"tmp", "temp", "log", "logs"})
+"""Programs fill folders of these names, but people also keep drafts and journals in them."""
 _GENERATED_SUFFIXES = (
     *(".o", ".a", ".so", ".d", ".obj", ".dll", ".class", ".jar", ".pyc", ".js", ".map", ".css", ".html"),
     *(".json", ".xml", ".log", ".aux", ".lock", ".cache", ".doctree"),
@@ -203,12 +205,19 @@ def _folder_role(folder: Path, whole_folders: set[Path]) -> FolderRole:
         return FolderRole.INNER
     if folder not in whole_folders:
         return FolderRole.PARTIAL
-    return FolderRole.INNER if folder.name.startswith(".") else FolderRole.TOP
+    may_come_and_go = folder.name.startswith(".") or _plain_name(folder) in _AMBIGUOUS_FOLDER_NAMES
+    return FolderRole.INNER if may_come_and_go else FolderRole.TOP
+
+
+def _plain_name(folder: Path) -> str:
+    return folder.name.lower().lstrip("._")
 
 
 def _is_generated(folder: Path, files: Sequence[str]) -> bool:
     """Tell whether a program seems to have filled an ignored folder, which then comes and goes."""
-    if folder.name.lower().lstrip("._") in _GENERATED_FOLDER_NAMES:
+    if _plain_name(folder) in _GENERATED_FOLDER_NAMES:
+        return True
+    if _plain_name(folder) in _AMBIGUOUS_FOLDER_NAMES and not any(map(_is_note, files)):
         return True
     return 2 * sum(file.lower().endswith(_GENERATED_SUFFIXES) for file in files) > len(files)
 

@@ -128,7 +128,9 @@ class RenamedFolderSearch:
                     )
                     found_places.update(places, map(place_of_departure, places))
         lost = [kept for kept in vanished if kept.place not in found_places]
-        self._result.gone = {kept.place for kept in vanished if due_files is None or kept not in lost}
+        self._result.gone = {
+            kept.place for kept in vanished if due_files is None or kept.place in found_places
+        }
         if self._new_folders and self._is_any_untraceable(lost):
             self._doubt_new_folders(due_files)
         return self._result

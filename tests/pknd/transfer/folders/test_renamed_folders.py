@@ -62,6 +62,13 @@ async def test_only_the_folder_with_the_files_waits(tmp_path, removed, added, wa
     assert all(("may be that folder" in note) == (waiting == "Home/") for note in kept.values())
 
 
+@pytest.mark.parametrize("moved", [diary("Edited.\n"), {}], ids=["renamed", "deleted"])
+async def test_a_journal_that_is_named_like_a_generated_folder_is_known_but_causes_no_doubt(tmp_path, moved):
+    log = {name.replace("Journal", "Log"): text for name, text in JOURNAL.items()}
+    before = {"bread.md": BREAD, ".pknignore": "Log/\n", **log}
+    assert (await kept_after(tmp_path, before, ["Log"], {**moved, **SIBLING})).keys() == moved.keys()
+
+
 @pytest.mark.parametrize("leftover", ["Journal/.DS_Store", "Journal/uncommitted.md"])
 async def test_a_file_that_git_leaves_behind_hides_no_renaming(tmp_path, leftover):
     moved = {**diary("Edited.\n"), "Home/Diary/new.md": "# New\n"}

@@ -25,7 +25,7 @@ class FolderRole(StrEnum):
     """How a folder is kept back."""
 
     TOP = "top"  # As a whole. If it vanishes without a trace, the new folders are in doubt.
-    INNER = "inner"  # As a whole, but it is hidden or lies in another such folder.
+    INNER = "inner"  # As a whole, but it is hidden, may be generated, or lies in another such folder.
     PARTIAL = "partial"  # Only its members are kept back, each by a rule of its own.
 
 
