@@ -164,7 +164,9 @@ class _Tools:
             raise not_found_error
         document = item.document_text
         missing_text_reason = item.missing_text or item.content_problem
-        text = document or item.text or ""
+        if item.earlier_text is not None:
+            missing_text_reason = "this is the text from before an edit; the new one has not arrived"
+        text = document or item.text or item.earlier_text or ""
         is_complete = not missing_text_reason if document else item.text_state is TextState.WHOLE
         web_fields: JsonObject = {"url": item.url} if item.url else {}
         if item.has_page:

@@ -104,6 +104,8 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
             ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1), page=local_options.page)
         )
     detail = app.read_result(ItemDetail, reply)
+    if detail.earlier_text is not None:
+        detail = replace(detail, text=detail.earlier_text)
     is_html_source = detail.media_type == _HTML_MEDIA_TYPE and detail.text is not None
     if detail.document_text is not None and not detail.spoken:
         detail = replace(detail, text=detail.document_text)
@@ -143,9 +145,12 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
             if detail.content_problem
             else ", and no online peer has it"
         )
-        app.note(f"the text is not on this machine{reason}")
-        if detail.through and detail.kind != "file":
-            app.note(f"it comes by itself when it can be had, and {typed('news')} tells you")
+        if detail.earlier_text is not None:
+            app.note(f"this is the text from before an edit; the new one is not on this computer{reason}")
+        else:
+            app.note(f"the text is not on this machine{reason}")
+            if detail.through and detail.kind != "file" and detail.id in detail.heads and not local:
+                app.note(f"it comes by itself when it can be had, and {typed('news')} tells you")
     elif detail.document_text or detail.missing_text:
         explanation = (
             detail.missing_text or f"this is the {'beginning' if detail.document_cut else 'text'} of the file"

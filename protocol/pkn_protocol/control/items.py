@@ -551,6 +551,8 @@ class ItemDetail:
     """The user may correct the recognised words."""
     telling: Telling | None = field(default=None, kw_only=True)
     """The consent to ask for, if the user's comments reach the item's owner only with it."""
+    earlier_text: str | None = field(default=None, kw_only=True)
+    """The text of a copy from before its last edits, while its current text is missing."""
 
     def for_editor(self) -> ItemDetail:
         """Return the item as the editor should open it, with the user's `waiting` edits applied."""

@@ -3,6 +3,8 @@
 # ruff: noqa: F811
 from __future__ import annotations
 
+from urllib.parse import urljoin
+
 import pytest
 from playwright.sync_api import expect
 
@@ -13,7 +15,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.finding.search.unquoted_retry import final_result
 from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
-from tests.support.chromium import Visit, chromium  # noqa: F401
+from tests.support.chromium import Visit, chromium, go  # noqa: F401
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.liar import Liar
@@ -80,6 +82,55 @@ def test_edits_and_the_end_follow_the_copies(chain, ending):
     settle()
     assert not anna.titles("citric", "--local")
     assert "citric" not in anna.run("show", item).stdout + carla.run("show", item).stdout
+
+
+@slow
+def test_an_edit_whose_text_cannot_be_had_leaves_the_earlier_text(chain):
+    anna, carla, bea, dora = chain
+    item = publish(dora)
+    opened(anna)
+    anna.stop()
+    # Carla keeps no text of this length for a lead.
+    dora.pkn("edit", item, "-", text=LONG)
+    settle()
+    bea.stop()
+    anna.start().connect(carla)
+    settle()
+    assert "vinegar" in anna.pkn("show", item)["text"]
+    bea.start().connect(carla)
+    bea.connect(dora)
+    settle()
+    assert anna.pkn("show", item)["text"] == LONG
+
+
+@slow
+def test_a_leads_earlier_text_shows_if_the_friend_passes_on_only_the_version(chain, chromium, monkeypatch):
+    anna, carla, bea, _ = chain
+    item = publish(bea)
+    opened(anna)
+
+    async def leave_before_the_text(*_):
+        return None
+
+    with monkeypatch.context() as patch:
+        patch.setattr(anna.inside.daemon.finding.copies, "_fetch_current_contents", leave_before_the_text)
+        bea.pkn("edit", item, "-", text=LONG)
+        settle()
+        carla.stop()
+        settle()
+    shown = anna.run("show", item)
+    assert "vinegar" in shown.stdout and "from before an edit" in shown.stderr
+    # An edit or a mark must not take the earlier text for the current one.
+    assert anna.pkn("show", item)["text"] is None
+    page = (visit := Visit(chromium, anna)).page
+    go(page, urljoin(page.url, f"/items/{item}"))
+    expect(page.locator("article")).to_contain_text("Descale it with vinegar.")
+    expect(page.locator("article")).to_contain_text("from before an edit")
+    visit.close()
+    carla.start().connect(anna)
+    settle()
+    note = anna.pkn("show", item, "--local")
+    assert (note["text"], note["earlier_text"]) == (LONG, None)
 
 
 @slow

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -25,10 +25,12 @@ from pknd.base.errors import DomainError
 from pknd.finding.copies.storing import (
     CopySource,
     copy_for_lead_item,
+    has_text,
     is_worth_storing,
     select_relevant_records,
     store_copies,
     store_stranger_records,
+    version_displacing_text,
 )
 from pknd.finding.copies.suppliers import (
     FetchPlan,
@@ -49,12 +51,14 @@ from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
+from pknd.network.contents.small_contents import batch_small_contents, matching_payloads, request_blocks
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.references import short_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.news.unread import report_text_arrived
 from pknd.storage.store.records.lookup import get_wire_record
 from pknd.storage.store.records.states import current_version, state_of
@@ -66,6 +70,10 @@ CONTENT_TIMEOUT_SECONDS = 20.0
 """Timeout for each hop of a relayed request for content."""
 _RECORD_TIMEOUT_SECONDS = 1.0
 """Timeout for each hop of a relayed request for records."""
+_NEXT_TEXT_SECONDS = 5.0
+"""Time to wait for the text of a copy's next version. The go-between goes on fetching it afterwards."""
+_PASSING_FAILURES = ("away", "limit", "room", "slow")
+"""The reasons for a missing content that may end by themselves."""
 _SKIP_UNRESPONSIVE_PEER_SECONDS = 45.0
 """Time for which a peer that did not answer is skipped. By then pings have ended a dead connection."""
 _MAX_CONCURRENT_REQUESTS = 2
@@ -209,7 +217,7 @@ class Copies:
         plan = await self._env.store.read(partial(plan_update, item=item, view=self._people.view))
         if plan:
             people = tuple(person for person in plan.people if person != asker)
-            await self._fetch_state(plan._replace(people=people), steps)
+            await self._fetch_state(plan._replace(people=people), steps, keeps_text=asker is None)
 
     async def fetch_shared(self, sender: AuthorId, items: Collection[Cid]) -> None:
         """Fetch missing shared items from the person who has just sent shares of `items`."""
@@ -327,7 +335,7 @@ class Copies:
         copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())
         links = plan_missing_links(db, item, view) if opening.is_read else []
         wants_content = (opening.is_read or opening.is_download) and not opening.is_local
-        lacks_text = bool(copy) and wants_content and _has_text(record) and not has_content(db, item)
+        lacks_text = bool(copy) and wants_content and has_text(record) and not has_content(db, item)
         return _OpenItemPlan(copy, update, links, lacks_text)
 
     async def _fetch_link_targets(self, links: list[FetchPlan]) -> None:
@@ -387,8 +395,12 @@ class Copies:
         *,
         is_opened: bool = False,
         long_timeout: bool = False,
+        keeps_text: bool = True,
     ) -> None:
-        """Ask peers in turn for an item's state, and store the first reply with relevant records."""
+        """Ask peers in turn for an item's state, and store the first reply with relevant records.
+
+        With `keeps_text`, a reply is passed over if it would leave an opened copy without a text.
+        """
         item = plan.item
         view = self._people.view
         stored, copy = await self._env.store.read(lambda db: (current_version(db, item), copy_of(db, item)))
@@ -413,9 +425,38 @@ class Copies:
             # A link may name a later version.
             actual_item = known_version.item_id if known_version else item
             relevant_records = select_relevant_records(records, actual_item, known_version, source)
-            if relevant_records:
-                await self._store_records(actual_item, relevant_records, source)
+            if not relevant_records:
+                continue
+            find_next = partial(version_displacing_text, item=item, records=relevant_records, view=view)
+            next_version = await self._env.store.read(find_next) if copy and keeps_text else None
+            payloads = await self._request_next_text(connection, next_version, steps) if next_version else {}
+            if payloads is not None:
+                await self._store_records(actual_item, relevant_records, source, payloads)
                 return
+
+    async def _request_next_text(
+        self, connection: Connection, version: Record, steps: int
+    ) -> dict[Cid, bytes] | None:
+        """Have a peer get the text of a version that is not stored yet. Return None if it cannot just now.
+
+        Otherwise return the payload by the version's id, if it is short. A long one is downloaded later.
+        """
+        payload = body_of(version).payload
+        if payload is None or payload.size > MAX_RELAYED_BYTES:
+            return {}
+        through = m.Through(version.item_id, steps, content=True)
+        timeout_s = steps * CONTENT_TIMEOUT_SECONDS
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_NEXT_TEXT_SECONDS + 2 * steps * connection.slow_rtt_seconds):
+                reply = await self._request_records(connection, version.id, through, timeout_s)
+                if reply is None or reply.lacks in _PASSING_FAILURES:
+                    return None
+                contents = next(batch_small_contents([version]), None)
+                if contents is None:
+                    return {}
+                blocks = await request_blocks(connection, {contents[0].cid}, timeout_s)
+                return None if connection.closed else matching_payloads(contents, blocks or {})
+        return None
 
     def _is_unresponsive(self, connection: Connection) -> bool:
         return self._env.monotonic() < self._unresponsive_until.get(connection, 0.0)
@@ -491,8 +532,17 @@ class Copies:
         ]
         return min(candidates, key=rank, default=None)
 
-    async def _store_records(self, item: Cid, records: Sequence[Record], source: CopySource) -> None:
-        """Store a supplier's records if they change anything, and load any new authors among them."""
+    async def _store_records(
+        self,
+        item: Cid,
+        records: Sequence[Record],
+        source: CopySource,
+        payloads: Mapping[Cid, bytes] | None = None,
+    ) -> None:
+        """Store a supplier's records if they change anything, and load any new authors among them.
+
+        `payloads` has the verified short contents of some of them, by record id.
+        """
         store = self._env.store
         view = self._people.view
         now = self._env.now()
@@ -500,7 +550,13 @@ class Copies:
             return
         author_info_ids = [record.id for record in records if not record.is_item and not record.item]
         knows_authors = await store.read(lambda db: all(get_wire_record(db, cid) for cid in author_info_ids))
-        await store.write(lambda db: store_copies(db, item, records, source, view, now))
+
+        def write(db: sqlite3.Connection) -> None:
+            store_copies(db, item, records, source, view, now)
+            if payloads:
+                put_payloads(db, store.files, payloads)
+
+        await store.write(write)
         if not knows_authors:
             await self._people.refresh()
 
@@ -517,10 +573,6 @@ def _ids_named_by(ref: str) -> _IdRange:
 
 def _find_version(records: Sequence[Record], cid: Cid) -> Record | None:
     return next((record for record in records if record.id == cid and record.is_item), None)
-
-
-def _has_text(version: Record) -> bool:
-    return version.is_item and version.kind != "file" and body_of(version).payload is not None
 
 
 def _end_waiting(db: sqlite3.Connection, version: Record, *, is_news: bool) -> None:

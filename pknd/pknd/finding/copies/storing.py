@@ -32,6 +32,7 @@ from pknd.storage.store.records.supplied import (
     COPY_LIFETIME_MS,
     Copy,
     copy_of,
+    has_content,
     is_shared,
     is_synced_from_lead,
     put_copy,
@@ -96,6 +97,27 @@ def select_relevant_records(
         if record.kind in _AUTHOR_INFO_KINDS and not record.item and record.author in authors
     ]
     return author_info + state + linked_records
+
+
+def has_text(version: Record) -> bool:
+    return version.is_item and version.kind != "file" and body_of(version).payload is not None
+
+
+def version_displacing_text(
+    db: sqlite3.Connection, item: Cid, records: Sequence[Record], view: PeopleView
+) -> Record | None:
+    """Return the new version in a reply that would take the place of an opened copy's stored text.
+
+    A lead's earlier versions stay, and a deletion must wait for nothing.
+    """
+    copy = copy_of(db, item)
+    if copy is None or not copy.opened or copy.author in view.leads:
+        return None
+    state = _select_item_state(records, item)
+    if not state or any(record.kind in ITEM_STATUS_KINDS and record.item == item for record in records):
+        return None
+    is_new_text = has_text(state[0]) and get_wire_record(db, state[0].id) is None
+    return state[0] if is_new_text and has_content(db, item) else None
 
 
 def store_stranger_records(

@@ -6,6 +6,7 @@ import sqlite3
 
 from pkn_protocol.control.items import Contributor, ItemDetail, TextState
 from pkn_protocol.control.references import item_link
+from pkn_protocol.pages.history import mergeable_type
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.search.believed import is_text
@@ -28,6 +29,7 @@ from pknd.storage.store.records.audience_changes import replacement_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.supplied import last_readable_version
 from pknd.storage.store.records.version_list import VersionIds, count_versions, writers_of
 from pknd.storage.store.sources.feeds import enclosures_of
 from pknd.storage.store.sources.web_pages import plain_text, saved_page
@@ -147,4 +149,13 @@ def detail_of(
         tags_by=describe_tags(remarks.taggings, view),
         shares=describe_shares(remarks.shares, view),
         telling=describe_telling(db, view, item_state, record),
+        earlier_text=_read_earlier_text(db, files, stored) if text_state is TextState.UNREACHABLE else None,
     )
+
+
+def _read_earlier_text(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> str | None:
+    """Read the text that a copy had before `version`, if that is current and has the same format."""
+    earlier = last_readable_version(db, version.record.item_id) if version.head else None
+    if earlier is None or mergeable_type(earlier.record) != mergeable_type(version.record):
+        return None
+    return read_text(db, files, earlier, max_bytes=MAX_SHOWN_TEXT_BYTES)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 from aiohttp import web
 
@@ -92,6 +93,9 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
     document = await documents.render_document(face, detail)
     if detail.spoken and detail.media_type == "text/plain":
         text = FormattedText()
+    elif detail.earlier_text is not None:
+        earlier = replace(detail, text=detail.earlier_text)
+        text = await format_item_text(face, earlier, has_byline=True, with_controls=False)
     else:
         text = document.text or await format_item_text(face, detail, has_byline=True)
         text = FormattedText(await enhance_players(face, detail, text.html), text.outline)

@@ -16,7 +16,7 @@ from pknd.storage.store.records.links import LINKS_TO_ITEM, linked_ids
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row, stored_versions
 from pknd.storage.store.records.removal import drop_payload, remove_records
 from pknd.storage.store.records.versions import refresh_item
-from pknd.storage.store.records.visibility import REMOTE_COPIES, known_shares_sql
+from pknd.storage.store.records.visibility import REMOTE_COPIES, copy_row_sql, known_shares_sql
 from pknd.storage.store.settings import OWNER_SQL
 
 COPY_LIFETIME_MS = 30 * 86_400_000
@@ -91,6 +91,18 @@ def has_content(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether the content of any version of an item is stored."""
     query = "SELECT 1 FROM record CROSS JOIN payload ON record = record.rowid WHERE item = ? AND +complete"
     return db.execute(query, (item,)).fetchone() is not None
+
+
+def last_readable_version(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
+    """Return the newest replaced version of a copy whose content is stored."""
+    row = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND +shown AND NOT head"  # noqa: S608
+        f" AND EXISTS (SELECT 1 FROM {copy_row_sql()})"
+        " AND EXISTS (SELECT 1 FROM payload WHERE payload.record = record.rowid AND +complete)"
+        " ORDER BY +time DESC LIMIT 1",
+        (item,),
+    ).fetchone()
+    return None if row is None else stored_from_row(row)
 
 
 def _queue_for_embedding(db: sqlite3.Connection, item: Cid) -> None:
