@@ -399,7 +399,7 @@ def _note_lines(
 
 
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
-    name = name_with_speaker(comment.speaker, name_of(comment, own=comment.own))
+    name = name_with_speaker(comment.shown_speaker, name_of(comment, own=comment.own))
     relationship_text = (
         f"through {sanitized(comment.through)}" if comment.through else distance_label(comment.distance)
     )

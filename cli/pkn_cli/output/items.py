@@ -9,6 +9,7 @@ from pkn_cli.output.references import author_name, item_ref, name_of
 from pkn_cli.output.referrals import credit_owner
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import terminal_width
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.control.verdicts import Verdict
@@ -63,6 +64,11 @@ def title_of(title: str) -> str:
     return sanitized(title) or "(no title)"
 
 
+def _describe_readers(item: ItemSummary) -> str:
+    """Name an item's audience. Only a terminal adds that a copy was sent, since scripts read the column."""
+    return f"{item.audience}, sent" if item.sent and terminal_width() else item.audience
+
+
 def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
     """Print a table of items; `numbered` begins each line with its number."""
     print_table(
@@ -76,7 +82,7 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
                 writers_of(item),
                 age_of(item),
                 size(item.size) if item.size else "",
-                f"{item.audience}, sent" if item.sent else item.audience,
+                _describe_readers(item),
                 ", ".join(item.tags),
             ]
             for item in items

@@ -119,7 +119,7 @@ def _actor_name(line: NewsLine) -> str:
     name = author_name(source.author, source.author_name, claimed=source.author_claimed, own=source.own)
     comment = None if line.by else line.comment
     if comment and comment.speaker:
-        return f"{name_with_speaker(comment.speaker, name)},"
+        return f"{name_with_speaker(comment.shown_speaker, name)},"
     return f"{name}, through {sanitized(comment.through)}," if comment and comment.through else name
 
 

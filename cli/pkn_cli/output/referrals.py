@@ -157,4 +157,4 @@ def conversation_lines(comment: Comment) -> Iterator[str]:
     if comment.reply_readers and not comment.own:
         connect_hint = "" if comment.connected else f"; to connect: {introduce_command}"
         reply_command = typed("comment {} TEXT --onward", reference)
-        yield sanitized(f"to reply to {comment.speaker}: {reply_command}{connect_hint}")
+        yield sanitized(f"to reply to {comment.shown_speaker}: {reply_command}{connect_hint}")

@@ -145,10 +145,9 @@ class Comment:
     Such a comment is an answer to the forwarded question, or a reply to an answer.
     """
     speaker: str | None = field(default=None, kw_only=True)
-    """The original writer of the text, if the comment's author has only forwarded that text.
-
-    A second writer of the same name in one thread has a number, as in "Bea (2)".
-    """
+    """The original writer of the text, if the comment's author has only forwarded that text."""
+    speaker_label: str | None = field(default=None, kw_only=True)
+    """The `speaker` with a number, as in "Bea (2)", if an earlier writer in the thread has that name too."""
     reply_readers: str | None = field(default=None, kw_only=True)
     """A phrase for the people who would get the user's reply, if the reply is relayed with `onward`.
 
@@ -175,6 +174,11 @@ class Comment:
     """The reason why the user's reply would not be relayed to the other party of a forwarded question."""
     connected: bool = field(default=False, kw_only=True)
     """Whether the user already has a team of two with a person who has the name `speaker`."""
+
+    @property
+    def shown_speaker(self) -> str | None:
+        """The `speaker` as people read it, told apart from namesakes."""
+        return self.speaker_label or self.speaker
 
     @property
     def own_words(self) -> str:

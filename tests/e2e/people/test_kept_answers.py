@@ -95,6 +95,7 @@ def test_the_writer_sees_her_note_and_the_team_sees_one_copy(four, direct):
         assert "Sent to Anna, kept for the readers of the question" in view(writer, f"/items/{item}")
     assert "A copy is for Anna" in view(writer, f"/items/{source}")
     assert "Only for you" not in view(writer, "/search?q=megohmmeter&only=here")
+    assert ", sent" not in printed(writer, "list"), "scripts read the audience from a pipe"
     if not direct:
         assert "Answers go to Anna and Anna's team" in view(writer, f"/items/{story.asked}")
         assert not writer.files_with(b"/lab")
@@ -249,7 +250,10 @@ def test_namesakes_in_one_team_are_told_apart(four, tmp_path):
         referral = do(carla, "share", question, "--to", "works", "--onward")
         for node in (bea, namesake, bea):
             do(node, "answer", referral, "Descale it.", "--onward")
-        assert [comment["speaker"] for comment in comments(anna, question)] == ["Bea", "Bea (2)", "Bea"]
+        names = [(comment["speaker"], comment["speaker_label"]) for comment in comments(anna, question)]
+        assert names == [("Bea", None), ("Bea", "Bea (2)"), ("Bea", None)]
+        assert "Bea (2), through Carla" in printed(anna, "show", question)
+        assert "Bea (2), through Carla" in view(anna, f"/items/{question}")
         assert "Reply to Bea (2)" in view(anna, f"/items/{question}")
 
 

@@ -249,7 +249,7 @@ class KnownPeople:
         if isinstance(comment, Comment) and comment.through and commenter.distance == STRANGER_DISTANCE:
             commenter = replace(commenter, note=f"through {comment.through}")
         # Verdicts and shares come here too.
-        return credit_speaker(comment.speaker, commenter) if isinstance(comment, Comment) else commenter
+        return credit_speaker(comment.shown_speaker, commenter) if isinstance(comment, Comment) else commenter
 
 
 def _is_stranger(person: Person) -> bool:

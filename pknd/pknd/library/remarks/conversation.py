@@ -26,7 +26,7 @@ from pkn_protocol.questions.thread import (
 )
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
-from pkn_protocol.records.referrals import CLOSED
+from pkn_protocol.records.referrals import CLOSED, stated_speaker
 from pknd.library.remarks.answer_notes import describe_answer_note, is_note_withdrawn
 from pknd.library.remarks.onward import OtherSide, describe_other_side, is_enclosure_recipient
 from pknd.network.deliveries.service import STAGE_NAMES
@@ -152,11 +152,13 @@ def _describe_comment(
         and other_party.crossing.accepts_onward
         and bool(post.comment.encloses)
     )
+    speaker = stated_speaker(post.record)
     return replace(
         comment,
         reply_to=cid_text(contribution.parent) if contribution.parent else comment.reply_to,
         mark=CLOSED if post.comment.mark == CLOSED and post.author == side.owner else comment.mark,
-        speaker=contribution.speaker,
+        speaker=speaker,
+        speaker_label=None if contribution.speaker == speaker else contribution.speaker,
         words=strip_fallback_text(post.comment, comment.text),
         note=note,
         enclosure=note.id if note else enclosure,
@@ -165,7 +167,7 @@ def _describe_comment(
         reply_name=other_party.name if other_party and (can_reply or can_accept) else None,
         reply_problem=other_party.problem if other_party else "",
         introduces=can_accept,
-        connected=_has_private_channel_with(view, post.comment.speaker if contribution.speaker else None),
+        connected=_has_private_channel_with(view, speaker),
     )
 
 
