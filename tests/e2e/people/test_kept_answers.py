@@ -94,6 +94,9 @@ def test_the_writer_sees_her_note_and_the_team_sees_one_copy(four, direct):
     for item in (source, story.asked):
         assert "Sent to Anna, kept for the readers of the question" in view(writer, f"/items/{item}")
     assert "A copy is for Anna" in view(writer, f"/items/{source}")
+    assert "can read this. A copy is for Anna" in view(writer, f"/items/{source}/readers")
+    for path in (f"/import?item={source}", "/viewed"):
+        assert "Only you" not in view(writer, path), path
     assert "Only for you" not in view(writer, "/search?q=megohmmeter&only=here")
     assert ", sent" not in printed(writer, "list"), "scripts read the audience from a pipe"
     if not direct:

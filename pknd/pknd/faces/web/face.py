@@ -470,7 +470,11 @@ class Face:
         return [circle for circle in await self.joined_circles() if not circle.reader]
 
     async def describe_readers(self, item: ItemDetail, known_people: KnownPeople) -> str:
-        """Say who can read an item, in a sentence."""
+        """Say who can read an item, and who else gets a copy or its answers."""
+        readers = await self._describe_own_audience(item, known_people)
+        return f"{readers} {as_sentence(item.other_readers)}" if item.other_readers else readers
+
+    async def _describe_own_audience(self, item: ItemDetail, known_people: KnownPeople) -> str:
         if item.audience not in BUILTIN_AUDIENCES:
             for circle in await self.joined_circles():
                 if circle.name == item.audience:
