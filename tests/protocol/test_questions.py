@@ -139,10 +139,15 @@ def test_each_side_is_told_when_the_other_is_out_of_reach():
         (People(circles=(), left_circles=(TEAM,)), [REFERRAL]),
     ):
         duties = plan_duties(carried(BEGUN, ANSWER), people, DESK)
-        assert all(isinstance(duty, ReportDuty) for duty in duties)
-        assert [(duty.status, duty.side.item) for duty in duties] == [(ENDED, item.id) for item in told]
+        reports = [(duty.status, duty.side.item) for duty in duties if isinstance(duty, ReportDuty)]
+        assert reports == [(ENDED, item.id) for item in told] and len(reports) == len(duties)
     ended = status(4, QUESTION, ENDED)
     assert plan(carried(BEGUN, ended)) == [["retract", cid_text(ended.id)]]
+
+
+def test_a_solved_question_stays_solved_for_a_former_friend():
+    case = carried(BEGUN, status(4, REFERRAL, SOLVED))
+    assert plan(case, People(search_distances={ANNA: 1})) == [["status", ENDED]] * 2
 
 
 def test_nobody_edits_a_comment_by_naming_it():
@@ -191,6 +196,7 @@ def test_the_writer_is_told_of_a_kept_note_for_as_long_as_it_stands():
     note = questions.signed("Anna", 5, "note", Item("Log"), TEAM).id
     conversation = (BEGUN, ANSWER, COPY)
     [duty] = plan_duties(carried(*conversation, kept_notes={ANSWER.id: note}), People(), DESK)
+    assert isinstance(duty, ReportDuty)
     assert (duty.status, duty.side.item, duty.base) == (KEPT, REFERRAL.id, (ANSWER.id, note))
     report = comment("Carla", 6, REFERRAL, "Kept.", status=KEPT, base=duty.base)
     assert plan(carried(*conversation, report, kept_notes={ANSWER.id: note})) == []

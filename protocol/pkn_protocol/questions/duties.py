@@ -23,7 +23,16 @@ from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import MAX_SPEAKER_NUMBER
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.referrals import ENDED, KEPT, MAX_ANSWERS, REFERRED, original_of, referral_in
+from pkn_protocol.records.referrals import (
+    CLOSED,
+    ENDED,
+    KEPT,
+    MAX_ANSWERS,
+    REFERRED,
+    SOLVED,
+    original_of,
+    referral_in,
+)
 from pkn_protocol.values import value_class
 
 MAX_COPIED_COMMENTS = 6 * MAX_ANSWERS
@@ -274,8 +283,10 @@ class _DutyPlanner:
         ]
         yield from self._reconcile_status(end_report, end_statuses, binding)
         if self._can_report_on(referral):
+            # For a former friend, a solved question must not become open again.
+            values = (ENDED,) if is_referral_over else (ENDED, SOLVED, CLOSED)
             reported = [
-                post for post in referral.statuses if post.author == me and post.comment.status != KEPT
+                post for post in referral.statuses if post.author == me and post.comment.status in values
             ]
             yield from self._reconcile_status(self._current_status_report(referral), reported, binding)
         if not is_referral_over:
