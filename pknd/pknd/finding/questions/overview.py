@@ -66,7 +66,8 @@ _MAX_HINTED_QUESTIONS = 200
 _MAX_HINTED_HOME_QUESTIONS = 12
 """The limit that replaces `_MAX_HINTED_QUESTIONS` on a home page, which is opened far more often."""
 _MAX_CACHED_LISTS = 8
-_CACHE_INVALIDATING_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE, Topic.RECEIPTS)
+_TURN_TOPICS = (Topic.CONVERSATIONS, Topic.PEOPLE, Topic.OWN_STATE)
+"""The changes that may alter whose turn it is. A receipt, which follows most writes, alters only a hint."""
 _HINT_TOPICS = (Topic.STATES, Topic.EMBEDDED, Topic.SETTINGS)
 """The changes, beside those of the index, that may alter which notes and people the hints name."""
 _LAST_ACTIVITY_SQL = (
@@ -98,13 +99,14 @@ class QuestionList:
         self._describe_forwarding = describe_passing
         self._waiting_questions_cache = Memo(_MAX_CACHED_LISTS)
         self._lists_cache = Memo(_MAX_CACHED_LISTS)
+        self._counted_rows_cache = Memo(1)
         self._is_turn_by_guess: dict[str, bool] = {}
         """For each question that has had a search, whether the user can help with a note or a person."""
 
     async def list_questions(self, question_filter: QuestionFilter) -> Questions:
         """List the questions by group. If the limit cuts the list, those that still wait are kept first."""
         store = self._env.store
-        cache_stamp = (self._cache_stamp(*_HINT_TOPICS), await store.read(index_change_count))
+        cache_stamp = (self._cache_stamp(Topic.RECEIPTS, *_HINT_TOPICS), await store.read(index_change_count))
         cache_slot: Slot[Questions] = self._lists_cache.slot(question_filter, stamp=cache_stamp)
 
         def load_questions(db: sqlite3.Connection) -> Questions:
@@ -127,7 +129,10 @@ class QuestionList:
         Some rows do so only by a guess. The last guess for each counts, so that no write starts the searches
         again. Unless `is_thorough`, only a few questions that have had no search yet get one.
         """
-        waiting = await self.list_waiting()
+        cache_slot: Slot[list[Question]] = self._counted_rows_cache.slot(None, stamp=self._cache_stamp())
+        waiting = cache_slot.value
+        if waiting is None:
+            waiting = cache_slot.store(await self.list_waiting())
         for item in self._is_turn_by_guess.copy().keys() - {row.item for row in waiting}:
             self._is_turn_by_guess.pop(item, None)
         open_rows = [
@@ -147,7 +152,7 @@ class QuestionList:
         The result is cached, because open web pages ask for it after every write.
         """
         store = self._env.store
-        cache_stamp = self._cache_stamp()
+        cache_stamp = self._cache_stamp(Topic.RECEIPTS)
         cache_slot: Slot[list[Question]] = self._waiting_questions_cache.slot(audience, stamp=cache_stamp)
 
         def load_question_rows(db: sqlite3.Connection) -> list[Question]:
@@ -211,7 +216,7 @@ class QuestionList:
         return await self._env.store.read(load_warnings)
 
     def _cache_stamp(self, *more_topics: Topic) -> tuple[int, int]:
-        change_count = self._env.store.changes.count(*_CACHE_INVALIDATING_TOPICS, *more_topics)
+        change_count = self._env.store.changes.count(*_TURN_TOPICS, *more_topics)
         return change_count, self._env.now() // _HOUR_MS
 
     def _add_hints(self, db: sqlite3.Connection, questions: Iterable[Question]) -> list[Question]:
