@@ -3,6 +3,7 @@
 import pytest
 
 from pkn_protocol.control.enclosures import ENCLOSE, PREVIEW_ENCLOSURE, EncloseRequest, PreviewRequest
+from tests.support.folders import KALE, write
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.machines import join
@@ -162,6 +163,31 @@ def test_a_source_is_known_on_another_computer_and_after_a_move(four, tmp_path):
     with running(laptop):
         do(laptop, "connect", bea.address)
         assert [copy["recipient"] for copy in laptop.pkn("show", "Repair log")["sent_copies"]] == ["Anna"]
+
+
+def test_a_folder_names_the_copies_of_a_changed_or_deleted_file(four, tmp_path):
+    anna, carla, _, _ = four
+    question = do(anna, "ask", QUESTION, "--to", "lab")
+    folder = write(tmp_path / "notes", {"kitchen/Repair.md": NOTE, "Kale.md": KALE})
+    path = folder / "kitchen" / "Repair.md"
+    follow = ("follow", str(folder), "--to", "private", "--rest", "1", "--yes")
+    do(carla, *follow)
+    answer = do(carla, "answer", question, "--with", "Repair log", "--for-readers", "--yes")
+
+    def count_warnings():
+        return str(carla.pkn("follow")["folders"][0]["notes"]).count("was sent to Anna")
+
+    path.write_text(NOTE + "\nSee [[Missing page]].\n")
+    wait_for("the warning of the change", lambda: count_warnings() == 1)
+    do(carla, "unfollow", str(folder))
+    path.unlink()
+    assert "was sent to Anna" in printed(carla, "import", str(folder), "--to", "private", "--yes")
+    do(carla, *follow)
+    wait_for("the warning of the deletion", lambda: count_warnings() == 1)
+    place = carla.pkn("show", "Repair log")["folder"]
+    assert "A sent copy stays" in view(carla, f"/folder/trash?path={place}")
+    do(carla, "retract", answer, "--yes")
+    assert count_warnings() == 0
 
 
 def test_a_deleted_referral_withdraws_the_kept_note_openly(four):

@@ -33,6 +33,7 @@ from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.library.reading.trash import trash_condition, trashed_folder_of, who_trashed
+from pknd.library.remarks.note_warnings import warn_of_sent_copies
 from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PRIVATE
@@ -78,6 +79,8 @@ class TrashPlan(NamedTuple):
     """The number of items whose source file still exists on disk."""
     shared: int
     """The number of items that belong to no circle and are not private."""
+    sent_copies: list[str]
+    """A warning for each copy of these items that went with an answer."""
 
 
 class TrashedFolder(NamedTuple):
@@ -256,6 +259,11 @@ class Folders:
                 any(os.path.lexists(source.path) for source in sources_of(db, item)) for item in to_trash
             ),
             shared=sum(state.circle is None and state.audience != PRIVATE for state in to_trash.values()),
+            sent_copies=[
+                warning
+                for item in to_trash
+                for warning in warn_of_sent_copies(db, self._publisher.people, item)
+            ],
         )
 
     def _trashed_batches(self, db: sqlite3.Connection, circle: str | None) -> dict[str, list[Cid]]:

@@ -35,6 +35,7 @@ from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.media.facts import COVERED_PICTURE_PREFIX
+from pknd.library.remarks.note_warnings import SENT_COPY_PREFIX
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
@@ -117,6 +118,8 @@ class FolderFollower:
         """Warnings of covered pictures in shared files. No other note on a file takes their place."""
         self.unreported_picture_paths: set[str] = set()
         """The files whose warning of a covered picture the user has not been shown yet."""
+        self.changed_sent_paths: set[str] = set()
+        """The changed files whose notes went with answers. A report names the copies that still exist."""
         self.newly_ignored: set[Path] = set()
         """Files and folders that are ignored now, but that an earlier release imported."""
         self.reported_paths: tuple[Path, ...] = ()
@@ -620,6 +623,8 @@ class FolderFollower:
             if file_note.note.startswith(COVERED_PICTURE_PREFIX):
                 self.picture_warnings[file_note.path] = file_note.note
                 self.unreported_picture_paths.add(file_note.path)
+            elif file_note.note.startswith(SENT_COPY_PREFIX):
+                self.changed_sent_paths.add(file_note.path)
             else:
                 other_notes.append(file_note)
         for file_note in (*other_notes, *summary.cautions, *summary.skipped, *erased_notes):

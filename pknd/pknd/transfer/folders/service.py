@@ -57,6 +57,7 @@ from pknd.transfer.importing.left_behind import (
     report_overshared_items,
     with_overshared_items,
 )
+from pknd.transfer.importing.sent_copies import sent_copy_notes
 from pknd.transfer.importing.unpacked_exports import SHARED_EARLY_NOTICE
 
 
@@ -342,9 +343,18 @@ class FollowedFolderService:
             audience = None if source is None else audience_of_source(db, source)
             return audience is not None and audience_label(people, audience) == step.facts["audience"]
 
+        changed_sent_paths = sorted(follower.changed_sent_paths)
+
+        def name_sent_copies(db: sqlite3.Connection) -> list[FileNote]:
+            sources = ((path, source_at(db, Path(path))) for path in changed_sent_paths)
+            changed_items = {path: source.item for path, source in sources if source}
+            gone_items = {file.path: parse_cid(file.id) for file in gone}
+            return sent_copy_notes(db, people, changed_items | gone_items)
+
         paths_and_notes = (*follower.picture_warnings.items(), *follower.file_notes.items())
         notes = [FileNote(path, note) for path, note in paths_and_notes]
         follower.unreported_picture_paths.clear()
+        notes = [*await self._env.store.read(name_sent_copies), *notes]
         file_count, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(
             format_path(folder.path),

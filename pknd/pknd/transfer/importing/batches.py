@@ -28,7 +28,6 @@ from pknd.library.publishing.analysis import TextAnalysis
 from pknd.library.publishing.drafts import analysis_input_of
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
-from pknd.library.remarks.note_warnings import warn_of_sent_copies
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import FilePlan, draft_file_version
 from pknd.social.trust.own_circles import PRIVATE
@@ -39,6 +38,7 @@ from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.folder_planning import FolderPlan
 from pknd.transfer.importing.relinking import link_targets
 from pknd.transfer.importing.scan import ImportScan, describe_failure
+from pknd.transfer.importing.sent_copies import sent_copy_notes
 
 BATCH_FILES = 256
 """Files that are stored together: one transaction and one fsync."""
@@ -226,8 +226,13 @@ class BatchWriter:
             signed_drafts[number] = signed_draft
             self._report_notices(number, draft, notice)
         self._publisher.check_room(list(signed_drafts.values()))
-        if changed_items := {number: draft.item for number, (draft, _) in batch.drafts.items() if draft.item}:
-            self._env.store.read_blocking(lambda db: self._report_sent_copies(db, changed_items))
+        changed_items = {
+            self._shown_path(number): draft.item for number, (draft, _) in batch.drafts.items() if draft.item
+        }
+        if changed_items:
+            self.progress.notes += self._env.store.read_blocking(
+                lambda db: sent_copy_notes(db, self._publisher.people, changed_items)
+            )
         return signed_drafts
 
     def _with_import_fields(self, number: int, draft: UnsignedVersion) -> UnsignedVersion:
@@ -270,12 +275,6 @@ class BatchWriter:
             reported_notices = self._scan.files[number].notices
             messages += [warning for warning in draft.parsed.warnings if warning not in reported_notices]
         self.progress.notes += [FileNote(self._shown_path(number), text) for text in messages if text]
-
-    def _report_sent_copies(self, db: sqlite3.Connection, changed_items: dict[int, Cid]) -> None:
-        """Name the copies of changed notes that went with answers, and so keep the old text."""
-        for number, item in changed_items.items():
-            warnings = warn_of_sent_copies(db, self._publisher.people, item)
-            self.progress.notes += [FileNote(self._shown_path(number), text) for text in warnings]
 
     def _link_handle_for(self, number: int) -> bytes:
         """Return the random handle by which links name a file that is not an item yet."""

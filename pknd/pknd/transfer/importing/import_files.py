@@ -23,6 +23,7 @@ from pkn_protocol.control.work import (
     Progress,
 )
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, suffix_of
+from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import release_free_memory, wait_for_thread
@@ -78,6 +79,7 @@ from pknd.transfer.importing.ordering import apply_navigations
 from pknd.transfer.importing.own_exports import DELETED_REASON
 from pknd.transfer.importing.relinking import dead_link_notes, may_lack_links, relink
 from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, describe_failure
+from pknd.transfer.importing.sent_copies import sent_copy_notes
 from pknd.transfer.importing.team_wikis import restore_wikis
 from pknd.transfer.importing.unmarked_notes import warn_of_unmarked_notes
 from pknd.transfer.importing.withheld import (
@@ -411,6 +413,7 @@ class Importer:
             [*files, *(file.path for file in left_out)],
             import_plan.old_paths.union(scan.moves.values()),
         )
+        gone_items = {file.path: parse_cid(file.id) for file in missing_files}
         imported = {
             number: plan
             for number, plan in import_plan.to_write.items()
@@ -440,6 +443,7 @@ class Importer:
                 *narrow_audience_notes(scan, {**import_plan.unchanged, **imported}, people),
                 *(note for note in written.notes if not _repeats_page_warning(note, picture_warnings)),
                 *empty_folder_notes,
+                *await self._env.store.read(lambda db: sent_copy_notes(db, people, gone_items)),
                 *import_plan.folder_plan.notes,
                 *await self._env.store.read(lambda db: list(dead_link_notes(db, people, scan, imported))),
             ),
