@@ -159,12 +159,19 @@ class _AnswerRanker:
             is_current = cid not in obsolete_ids and stored.head and stored.shown
             if not is_current or hit.record.author in self._view.blocked:
                 continue
-            if stored.rowid and is_searchable(self._state.text_of(db, stored)):
+            if self._was_searched_locally(stored):
                 self._state.locally_searched.add(cid)
             match = self._improve_rank(stored, self._claimed_score_if_usable(hit))
             if match is not None:
                 matches[cid] = match
         return matches
+
+    def _was_searched_locally(self, stored: StoredRecord) -> bool:
+        """Tell whether the local search has seen an item's text, so that a peer's score adds nothing."""
+        # The scan for phrases leaves out the texts of leads.
+        if self._state.query.phrases and stored.record.author in self._view.leads:
+            return False
+        return bool(stored.rowid) and is_searchable(self._state.text_of(self._db, stored))
 
     def _make_rankable_record(self, record: Record, stored: StoredRecord | None) -> StoredRecord:
         if stored is None:
