@@ -10,7 +10,7 @@ from contextlib import suppress
 import click
 
 from pkn_cli.failures import Exit, Failure, Interrupted, ReportedFailure
-from pkn_cli.output.command_hints import mark_unbreakable, typed
+from pkn_cli.output.command_hints import mark_unbreakable
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.output.wrapping import wrap_for_stream
@@ -113,9 +113,6 @@ def print_failure(failure: Failure, *, as_json: bool, about: str = "") -> None:
 
     In a command that handles several files or items, `about` names the one that failed.
     """
-    if failure.is_from_older_daemon:
-        message = "your daemon is older than this command, and cannot do that yet"
-        failure = Failure(failure.code, message, f"run {typed('restart')}")
     if as_json:
         import json
 

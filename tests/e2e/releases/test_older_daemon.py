@@ -20,9 +20,9 @@ def test_the_command_asks_only_what_the_user_typed_and_else_names_the_restart(tm
         command.pkn("export", "feed", str(feed), "--limit", "5")
         assert "Kites" in feed.read_text()
 
-        advice = "pkn: your daemon is older than this command, and cannot do that yet; run pkn restart\n"
+        advice = "pkn: your daemon is older than this command ({}); run pkn restart\n"
         no_route = command.run("questions")
-        assert (no_route.returncode, no_route.stderr) == (1, advice)
+        assert (no_route.returncode, no_route.stderr) == (1, advice.format("there is no GET /v1/questions"))
         no_key = command.run("export", "feed", str(tmp_path / "podcast.xml"), "--podcast")
-        assert (no_key.returncode, no_key.stderr) == (2, advice)
+        assert (no_key.returncode, no_key.stderr) == (2, advice.format("unknown key 'choice.podcast'"))
         assert json.loads(command.run("questions", "--json").stderr)["error"]["code"] == "no-such-route"
