@@ -323,7 +323,7 @@ RECOMPUTATIONS = {
         f"{_ROWIDS_WHERE} is_derived OR mark = 'passed-on' OR kind = 'hidden'", _refill_field_columns
     ),
     "tells": Recomputation(
-        f"{_ROWIDS_WHERE} kind = 'comment' AND instr(block, CAST('tells' AS BLOB))", _refill_field_columns
+        f"{_ROWIDS_WHERE} kind = 'comment' AND audience IS NULL", _refill_field_columns
     ),
     "read_marks": Recomputation(_SINGLE_EMPTY_BATCH_SQL, _convert_read_marks),
 }
