@@ -72,7 +72,8 @@ FIRST_STEPS = (
     Step(
         "anna",
         "pkn query feeding a starter",
-        shows=r"through Carla.*\n.*\*\*starter",
+        # The short text of a friend's friend comes a moment after its summary.
+        shows=r"through Carla · [^·\n]*\n.*\*\*starter",
         text="Anna has never heard of Bea, and reads her note.",
     ),
     Step("anna", "pkn show {result}", shows="evening"),
