@@ -322,9 +322,7 @@ RECOMPUTATIONS = {
     "speakers": Recomputation(
         f"{_ROWIDS_WHERE} is_derived OR mark = 'passed-on' OR kind = 'hidden'", _refill_field_columns
     ),
-    "tells": Recomputation(
-        f"{_ROWIDS_WHERE} kind = 'comment' AND audience IS NULL", _refill_field_columns
-    ),
+    "tells": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment' AND audience IS NULL", _refill_field_columns),
     "read_marks": Recomputation(_SINGLE_EMPTY_BATCH_SQL, _convert_read_marks),
 }
 """All recomputations, in the order in which they run. Each may rely on the rows of earlier ones."""
