@@ -33,6 +33,7 @@ from pknd.storage.store.sources.kept_folders import (
     forget_kept_folder,
     remember_kept_folders,
 )
+from pknd.storage.store.sources.kept_texts import KeptText, forget_kept_texts, remember_kept_texts
 from pknd.storage.store.sources.source_files import (
     Source,
     audience_of_source,
@@ -49,7 +50,9 @@ from pknd.transfer.importing.kept_back_matches import (
     without_short_templates,
 )
 from pknd.transfer.importing.kept_back_rows import MAX_FOLDER_ENTRIES
+from pknd.transfer.importing.note_fingerprints import fingerprint_notes
 from pknd.transfer.importing.renamed_folders import RenamedFolders, RenamedFolderSearch
+from pknd.transfer.importing.renamed_notes import find_renamed_notes
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 from pknd.transfer.importing.templates import TemplateFinder
 
@@ -62,6 +65,7 @@ REASON_MESSAGES: dict[str, str] = {
     Reason.TWIN: _COPY_OF_NARROWER_NOTE_MESSAGE,
     Reason.RENAMED: "its folder has the files of a folder that was kept back",
     Reason.DOUBTED: "its folder appeared when a kept-back folder vanished, and may be that folder",
+    Reason.SIMILAR: "it has most of the text of a kept-back note that vanished",
 }
 
 
@@ -73,6 +77,8 @@ class _MatchingRows:
     """The matching rows for single files."""
     folders: list[tuple[Path, KeptBackFile]] = field(default_factory=list)
     """The rows for the folders above the file, each with the folder's path."""
+    vanished_notes: Sequence[KeptText] = ()
+    """The vanished notes of whose text the file has most."""
     is_from_template: bool = False
     """Whether the file has the text of a template."""
 
@@ -102,6 +108,9 @@ class KeptBackCheck:
         self._outgoing_pictures: dict[bytes, set[str]] = {}
         """The audiences that this import gives to each content because a note shows it."""
         self._new_rows: list[KeptBackFile] = []
+        self._new_texts: list[KeptText] = []
+        self._waiting_files: list[tuple[Path, KeptBackFile]] = []
+        self._released_texts: set[bytes] = set()
         self._released_files: list[tuple[FileHashes, str, tuple[bytes, ...]]] = []
         self._released_folders: set[tuple[Path, bytes]] = set()
         self._paths_awaiting_approval = (
@@ -122,12 +131,17 @@ class KeptBackCheck:
         self._renamed = self._find_renamed_folders(db, left_out)
         has_rows = has_kept_back_files(db) or bool(self._renamed)
         has_items = has_sources(db)
+        new_files = (scanned.file.path for _, scanned in self._files_on_disk() if _is_at_new_path(scanned))
+        renamed_notes = (
+            find_renamed_notes(db, self._scan.named_paths, new_files, left_out) if has_rows else {}
+        )
         for number, scanned in self._files_on_disk() if has_rows or has_items else ():
             match = _MatchingRows(list(self._rows_for_exposed_items(db, scanned)) if has_items else [])
             if (has_rows or match.rows) and (hashes := hash_file(scanned.file.path)) is not None:
                 self._hashes[number] = hashes
                 self._add_stored_rows(db, scanned, hashes, match)
-            if match.rows or match.folders:
+            match.vanished_notes = renamed_notes.get(scanned.file.path, ())
+            if match.rows or match.folders or match.vanished_notes:
                 self._matching_rows_by_file[number] = match
 
     def check_notes(self, db: sqlite3.Connection) -> None:
@@ -145,6 +159,7 @@ class KeptBackCheck:
         for scanned in self._scan.files.values() if self._matching_rows_by_file else ():
             self._note_outgoing_picture(scanned)
         self._check_files(db, attachments=True)
+        self._new_texts = fingerprint_notes(db, self._waiting_files)
         for number, scanned in self._scan.files.items():
             if not scanned.is_kept_back:
                 self._remember_if_fewer_readers(number, scanned)
@@ -164,7 +179,9 @@ class KeptBackCheck:
             if folder not in blocked_folders:
                 release_kept_back(db, path_hash, PRIVATE)
                 forget_kept_folder(db, path_hash)
+        forget_kept_texts(db, self._released_texts)
         remember_kept_back(db, self._new_rows, now)
+        remember_kept_texts(db, self._new_texts, now)
         waiting_folders = []
         for folder, files in self._waiting_files_by_folder.items():
             is_top = self._waiting_files_by_folder.keys().isdisjoint(folder.parents)
@@ -198,7 +215,7 @@ class KeptBackCheck:
         )
         if match.is_from_template:
             match.rows = without_short_templates(match.rows, hashes)
-        if scanned.source is None or scanned.source.path != path:
+        if _is_at_new_path(scanned):
             match.rows += self._rows_from_other_path(db, path, hashes)
             match.folders = self._ancestor_folder_rows(db, path.parent)
 
@@ -276,12 +293,14 @@ class KeptBackCheck:
                 continue
             audience = scanned.rules.decide(scanned.old_audience)[0]
             rows = [*match.rows, *(row for _, row in match.folders)]
+            rows += [hashes.to_kept_back_row(Reason.SIMILAR, text.audience) for text in match.vanished_notes]
             causes = [row for row in rows if self._is_restricted_by(row, scanned, audience)]
             if not causes or self._is_already_shared(db, scanned, audience):
                 self._released_files.append((hashes, audience, ()))
             elif self._has_consent(scanned, match, causes) or self._allow_if_run_by_script(scanned, causes):
                 self._released_files.append((hashes, audience, (hashes.content, scanned.file.content or b"")))
                 self._released_folders.update((folder, row.place) for folder, row in match.folders)
+                self._released_texts.update(text.place for text in match.vanished_notes)
             else:
                 self._keep_back(scanned, hashes, match, causes)
 
@@ -350,6 +369,7 @@ class KeptBackCheck:
         )
         if row is not None:
             self._new_rows.append(row)
+            self._waiting_files.append((path, row))
 
     def _remember_if_fewer_readers(self, number: int, scanned: ScannedFile) -> None:
         """Remember a file if it has fewer readers than the other files of the import get by default."""
@@ -369,6 +389,10 @@ class KeptBackCheck:
             return
         if scan.is_on_disk(scanned) and (hashes := self._hashes.get(number) or hash_file(path)) is not None:
             self._new_rows.append(hashes.to_kept_back_row(Reason.NARROWER, audience))
+
+
+def _is_at_new_path(scanned: ScannedFile) -> bool:
+    return scanned.source is None or scanned.source.path != scanned.file.path
 
 
 def _is_checked_as_attachment(scanned: ScannedFile) -> bool:

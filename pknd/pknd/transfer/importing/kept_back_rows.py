@@ -13,7 +13,6 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import dataclass
 from pkn_system import system
 from pknd.formats.capture.files.clutter import (
@@ -41,13 +40,16 @@ from pknd.storage.store.sources.kept_folders import (
     merge_kept_folders,
     remember_kept_folders,
 )
+from pknd.storage.store.sources.kept_texts import KeptText, remember_kept_texts
 from pknd.storage.store.sources.source_files import (
     audience_of_source,
+    source_at,
     source_paths_below,
     sources_with_content,
 )
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.file_hashes import hash_file, hash_state
+from pknd.transfer.importing.note_fingerprints import fingerprint_notes, is_note
 from pknd.transfer.importing.templates import TemplateFinder
 
 MAX_FOLDER_ENTRIES = 5000
@@ -64,13 +66,15 @@ _SAMPLE_FILES = 50
 _MAX_SAMPLED_FOLDERS = 20
 _GENERATED_FOLDER_NAMES = frozenset(
     {
-        *("build", "builds", "dist", "out", "output", "target", "bin", "obj", "site", "public", "vendor"),
+        *("build", "builds", "dist", "output", "target", "bin", "obj", "vendor"),
         *("gen", "generated", "coverage", "htmlcov", "cache", "caches", "venv"),
     }
 )
 """Usual names of the ignored folders that programs fill, without any leading dot or underscore."""
 _AMBIGUOUS_FOLDER_NAMES = frozenset({"tmp", "temp", "log", "logs"})
 """Programs fill folders of these names, but people also keep drafts and journals in them."""
+_SITE_FOLDER_NAMES = frozenset({"site", "out", "public"})
+"""Programs fill folders of these names, often with a few notes. People fill them mostly with notes."""
 _GENERATED_SUFFIXES = (
     *(".o", ".a", ".so", ".d", ".obj", ".dll", ".class", ".jar", ".pyc", ".js", ".map", ".css", ".html"),
     *(".json", ".xml", ".log", ".aux", ".lock", ".cache", ".doctree"),
@@ -92,6 +96,7 @@ class LeftOutRows(NamedTuple):
 
     files: Sequence[KeptBackFile]
     folders: Sequence[KeptFolder]
+    texts: Sequence[KeptText]
 
     def __bool__(self) -> bool:
         return bool(self.files or self.folders)
@@ -99,6 +104,7 @@ class LeftOutRows(NamedTuple):
     def save(self, db: sqlite3.Connection, now: int) -> None:
         remember_kept_back(db, self.files, now)
         remember_kept_folders(db, self.folders, now)
+        remember_kept_texts(db, self.texts, now)
 
 
 @dataclass(slots=True)
@@ -114,7 +120,7 @@ class _IgnoredFolderListing:
 def single_files_to_remember(left_out: Iterable[FoundFile]) -> list[RememberedPath]:
     """List the files that were left out individually, rather than as part of an ignored folder."""
     files = [file for file in left_out if file.remember_as is ExclusionScope.FILE]
-    files.sort(key=lambda file: not (file.is_secret or _is_note(file.path.name)))
+    files.sort(key=lambda file: not (file.is_secret or is_note(file.path.name)))
     templates = TemplateFinder()
     entries = [
         RememberedPath(
@@ -187,10 +193,13 @@ def members_of_folders(entries: Sequence[RememberedPath]) -> list[KeptFolder]:
 def build_left_out_rows(store: Store, entries: Sequence[RememberedPath]) -> LeftOutRows:
     """Build rows for those `entries` that are not stored yet, or that have changed since they were stored."""
     if not entries:
-        return LeftOutRows((), ())
+        return LeftOutRows((), (), ())
     folders = members_of_folders(entries)
+    files = _build_file_rows(store, entries)
     return LeftOutRows(
-        _build_file_rows(store, entries), store.read_blocking(lambda db: merge_kept_folders(db, folders))
+        [row for _, row in files],
+        store.read_blocking(lambda db: merge_kept_folders(db, folders)),
+        store.read_blocking(lambda db: _fingerprint_files(db, files)) if files else (),
     )
 
 
@@ -205,7 +214,8 @@ def _folder_role(folder: Path, whole_folders: set[Path]) -> FolderRole:
         return FolderRole.INNER
     if folder not in whole_folders:
         return FolderRole.PARTIAL
-    may_come_and_go = folder.name.startswith(".") or _plain_name(folder) in _AMBIGUOUS_FOLDER_NAMES
+    may_be_generated = _plain_name(folder) in _AMBIGUOUS_FOLDER_NAMES | _SITE_FOLDER_NAMES
+    may_come_and_go = folder.name.startswith(".") or may_be_generated
     return FolderRole.INNER if may_come_and_go else FolderRole.TOP
 
 
@@ -217,12 +227,24 @@ def _is_generated(folder: Path, files: Sequence[str]) -> bool:
     """Tell whether a program seems to have filled an ignored folder, which then comes and goes."""
     if _plain_name(folder) in _GENERATED_FOLDER_NAMES:
         return True
-    if _plain_name(folder) in _AMBIGUOUS_FOLDER_NAMES and not any(map(_is_note, files)):
+    if _plain_name(folder) in _AMBIGUOUS_FOLDER_NAMES and not any(map(is_note, files)):
+        return True
+    if _plain_name(folder) in _SITE_FOLDER_NAMES and 2 * sum(map(is_note, files)) < len(files):
         return True
     return 2 * sum(file.lower().endswith(_GENERATED_SUFFIXES) for file in files) > len(files)
 
 
-def _build_file_rows(store: Store, entries: Sequence[RememberedPath]) -> list[KeptBackFile]:
+def _fingerprint_files(
+    db: sqlite3.Connection, files: Iterable[tuple[RememberedPath, KeptBackFile]]
+) -> list[KeptText]:
+    """Build fingerprints for the notes that were read, but not for mere copies of shared notes."""
+    read = [(Path(entry.path), row) for entry, row in files if entry.read_content]
+    return fingerprint_notes(db, [(path, row) for path, row in read if row.content or source_at(db, path)])
+
+
+def _build_file_rows(
+    store: Store, entries: Sequence[RememberedPath]
+) -> list[tuple[RememberedPath, KeptBackFile]]:
     entries = [*entries, *store.read_blocking(lambda db: list(_find_published_in_folders(db, entries)))]
     path_hashes = [hash_path(_real_path(entry)) for entry in entries]
     stored_states = store.read_blocking(lambda db: known_file_states(db, path_hashes))
@@ -236,8 +258,11 @@ def _build_file_rows(store: Store, entries: Sequence[RememberedPath]) -> list[Ke
         hashes = hash_file(entry.path, read_content=entry.read_content and real_path == entry.path)
         if hashes is not None:
             row = hashes.to_kept_back_row(entry.reason, extent=entry.extent)
-            rows.append(row._replace(place=path_hash, state=_state_of(entry, path_hash, hashes.file_stat)))
-    return store.read_blocking(lambda db: [_clear_hash_if_content_shared(db, row) for row in rows])
+            state = _state_of(entry, path_hash, hashes.file_stat)
+            rows.append((entry, row._replace(place=path_hash, state=state)))
+    return store.read_blocking(
+        lambda db: [(entry, _clear_hash_if_content_shared(db, row)) for entry, row in rows]
+    )
 
 
 def _real_path(entry: RememberedPath) -> str:
@@ -302,7 +327,7 @@ def _list_folder(root: RememberedPath, templates: TemplateFinder) -> _IgnoredFol
             reason = Reason.TEMPLATE if templates.is_template(Path(entry.path)) else folder.reason
             if not entry.is_dir(follow_symlinks=False):
                 listing.entries.append(RememberedPath(entry.path, reason, read_content=entry_kind != "cloud"))
-                listing.has_notes = listing.has_notes or _is_note(entry.name)
+                listing.has_notes = listing.has_notes or is_note(entry.name)
             elif find_secret_by_folder_name(entry.name) or folder_clutter_reason(entry.name, names):
                 listing.entries.append(RememberedPath(entry.path, reason, Extent.TREE))
             else:
@@ -323,7 +348,3 @@ def _keep_back_reason(file: FoundFile, templates: TemplateFinder) -> Reason:
     if file.is_secret:
         return Reason.SECRET
     return Reason.TEMPLATE if templates.is_template(file.path) else Reason.IGNORED
-
-
-def _is_note(name: str) -> bool:
-    return name.lower().endswith(NOTE_SUFFIXES)

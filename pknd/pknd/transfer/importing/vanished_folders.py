@@ -1,15 +1,18 @@
-"""Search on disk for the kept-back folders, of whose paths pkn has only hashes. All functions block."""
+"""Search on disk for the kept-back folders and notes, of whose paths pkn has only hashes.
+
+All functions block.
+"""
 
 from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from pathlib import Path
 
 from pknd.formats.capture.files.clutter import NEVER_IMPORTED_NAMES
-from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.kept_back import hash_path, split_hashes
 from pknd.storage.store.sources.kept_folders import KeptFolder, list_expected_folders
 
 
@@ -30,25 +33,45 @@ class FolderLocator:
         self.paths: dict[bytes, Path] = {}
         """The path of each folder that was found, by its hash."""
         self._subfolders: dict[str, dict[bytes, str] | None] = {}
+        self._files: dict[bytes, dict[bytes, str] | None] = {}
 
     def locate(self, folder: KeptFolder) -> Presence:
-        depth = next((depth for depth, place in enumerate(folder.parents) if place in self._roots), None)
+        path = self._descend((*folder.parents, folder.place), len(folder.parents))
+        if isinstance(path, Presence):
+            return path
+        if not _may_have_files(path):
+            return Presence.MISSING
+        self.paths[folder.place] = Path(path)
+        return Presence.PRESENT
+
+    def lacks_file(self, place: bytes, parents: bytes) -> bool:
+        """Tell whether a file lay in the imported folders, and is not found there. `parents` are joined."""
+        if parents not in self._files:
+            places = split_hashes(parents)
+            folder = self._descend(places, len(places))
+            if isinstance(folder, Presence):
+                self._files[parents] = None if folder is Presence.ELSEWHERE else {}
+            else:
+                self._files[parents] = _list_entries(folder, are_folders=False) or {}
+        files = self._files[parents]
+        return files is not None and place not in files
+
+    def _descend(self, places: Sequence[bytes], parent_count: int) -> str | Presence:
+        """Return the path of the last of `places`, or why it is not found. A parent must be a root."""
+        depth = next((depth for depth in range(parent_count) if places[depth] in self._roots), None)
         if depth is None:
             return Presence.ELSEWHERE
-        path = self._roots[folder.parents[depth]]
-        for place in (*folder.parents[depth + 1 :], folder.place):
+        path = self._roots[places[depth]]
+        for place in places[depth + 1 :]:
             if path not in self._subfolders:
-                self._subfolders[path] = _list_subfolders(path)
+                self._subfolders[path] = _list_entries(path, are_folders=True)
             subfolders = self._subfolders[path]
             if subfolders is None:
                 return Presence.UNREADABLE
             if place not in subfolders:
                 return Presence.MISSING
             path = subfolders[place]
-        if not _may_have_files(path):
-            return Presence.MISSING
-        self.paths[folder.place] = Path(path)
-        return Presence.PRESENT
+        return path
 
 
 def find_vanished_folders(db: sqlite3.Connection, root: Path) -> frozenset[bytes]:
@@ -76,10 +99,10 @@ def _may_have_files(folder: str) -> bool:
     return False
 
 
-def _list_subfolders(folder: str) -> dict[bytes, str] | None:
+def _list_entries(folder: str, *, are_folders: bool) -> dict[bytes, str] | None:
     try:
         with os.scandir(folder) as entries:
-            paths = [entry.path for entry in entries if entry.is_dir(follow_symlinks=False)]
+            paths = [entry.path for entry in entries if entry.is_dir(follow_symlinks=False) == are_folders]
     except OSError:
         return None
     return {hash_path(path): path for path in paths}

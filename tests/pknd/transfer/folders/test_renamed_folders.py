@@ -1,4 +1,4 @@
-"""A kept-back folder is known by its files, and the files of a moved folder by their relative paths."""
+"""A kept-back folder is known by its files, a note by its text, and moved files by their paths."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ BREAD = "# Bread\n\nBake it for forty minutes in a hot oven, and let it cool on 
 SOUP = "# Soup\n\nSweat two leeks in butter, add stock, and simmer for half an hour.\n"
 MONDAY = "# Monday\n\nMy neighbour is insufferable, and so is his dog, which barks all night.\n"
 BANK = "# Bank\n\nThe mortgage is refused, and we have to look for a smaller flat by June.\n"
+FLAT = "# Flat\n\nThe landlord wants us out by May, the cellar is damp, and nobody at work must hear of it.\n"
 JOURNAL = {"Journal/monday.md": MONDAY, "Journal/2026/bank.md": BANK}
 VAULT = {"bread.md": BREAD, ".pknignore": "Journal/\nbuild/\n", **JOURNAL}
 SIBLING = {"Home/Recipes/soup.md": SOUP}
@@ -35,7 +36,7 @@ async def kept_after(
     async with (ann := Inside("Ann", tmp_path)).running():
         await imported(ann, notes)
         for name in removed:
-            shutil.rmtree(notes / name)
+            (shutil.rmtree if (notes / name).is_dir() else Path.unlink)(notes / name)
         write(notes, added)
         plan = await imported(ann, notes, share_kept=False, dry_run=True)
         summary = await imported(ann, notes, share_kept=False)
@@ -62,11 +63,48 @@ async def test_only_the_folder_with_the_files_waits(tmp_path, removed, added, wa
     assert all(("may be that folder" in note) == (waiting == "Home/") for note in kept.values())
 
 
-@pytest.mark.parametrize("moved", [diary("Edited.\n"), {}], ids=["renamed", "deleted"])
-async def test_a_journal_that_is_named_like_a_generated_folder_is_known_but_causes_no_doubt(tmp_path, moved):
-    log = {name.replace("Journal", "Log"): text for name, text in JOURNAL.items()}
-    before = {"bread.md": BREAD, ".pknignore": "Log/\n", **log}
-    assert (await kept_after(tmp_path, before, ["Log"], {**moved, **SIBLING})).keys() == moved.keys()
+@pytest.mark.parametrize("folder", ["Log", "site", "out", "public"])
+@pytest.mark.parametrize("moved", [dict.fromkeys(diary(), "Rewritten."), {}], ids=["renamed", "deleted"])
+async def test_a_journal_that_is_named_like_a_generated_folder_is_known_but_causes_no_doubt(
+    tmp_path, folder, moved
+):
+    log = {name.replace("Journal", folder): text for name, text in JOURNAL.items()}
+    before = {"bread.md": BREAD, ".pknignore": f"{folder}/\n", **log}
+    assert (await kept_after(tmp_path, before, [folder], {**moved, **SIBLING})).keys() == moved.keys()
+
+
+@pytest.mark.parametrize(
+    ("old", "encoding"), [("flat.own.md", "utf-8"), ("Journal/flat.md", "utf-8"), ("flat.own.md", "utf-16")]
+)
+async def test_a_note_that_is_renamed_and_edited_at_once_waits(tmp_path, old, encoding):
+    before = {**VAULT, **SIBLING, ".pknignore": "Journal/\n*.own.md\n", old: FLAT.encode(encoding)}
+    added = {"Home/Recipes/a.md": "Today.\n" + FLAT.replace("damp", "wet"), "tea.md": "# Tea\n\n" + SOUP}
+    assert await kept_after(tmp_path, before, [old], added) == {
+        "Home/Recipes/a.md": "it has most of the text of a kept-back note that vanished"
+    }
+
+
+@pytest.mark.parametrize("rule", ["", "Templates/\n"], ids=["shared", "ignored"])
+async def test_a_vanished_note_is_known_by_the_words_that_its_template_lacks(tmp_path, rule):
+    form = "".join(f"## What is the answer to question {number} of today?\n\n" for number in range(20))
+    before = {".pknignore": "*.own.md\n" + rule, "Templates/day.md": form, "a.own.md": form + BANK}
+    added = {"moved.md": form + BANK + "Edited.\n", "filled.md": form + SOUP}
+    assert (await kept_after(tmp_path, before, ["a.own.md"], added)).keys() == {"moved.md"}
+
+
+async def test_a_note_waits_through_two_renamings_until_a_yes(tmp_path):
+    async with following(tmp_path, {"bread.md": BREAD, ".pknignore": "*.own.md", "0.own.md": FLAT}) as garden:
+        for old, new in [("0.own.md", "1.md"), ("1.md", "2.md")]:
+            (garden.folder / old).unlink()
+            write(garden.folder, {new: f"{FLAT}\nEdited in {new}.\n"})
+            await garden.rests()
+            assert await garden.kept() == {new}
+        stored = b"".join(path.read_bytes() for path in garden.one.folder.glob("pkn.db*"))
+        assert b"landlord" not in stored
+        await garden.share("2.md")
+        write(garden.folder, {"3.md": FLAT.replace("# Flat", "# Letter")})
+        await garden.rests()
+        assert await garden.shared() == {"Bread", "Flat", "Letter"}
 
 
 @pytest.mark.parametrize("leftover", ["Journal/.DS_Store", "Journal/uncommitted.md"])

@@ -169,13 +169,7 @@ class Repository:
         """Let the second clone rename a folder, edit and add files in it, and add ordinary ones."""
         journals = [name for name in ("journal", "attic") if any((self.folder / name).glob("*.md"))]
         ignored = [name for name in journals if self.git("check-ignore", "--no-index", f"{name}/")]
-        self.git("add", "-f", ".")
-        self.commit()
-        clone = self.folder.with_name("phone")
-        if not clone.exists():
-            self.git("clone", ".", str(clone))
-        self.git("fetch", "origin", "HEAD", folder=clone)
-        self.git("checkout", "-B", "phone", "FETCH_HEAD", folder=clone)
+        clone = self.update_clone()
         shelf = self.name("shelf{}")
         write(clone / shelf, {self.name(name): self.text("open") for name in ("n{}.md", "box/n{}.md")})
         if ignored:
@@ -183,10 +177,37 @@ class Repository:
         elif (clone / "sub").exists():
             (clone / "sub").rename(clone / self.name("folder{}"))
             self.may_doubt = True
+        self.pull_from(clone)
+        assert (self.folder / shelf).exists()
+
+    def pull_one_note(self) -> None:
+        """Let the second clone edit one ignored note, and give it an ordinary name in a shared folder."""
+        files = self.files()
+        names = sorted(name for name in self.ignored() if self.kept_words(files.get(name, "")))
+        if not names:
+            return
+        old = self.random.choice(names)
+        new = self.name(self.random.choice(["n{}.md", "sub/n{}.md"]))
+        clone = self.update_clone()
+        (clone / old).unlink()
+        write(clone, {new: files[old] + self.text("kept")})
+        self.pull_from(clone)
+        assert (self.folder / new).exists()
+
+    def update_clone(self) -> Path:
+        self.git("add", "-f", ".")
+        self.commit()
+        clone = self.folder.with_name("phone")
+        if not clone.exists():
+            self.git("clone", ".", str(clone))
+        self.git("fetch", "origin", "HEAD", folder=clone)
+        self.git("checkout", "-B", "phone", "FETCH_HEAD", folder=clone)
+        return clone
+
+    def pull_from(self, clone: Path) -> None:
         self.git("add", "-Af", ".", folder=clone)
         self.git("commit", "-m", self.name("phone {}"), folder=clone)
         self.git("pull", "--ff-only", str(clone), "phone")
-        assert (self.folder / shelf).exists()
 
     def rename_journal(self, journal: Path, name: str) -> None:
         diary = journal.rename(journal.parent / name)
@@ -228,6 +249,8 @@ class Repository:
             ]
         elif choice < 0.55:
             steps = [self.resolve, self.pull]
+        elif choice < 0.65:
+            steps = [self.resolve, self.pull_one_note]
         self.may_doubt = False
         for step in [*steps, self.add]:
             if not self.files():

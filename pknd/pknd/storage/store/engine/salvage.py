@@ -45,7 +45,7 @@ SETUP_TABLES = (
 They hold the user's setup, the user's drafts, and what the daemon has learnt, such as the addresses of peers.
 """
 MERGED_TABLES = (
-    *("source", "import_run", "import_item", "kept_back", "kept_folder"),
+    *("source", "import_run", "import_item", "kept_back", "kept_folder", "kept_text"),
     *("floor", "retracted", "retracted_record", "erased_record"),
 )
 """Tables whose salvaged rows are added to the backup's rows instead of replacing them.

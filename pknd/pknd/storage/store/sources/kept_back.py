@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pknd.storage.store.rows import select_in
+from pknd.storage.store.sources.kept_texts import forget_kept_texts
 
 MAX_ROWS = 300_000
 """Limit on the rows of table `kept_back`.
@@ -38,6 +39,7 @@ class Reason(StrEnum):
     TWIN = "twin"  # It had the content, identity or path of such a file.
     RENAMED = "renamed"  # It is or lies in a folder that has the files of a kept-back folder.
     DOUBTED = "doubted"  # It is or lies in a folder that appeared when a kept-back folder vanished.
+    SIMILAR = "similar"  # It has most of the text of a kept-back note that vanished.
 
 
 class Extent(StrEnum):
@@ -77,6 +79,10 @@ _COLUMNS = ", ".join(KeptBackFile._fields)
 
 def hash_path(path: Path | str) -> bytes:
     return blake2b(os.fsencode(path), digest_size=HASH_BYTES, person=b"kept").digest()
+
+
+def split_hashes(hashes: bytes) -> tuple[bytes, ...]:
+    return tuple(hashes[start : start + HASH_BYTES] for start in range(0, len(hashes), HASH_BYTES))
 
 
 def has_kept_back_files(db: sqlite3.Connection) -> bool:
@@ -159,6 +165,7 @@ def release_kept_back(
     db.execute(f"UPDATE kept_back SET identity = NULL WHERE {is_this_file} AND NOT ({still_applies})", values)  # noqa: S608
     db.execute("UPDATE kept_back SET state = NULL, holds_place = 0 WHERE place = ?", (path_hash,))
     db.execute("DELETE FROM kept_back WHERE place = ? AND content = x'' AND identity IS NULL", (path_hash,))
+    forget_kept_texts(db, [path_hash])
     for content in contents:
         db.execute(
             "DELETE FROM kept_back WHERE content = ? AND content <> x'' AND NOT holds_place", (content,)
@@ -183,9 +190,9 @@ def release_published(db: sqlite3.Connection, files: Iterable[tuple[Path, bytes,
 
 
 def copy_kept_back(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Copy the tables of kept-back files and folders to another database, as far as both have them."""
+    """Copy the tables of kept-back files, folders and texts to another database, as far as both have them."""
     query = "SELECT count(*) FROM pragma_table_info(?)"
-    for table in ("kept_back", "kept_folder"):
+    for table in ("kept_back", "kept_folder", "kept_text"):
         column_count = source.execute(query, (table,)).fetchone()[0]
         if column_count and target.execute(query, (table,)).fetchone()[0]:
             target.executemany(

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 from unicodedata import normalize
 
-from pknd.storage.store.sources.kept_back import HASH_BYTES, hash_path
+from pknd.storage.store.sources.kept_back import hash_path, split_hashes
 
 MAX_FOLDERS = 20_000
 """Limit on the rows of table `kept_folder`. Vanished folders are deleted first, and then the oldest."""
@@ -83,7 +83,7 @@ def list_kept_folders(db: sqlite3.Connection) -> list[KeptFolder]:
 def list_expected_folders(db: sqlite3.Connection) -> list[KeptFolder]:
     """List the folders that were there at the last look, without their members."""
     rows = db.execute("SELECT place, parents, role FROM kept_folder WHERE NOT is_gone")
-    return [KeptFolder(place, _split(parents), role, (), 0) for place, parents, role in rows]
+    return [KeptFolder(place, split_hashes(parents), role, (), 0) for place, parents, role in rows]
 
 
 def merge_kept_folders(
@@ -159,10 +159,6 @@ def _describe_departure(stored: KeptFolder, current: Container[bytes]) -> list[K
 def _select_folders(db: sqlite3.Connection, where: str, *values: bytes) -> list[KeptFolder]:
     rows = db.execute(f"SELECT {_COLUMNS} FROM kept_folder WHERE {where}", values)  # noqa: S608
     return [
-        KeptFolder(place, _split(parents), role, _split(members), current_count, bool(is_gone))
+        KeptFolder(place, split_hashes(parents), role, split_hashes(members), current_count, bool(is_gone))
         for place, parents, role, members, current_count, is_gone in rows
     ]
-
-
-def _split(hashes: bytes) -> tuple[bytes, ...]:
-    return tuple(hashes[start : start + HASH_BYTES] for start in range(0, len(hashes), HASH_BYTES))
