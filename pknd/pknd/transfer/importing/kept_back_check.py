@@ -17,6 +17,7 @@ from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.kept_back import (
     Extent,
     KeptBackFile,
@@ -102,6 +103,7 @@ class KeptBackCheck:
         self._matching_rows_by_file: dict[int, _MatchingRows] = {}
         self._folder_rows: dict[Path, list[tuple[Path, KeptBackFile]]] = {}
         self._former_paths: Mapping[Path, Path] = {}
+        self._followed_paths: set[Path] = set()
         self._renamed = RenamedFolders()
         self._templates = TemplateFinder()
         self._waiting_files_by_folder: dict[Path, list[Path]] = {}
@@ -128,6 +130,7 @@ class KeptBackCheck:
         where the new files of a moved folder lay, and the folders above them.
         """
         self._former_paths = former_paths
+        self._followed_paths = {folder.path for folder in followed_folders(db)}
         self._renamed = self._find_renamed_folders(db, left_out)
         has_rows = has_kept_back_files(db) or bool(self._renamed)
         has_items = has_sources(db)
@@ -338,12 +341,14 @@ class KeptBackCheck:
         """Allow a file without consent if a script started the import. Return whether it is allowed.
 
         Scripts may still share all files that they could in earlier releases, except for the text of a
-        private item. Each file that is allowed this way gets a warning.
+        private item, and the files of a followed folder, which promises to wait for the user's yes. Each file
+        that is allowed this way gets a warning.
         """
         is_script = (
             self._selection is None and self._request.share_kept is None and not self._request.as_followed
         )
-        if not is_script or _has_private_item(causes):
+        is_followed = not self._followed_paths.isdisjoint(scanned.file.path.parents)
+        if not is_script or is_followed or _has_private_item(causes):
             return False
         note = f"{REASON_MESSAGES[causes[0].reason]}, and other people get it now"
         self.shared_by_script.append(FileNote(format_path(scanned.file.path), note))

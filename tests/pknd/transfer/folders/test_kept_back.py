@@ -41,6 +41,8 @@ async def test_an_ignored_file_waits_until_one_step_shares_it(tmp_path):
         assert await garden.kept() == {"journal/monday.md", "journal/tuesday.md"}
         [alert] = await garden.one.daemon.transfer.folders.list_alerts()
         assert "monday.md" in alert.text
+        script = await imported(garden.one, garden.folder, widen=True)
+        assert len(script["kept_back"]) == 2 and await garden.shared() == {"Bread", "Soup"}
         await garden.share("journal/monday.md")
         append(garden.folder / "journal/monday.md", "More.\n")
         await garden.rests()
