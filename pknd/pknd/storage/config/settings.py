@@ -362,7 +362,7 @@ SETTINGS: dict[str, SettingRule] = {
         "true or false",
         "tor = true",
         "Experimental: meet friends through Tor where no direct way exists. Both need the program tor. "
-        "It gives no anonymity, and employers may forbid it. Only pkn config set or Settings turns it on.",
+        "It gives no anonymity, and employers may forbid it. An edit of config.toml does not turn it on.",
     ),
     "give_leads": SettingRule(
         _parse_bool,
