@@ -549,6 +549,15 @@ CREATE TABLE kept_record (
 );
 CREATE INDEX kept_record_item ON kept_record(item);
 
+CREATE TABLE kept_text (
+    place BLOB PRIMARY KEY,
+    parents BLOB NOT NULL,
+    audience TEXT NOT NULL,
+    seen INTEGER NOT NULL,
+    hash_key BLOB NOT NULL,
+    sample BLOB NOT NULL
+);
+
 CREATE TABLE late_version (
     record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
     item BLOB NOT NULL,
