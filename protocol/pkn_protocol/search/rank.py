@@ -46,6 +46,10 @@ class Weights:
         """
         return max(self.distance.values()) * (1.0 + self.ratings if rated else 1.0)
 
+    def most_by_supplier(self) -> float:
+        """Return the largest factor for trust that `rank_by_supplier` can give."""
+        return max(factor for distance, factor in self.distance.items() if distance not in (0, 1))
+
 
 MUCH_STEMS = 256
 """The number of distinct stems in about two pages of text. See `claims_much`."""

@@ -190,9 +190,10 @@ def search_index(
     def rank_factor(row: RecordRow) -> float:
         _, block, received, *_, scope = row
         author, kind, claimed_time = glance_at(block)
-        if outsiders is not None and author not in distances and not scope:
+        is_by_outsider = outsiders is not None and author not in distances and not scope
+        if outsiders is not None and is_by_outsider and not outsiders.has_supplier(author):
             return rank_weights.most(rated=False)
-        return rank(
+        factors = rank(
             1.0,
             # An upper bound: any sealed record may be one of a circle.
             distance=record_distance(distances.get(author), in_circle=bool(colleagues and scope)),
@@ -202,7 +203,8 @@ def search_index(
             received=received,
             now=filters.now,
             weights=rank_weights,
-        ).score
+        )
+        return factors.freshness * rank_weights.most_by_supplier() if is_by_outsider else factors.score
 
     top_hits = _TopHits(limit, ratings, rank_weights, rank_factor)
     matches = (

@@ -51,6 +51,11 @@ class OutsiderRanker:
         is_known = record.author in view.known_people or is_introduced(self.db, stored.rowid)
         return rank if is_known else rank_as_passer_by(rank, self.weights)
 
+    def has_supplier(self, author: AuthorId) -> bool:
+        """Tell whether `adjust_rank` ranks every public item of this outsider by a supplier."""
+        partner = next(iter(self.view.leads.get(author, ())), None)
+        return self.with_leads and partner in self.view.search_distances
+
     def rank_by_supplier(self, rank: Rank, supplier: AuthorId) -> Rank:
         steps = self.view.search_distances[supplier]
         return rank_by_supplier(rank, steps, self.view.weights[supplier] if steps > 1 else 1.0, self.weights)
