@@ -7,6 +7,7 @@ All daemons run in this process, on a clock that skips the time without work.
 
 from __future__ import annotations
 
+import math
 import random
 import sqlite3
 import time
@@ -52,6 +53,9 @@ _FULL_DISK = MAX_LEADS_BYTES * LEADS_DISK_DIVISOR
 
 
 def run(people: int = 1000, each: int = 50) -> list[Figure]:
+    # Otherwise the clock skips while threads work, and the sync's work is charged to the idle hour.
+    settling.install()
+    settling.DEADLINE_SECONDS = math.inf
     with TemporaryDirectory(prefix="pkn-bench-") as folder:
         at_a_tenth = settling.run(_measure_tenth(Path(folder) / "tenth", people // 10, each))
         return settling.run(_measure(Path(folder), people, each, at_a_tenth))
