@@ -236,8 +236,9 @@ def test_a_writer_keeps_her_number():
     )
     more = comment("Bea", 4, REFERRAL, "More.", onward=True)
     [duty] = plan_duties(carried(BEGUN, ANSWER, first, more), People(), DESK)
-    assert duty.speaker_number == 7
+    assert isinstance(duty, CopyDuty) and duty.speaker_number == 7
     [duty] = plan_duties(carried(BEGUN, first, more), People(), DESK)
+    assert isinstance(duty, CopyDuty)
     assert duty.speaker_number == 8, "the number of an unknown writer is not given again"
 
 

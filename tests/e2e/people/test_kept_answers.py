@@ -217,7 +217,7 @@ def test_the_admin_is_told_of_a_note_that_its_keeper_cannot_delete(four, end):
     node, item = (carla, story.asked) if end == "referral" else (story.writer, story.answer)
     assert "admins are told" in printed(node, "retract", item, "--yes")
     assert "Anna kept a note that was since taken back" in printed(dora, "news")
-    assert "was taken back" in view(dora, f"/items/{story.kept}")
+    assert "was withdrawn" in view(dora, f"/items/{story.kept}")
     assert "was taken back" in str(dora.pkn("status")["alerts"])
     do(dora, "erase", story.kept, "--others", "--yes")
     assert "taken back" not in str(dora.pkn("status")["alerts"])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -77,7 +78,7 @@ async def test_a_journal_that_is_named_like_a_generated_folder_is_known_but_caus
     ("old", "encoding"), [("flat.own.md", "utf-8"), ("Journal/flat.md", "utf-8"), ("flat.own.md", "utf-16")]
 )
 async def test_a_note_that_is_renamed_and_edited_at_once_waits(tmp_path, old, encoding):
-    before = {**VAULT, **SIBLING, ".pknignore": "Journal/\n*.own.md\n", old: FLAT.encode(encoding)}
+    before: Any = {**VAULT, **SIBLING, ".pknignore": "Journal/\n*.own.md\n", old: FLAT.encode(encoding)}
     added = {"Home/Recipes/a.md": "Today.\n" + FLAT.replace("damp", "wet"), "tea.md": "# Tea\n\n" + SOUP}
     assert await kept_after(tmp_path, before, [old], added) == {
         "Home/Recipes/a.md": "it has most of the text of a kept-back note that vanished"

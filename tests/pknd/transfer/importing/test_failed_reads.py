@@ -77,7 +77,7 @@ async def follow(ann: Inside, folder: Path) -> None:
 
 def fix_scan_duration(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
     """Make the times of scans independent of the machine's speed."""
-    scan_folder = follower.scan_folder
+    scan_folder = vars(follower)["scan_folder"]
 
     def scan(*args, **options):
         if result := scan_folder(*args, **options):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shutil
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -136,7 +137,7 @@ async def test_notions_pages_are_not_doubled_when_their_folder_is_followed_after
 
 @pytest.mark.slow
 async def test_notions_zip_adds_only_new_pages_to_its_followed_folder(tmp_path):
-    files = NOTION | {"Tasks/film.bin": bytes(range(256)) * 40_000}
+    files: dict[str, Any] = NOTION | {"Tasks/film.bin": bytes(range(256)) * 40_000}
     files[f"Tasks/Sweep {SWEEP}.md"] += "\n[Film](film.bin)\n"
     async with following(tmp_path, {f"notion/{name}": data for name, data in files.items()}) as garden:
         before = await items(garden.one)
