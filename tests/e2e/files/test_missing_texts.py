@@ -100,6 +100,8 @@ async def test_texts_come_from_a_peer_that_gets_them_much_later(
 async def test_texts_come_at_once_when_their_author_comes_near(tmp_path: Path) -> None:
     ann, friend = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
     async with ann.running() as daemon, friend.running():
+        # The author is Ben's friend, whose short texts would come anyway.
+        await ann.config.set("lead_texts", "false")
         await befriend(ann, friend)
         await hand_over(friend, texts=True)
         author = await hand_over(ann, trusted=False)
