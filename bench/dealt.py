@@ -27,7 +27,7 @@ from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.catalogue import Catalogue
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import ItemFilter
 
 NOW = 1_790_000_000_000

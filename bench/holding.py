@@ -30,7 +30,7 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.social.people.founding_records import write_founding_records
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.store import Store
 from tests.support.harness import Node

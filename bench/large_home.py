@@ -21,7 +21,7 @@ from pkn_protocol.text.indexed import IndexedText, index_text
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.text.whole import read_stems
 from pknd.storage.store.contents.blocks import put_payloads
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.store import Store
 

@@ -33,10 +33,10 @@ from pkn_protocol.trust.leads import LEADS_DISK_DIVISOR, MAX_LEADS_BYTES
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import put_payloads
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.lead_texts import all_lead_texts
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.lookup import lead_counts
-from pknd.storage.store.records.retention import database_bytes
+from pknd.storage.store.records.quotas.lead_texts import all_lead_texts
+from pknd.storage.store.records.quotas.retention import database_bytes
 from pknd.storage.store.social.people import set_opinion
 from tests.support import settling
 from tests.support.inside import Inside

@@ -23,7 +23,7 @@ import psutil
 from bench.report import Figure
 from pkn_protocol.records.ids import raw_cid
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_blocks
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import store_counts
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person

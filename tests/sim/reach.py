@@ -35,7 +35,7 @@ from pkn_protocol.trust.leads import LEAD_TEXT_BYTES
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.restricted import subset_of
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.sim.graph import FriendGraph, Friends, read_graph
 from tests.sim.node import Node

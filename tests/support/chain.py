@@ -10,7 +10,7 @@ import pytest
 
 from pkn_protocol.records.ids import parse_did_key
 from pknd.storage.store.contents.blocks import put_payloads
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.social.people import set_opinion
 from tests.support.harness import PKN, WAIT_SECONDS, running, trust_each_other
 from tests.support.inside_node import Background, InsideNode, settle

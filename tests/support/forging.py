@@ -19,8 +19,8 @@ from pknd.library.deleting.plans import plan_item_erasure
 from pknd.library.publishing.gate import Gate, UnsignedRecord, check_stored, sign_draft
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
-from pknd.storage.store.records.former_members import DELETING_KINDS
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.admission.former_members import DELETING_KINDS
+from pknd.storage.store.records.items.states import state_of
 
 
 async def key_of(daemon: Daemon, audience: str) -> EpochKey:

@@ -14,9 +14,9 @@ from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import Home
 from pknd.storage.store.engine.migration import MIGRATIONS
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.discussion.remarks import IS_REMARK
 from pknd.storage.store.records.recomputation import RECOMPUTATIONS, recompute
-from pknd.storage.store.records.remarks import IS_REMARK
 from tests.support.empty_store import new_store
 from tests.support.harness import Node
 from tests.support.inside import Inside

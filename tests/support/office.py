@@ -9,7 +9,7 @@ from pathlib import Path
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
 from pkn_protocol.records.ids import AuthorId
-from pknd.social.circles.service import CircleService
+from pknd.social.circles.control.service import CircleService
 from pknd.storage.store.social.circles import epochs
 from tests.support.inside import Inside
 from tests.support.machines import meet, readable, write

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Body, Device, Item, Payload, Record, Retr
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.storage.store.records.ingest import IngestOutcome, ingest
+from pknd.storage.store.records.admission.ingest import IngestOutcome, ingest
 
 NOW = 1_790_000_000_000
 

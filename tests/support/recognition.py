@@ -14,8 +14,8 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph
 from pknd.formats.recognition.steps import RecognitionStep
 from pknd.library.recognition.writing import write_words
-from pknd.storage.store.records.recognised import stored_words
-from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.discussion.recognised import stored_words
+from pknd.storage.store.records.items.states import current_version, state_of
 from tests.support.inside import Inside
 
 

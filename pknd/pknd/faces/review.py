@@ -22,7 +22,7 @@ from pknd.social.trust.audiences import audience_label, circle_label
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import COPY, RECOVERY, REPAIR, RESTORE, SharingPause
-from pknd.storage.store.records.relayed import remarks_to_relay
+from pknd.storage.store.records.admission.relayed import remarks_to_relay
 
 _TEXT_BY_PAUSE_CAUSE = {
     RESTORE: "a backup was restored",

@@ -15,13 +15,13 @@ from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.peers.service import fetching_status
 from pknd.network.wiring import NetworkWing
-from pknd.social.circles.disputes import dispute_alerts
+from pknd.social.circles.teams.disputes import dispute_alerts
 from pknd.social.trust.leads import gives_leads
 from pknd.social.wiring import SocialWing
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.lookup import lead_counts, store_counts
-from pknd.storage.store.records.retention import disk_usage, index_bytes
+from pknd.storage.store.records.quotas.retention import disk_usage, index_bytes
 from pknd.storage.store.settings import DEFAULTS_NOTICE_READ, LEADS_NOTICE_READ
 from pknd.storage.wiring import StorageWing
 

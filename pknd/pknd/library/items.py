@@ -114,8 +114,10 @@ from pknd.social.trust.references import find_author, find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.item_names import titles_with_prefix
-from pknd.storage.store.records.late_versions import is_concealed
+from pknd.storage.store.records.items.item_names import titles_with_prefix
+from pknd.storage.store.records.items.late_versions import is_concealed
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.version_list import VersionIds, distinct_versions
 from pknd.storage.store.records.lookup import (
     ItemFilter,
     StoredRecord,
@@ -123,8 +125,6 @@ from pknd.storage.store.records.lookup import (
     list_items,
     tag_counts,
 )
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import VersionIds, distinct_versions
 from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import mark_standalone
 

@@ -14,18 +14,18 @@ from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.referrals import is_enclosure, referral_in
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.audience_changes import (
+from pknd.storage.store.records.deleting.drops import items_of_dropped
+from pknd.storage.store.records.discussion.remarks import current_remark, find_edited_comment
+from pknd.storage.store.records.items.audience_changes import (
     redirect_notice_of,
     replacement_in_range,
     replacement_or_trashed,
 )
-from pknd.storage.store.records.drops import items_of_dropped
-from pknd.storage.store.records.item_names import items_with_title
-from pknd.storage.store.records.late_versions import is_concealed
+from pknd.storage.store.records.items.item_names import items_with_title
+from pknd.storage.store.records.items.late_versions import is_concealed
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.version_list import numbered_versions
 from pknd.storage.store.records.lookup import StoredRecord, current_record, get_record, ids_in_range
-from pknd.storage.store.records.remarks import current_remark, find_edited_comment
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import numbered_versions
 
 _CID_PREFIX = "bafyrei"
 _MIN_PREFIX_CHARS = 4

@@ -24,15 +24,15 @@ from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import release_database_pages
-from pknd.storage.store.records.floors import all_floors
-from pknd.storage.store.records.forgetting import (
+from pknd.storage.store.records.deleting.removal import remove_expired
+from pknd.storage.store.records.quotas.floors import all_floors
+from pknd.storage.store.records.quotas.forgetting import (
     forget_stranger,
     tombstone_bytes,
     trim_blocked,
     trim_tombstones,
 )
-from pknd.storage.store.records.removal import remove_expired
-from pknd.storage.store.records.retention import (
+from pknd.storage.store.records.quotas.retention import (
     BEYOND_HORIZON,
     DiskUsage,
     Stranger,
@@ -41,8 +41,8 @@ from pknd.storage.store.records.retention import (
     drop_payloads,
     strangers_to_evict,
 )
-from pknd.storage.store.records.sums import quota_usage_of
-from pknd.storage.store.records.supplied import expire_copies
+from pknd.storage.store.records.quotas.supplied import expire_copies
+from pknd.storage.store.records.sync.sums import quota_usage_of
 from pknd.storage.store.social.acquaintances import acquaintances
 
 UNSEEN_STRANGER_EXPIRY_MS = 30 * 24 * 3_600_000

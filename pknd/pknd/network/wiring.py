@@ -62,8 +62,8 @@ from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import IngestResult
 from pknd.network.sync.leads import LeadKeeper
 from pknd.network.sync.service import Sync
-from pknd.social.circles.roles import RoleCommands
-from pknd.social.circles.service import CircleService
+from pknd.social.circles.control.roles import RoleCommands
+from pknd.social.circles.control.service import CircleService
 from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from pknd.social.circles.roles import RoleCommands
-from pknd.social.circles.service import CircleService
+from pknd.social.circles.control.roles import RoleCommands
+from pknd.social.circles.control.service import CircleService
 from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
-from pknd.storage.store.records.void_records import resume_removals
+from pknd.storage.store.records.admission.void_records import resume_removals
 from pknd.storage.store.settings import DEVICE, OWNER
 from pknd.storage.wiring import StorageWing
 

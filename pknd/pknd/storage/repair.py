@@ -54,7 +54,7 @@ from pknd.storage.store.engine.replacement import (
 from pknd.storage.store.engine.salvage import SalvageResult, salvage
 from pknd.storage.store.errors import HomeInUse, translate_error
 from pknd.storage.store.pause import REPAIR, Rollback, save_rollback
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import get_by_rowid, store_counts
 from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import end_epoch

@@ -25,7 +25,7 @@ from pknd.storage.environment import Environment
 from pknd.transfer.exporting.bundle_in import BundleImport, is_bundle
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.left_behind import report_overshared_items
+from pknd.transfer.importing.reporting.left_behind import report_overshared_items
 from pknd.transfer.importing.uploaded import UploadFolders
 
 

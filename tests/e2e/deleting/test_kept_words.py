@@ -30,9 +30,9 @@ from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
 from pknd.storage.repair import repair
 from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.deleting.removal import drop_payload
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record, stored_versions
-from pknd.storage.store.records.removal import drop_payload
-from pknd.storage.store.records.states import state_of
 from tests.support.disk import files_with
 from tests.support.forging import end_as_moved, write_record
 from tests.support.harness import running, wait_for

@@ -15,8 +15,8 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
+from pknd.storage.store.records.admission.removed_devices import is_removal_complete
 from pknd.storage.store.records.lookup import records_of_kind
-from pknd.storage.store.records.removed_devices import is_removal_complete
 from tests.support.forging import key_of
 from tests.support.inside import Inside
 from tests.support.links import dial

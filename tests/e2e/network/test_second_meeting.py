@@ -17,8 +17,8 @@ from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item, Record
 from pknd.daemon import Daemon
 from pknd.network.channel import connection
-from pknd.storage.store.records.floors import Floor, raise_author_floor
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.quotas.floors import Floor, raise_author_floor
 from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.links import in_step

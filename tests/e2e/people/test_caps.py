@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Profile,
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync import agreement
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.forging import write_record
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet

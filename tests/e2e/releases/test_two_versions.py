@@ -19,7 +19,7 @@ from pkn_protocol.records.model import Item
 from pknd.daemon import Daemon
 from pknd.network import wiring
 from pknd.network.channel.network import Network
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside, until
 from tests.support.released import ReleasedNode

@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
 from pknd.base.errors import DomainError
 from pknd.network.peers.network_watch import POLL_SECONDS
-from pknd.social.circles.rosters import ingest_rosters
+from pknd.social.circles.single_owner.rosters import ingest_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.social.circles import epochs
 from tests.support import machines

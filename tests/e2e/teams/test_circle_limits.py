@@ -15,8 +15,8 @@ from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.records.ids import DeviceId, did_key
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
 from pknd.base.errors import DomainError
-from pknd.social.circles.key_rotation import rotate_circle_keys
-from pknd.social.circles.rosters import ingest_rosters
+from pknd.social.circles.single_owner.key_rotation import rotate_circle_keys
+from pknd.social.circles.single_owner.rosters import ingest_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.records.lookup import records_of_kind
 from pknd.storage.store.social.circles import epochs_of

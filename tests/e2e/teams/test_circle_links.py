@@ -17,7 +17,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.limits import GRANT_BOXES, RECORD_BYTES
 from pknd.base.errors import DomainError
-from pknd.social.circles.rosters import write_roster
+from pknd.social.circles.single_owner.rosters import write_roster
 from pknd.storage.store.settings import PEER_REACHABILITY
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside

@@ -18,7 +18,7 @@ from pkn_protocol.trust import quotas
 from pknd.network.contents import mirror
 from pknd.network.reach.holders import reach_holder
 from pknd.social.circles.holders import list_shared_files
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import records_of_kind
 from tests.support.inside import Inside, until
 from tests.support.machines import key, meet, readable

@@ -10,7 +10,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import JoinRequest, JoinState
 from pkn_protocol.control.roles import RoleRequest
 from pknd.base.errors import DomainError
-from pknd.social.circles.roles import RoleCommands
+from pknd.social.circles.control.roles import RoleCommands
 from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import key, meet, readable, write

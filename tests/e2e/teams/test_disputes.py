@@ -14,7 +14,7 @@ from pkn_protocol.control.news import News
 from pkn_protocol.teams.disputes import WITNESS_PERIOD_MS
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
-from pknd.social.circles import team_pulls
+from pknd.social.circles.teams import team_pulls
 from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, key, meet, readable, write

@@ -15,7 +15,7 @@ from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.work import ImportSummary
 from pknd.base.errors import DomainError
 from pknd.network.channel.connection import Connection
-from pknd.social.circles.team_pulls import PullResult
+from pknd.social.circles.teams.team_pulls import PullResult
 from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode

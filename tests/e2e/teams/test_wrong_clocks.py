@@ -15,7 +15,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.apart import Apart, awake, visit
 from tests.support.authoring import seen
 from tests.support.clocks import DAY, MINUTE, YEAR, set_clock

@@ -12,7 +12,7 @@ from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 

@@ -21,10 +21,10 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.contents.blocks import has_block, is_complete, put_block, set_complete
-from pknd.storage.store.records.floors import Floor, floor_of, raise_author_floor
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.retention import disk_usage, lift_floors
+from pknd.storage.store.records.quotas.floors import Floor, floor_of, raise_author_floor
+from pknd.storage.store.records.quotas.retention import disk_usage, lift_floors
 from pknd.storage.store.social.peers import record_connection
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person

@@ -28,7 +28,7 @@ from pknd.storage.store.engine.backups import list_backups
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.salvage import KEPT_WORDS_TABLES, MERGED_TABLES, SETUP_TABLES
 from pknd.storage.store.errors import StoreDamaged
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import store_counts
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.sources.source_files import Source, SourceFile, put_sources, was_retracted

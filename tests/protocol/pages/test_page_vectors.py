@@ -21,7 +21,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.merge import count_conflicts, merge_texts
-from pknd.storage.store.records.seen_versions import read_seen
+from pknd.storage.store.records.deleting.seen_versions import read_seen
 from tests.support.sizes import examples
 from tests.vectors import pages
 

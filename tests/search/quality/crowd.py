@@ -17,7 +17,7 @@ from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.trust.graph import distances, introducers, weights
 from pknd.finding.search.matching.background_indexing import analyse_pending_comments, index_comments
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.rows import slice_into_batches
 from tests.sim.people import make_ties
 from tests.sim.settings import Settings

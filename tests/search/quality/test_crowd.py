@@ -22,9 +22,9 @@ from pknd.finding.search.matching.strangers import ExclusionCache
 from pknd.library.remarks.views import describe_comments
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.versions import set_near_authors
 from pknd.storage.store.social.people import set_opinion
 from tests.search.quality.crowd import Size, Town
 from tests.support.people import NOW

@@ -20,7 +20,7 @@ from pknd.finding.search.matching.local import LocalHit, search_index, statistic
 from pknd.finding.search.passages.item_passages import select_passage
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import IndexReader, languages
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from tests.support.people import NOW, Person
 

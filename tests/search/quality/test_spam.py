@@ -27,7 +27,7 @@ from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, make_sket
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.finding.search.matching.strangers import ExclusionCache
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person

@@ -17,8 +17,8 @@ from pkn_protocol.records.model import Comment, Item, Profile
 from pknd.storage.store.contents.missing import missing_content_rows
 from pknd.storage.store.index.embeddings import choose_model
 from pknd.storage.store.index.index import language_totals
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.trees import lists_in_use
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.folders.trees import lists_in_use
 from pknd.storage.store.settings import LEADS_BY_DEFAULT
 from tests.support.chain import (
     MONTH_MS,

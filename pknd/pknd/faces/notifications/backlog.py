@@ -27,9 +27,9 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.unread import NewsEntry
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_by_rowid
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import current_version
 from pknd.storage.store.settings import NOTIFIED_ENTRIES
 
 _MAX_ENTRIES_PER_NOTIFICATION = 3

@@ -25,10 +25,10 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete, sum_record_bytes
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, decode_stored, get_record
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.supplied import copy_of, is_shared
+from pknd.storage.store.records.quotas.supplied import copy_of, is_shared
 from pknd.storage.store.social.leads import is_hidden_lead
 
 _MAX_RELAYED_PER_HOUR = 3600

@@ -60,9 +60,16 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.news.unread import report_text_arrived
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import get_wire_record
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.supplied import Copy, copy_of, has_content, mark_opened, put_copy, set_awaited
+from pknd.storage.store.records.quotas.supplied import (
+    Copy,
+    copy_of,
+    has_content,
+    mark_opened,
+    put_copy,
+    set_awaited,
+)
 
 MAX_RELAYED_BYTES = 32 * 1024 * 1024
 """Size of the largest content that a go-between fetches for a peer."""

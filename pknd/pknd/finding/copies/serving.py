@@ -15,17 +15,17 @@ from pkn_protocol.pages.history import VersionHistory
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pknd.library.versions.item_text import load_full_history, load_versions
-from pknd.storage.store.records.audience_changes import redirect_notice_of
+from pknd.storage.store.records.items.audience_changes import redirect_notice_of
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.lookup import (
     current_record,
     decode_stored,
 )
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.supplied import (
+from pknd.storage.store.records.quotas.supplied import (
     Copy,
     copy_of,
 )
-from pknd.storage.store.records.version_list import writers_of
 
 ITEM_STATUS_KINDS = ("retraction", "place")
 """The kinds of record that delete an item, or move it to the trash."""

@@ -18,17 +18,18 @@ from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, STRANGER_BYTES, Caps
 from pknd.finding.copies.serving import ITEM_STATUS_KINDS
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.engine.erasure import schedule_erasure
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.caps import CapCheck
-from pknd.storage.store.records.floors import without_floors
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.items.states import current_version, owner_of
+from pknd.storage.store.records.items.versions import refresh_item
 from pknd.storage.store.records.lookup import (
     StoredRecord,
     get_wire_record,
     stored_versions,
 )
-from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.states import current_version, owner_of
-from pknd.storage.store.records.supplied import (
+from pknd.storage.store.records.quotas.caps import CapCheck
+from pknd.storage.store.records.quotas.floors import without_floors
+from pknd.storage.store.records.quotas.supplied import (
     COPY_LIFETIME_MS,
     Copy,
     copy_of,
@@ -38,7 +39,6 @@ from pknd.storage.store.records.supplied import (
     put_copy,
     supplied_records,
 )
-from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.social.leads import is_hidden_lead
 
 _AUTHOR_INFO_KINDS = ("device", "profile", "retraction")

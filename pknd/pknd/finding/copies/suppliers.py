@@ -12,10 +12,10 @@ from pkn_protocol.records.model import Record, Share
 from pknd.finding.copies.storing import is_synced
 from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored, get_record
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.supplied import all_copies, copy_of
-from pknd.storage.store.records.version_list import writers_of
+from pknd.storage.store.records.quotas.supplied import all_copies, copy_of
 from pknd.storage.store.records.visibility import by_known_sql
 
 _FROM_COMMENT_LINKS_SQL = (

@@ -12,11 +12,11 @@ from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.referrals import original_of
 from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
-from pknd.storage.store.records.conversations import read_side
+from pknd.storage.store.records.discussion.conversations import read_side
+from pknd.storage.store.records.discussion.remarks import find_remark_versions, first_version_id
+from pknd.storage.store.records.items.states import owner_of, state_of
+from pknd.storage.store.records.items.version_list import distinct_versions
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowid, get_record, stored_from_row
-from pknd.storage.store.records.remarks import find_remark_versions, first_version_id
-from pknd.storage.store.records.states import owner_of, state_of
-from pknd.storage.store.records.version_list import distinct_versions
 
 
 def mentions_user(stored: StoredRecord, me: AuthorId) -> bool:

@@ -52,11 +52,11 @@ from pknd.storage.store.news.arrivals import QueuedArrival, arrivals_after, dele
 from pknd.storage.store.news.awaited_texts import AwaitedText, record_matches
 from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
-from pknd.storage.store.records.distinct_versions import distinct_records_sql
+from pknd.storage.store.records.admission.relayed import relayers_of
+from pknd.storage.store.records.discussion.remarks import IS_REMARK as IS_REMARK
 from pknd.storage.store.records.fields import STATUS_MARK
+from pknd.storage.store.records.items.distinct_versions import distinct_records_sql
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
-from pknd.storage.store.records.relayed import relayers_of
-from pknd.storage.store.records.remarks import IS_REMARK as IS_REMARK
 from pknd.storage.store.sources.feeds import is_feed_news
 
 MAX_WATCHERS = 64

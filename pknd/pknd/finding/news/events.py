@@ -35,13 +35,13 @@ from pkn_protocol.records.model import ENDED_MOVED, ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pknd.library.versions.item_text import load_full_history, load_versions
 from pknd.storage.store.news.arrivals import QueuedArrival
-from pknd.storage.store.records.audience_changes import replacement_or_trashed
-from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.kept_copies import kept_copy_of
-from pknd.storage.store.records.late_versions import is_concealed, is_late
+from pknd.storage.store.records.deleting.drops import drops_of
+from pknd.storage.store.records.deleting.kept_copies import kept_copy_of
+from pknd.storage.store.records.items.audience_changes import replacement_or_trashed
+from pknd.storage.store.records.items.late_versions import is_concealed, is_late
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import version_number
 from pknd.storage.store.records.lookup import get_by_rowid
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import version_number
 
 
 class NewsEvent(NamedTuple):

@@ -9,10 +9,10 @@ from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.trust.leads import is_within_daily_news
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.news.arrivals import QueuedArrival
+from pknd.storage.store.records.discussion.tellers import earlier_tellers
+from pknd.storage.store.records.items.states import owner_of
 from pknd.storage.store.records.lookup import get_by_rowid
-from pknd.storage.store.records.states import owner_of
-from pknd.storage.store.records.supplied import copy_of
-from pknd.storage.store.records.tellers import earlier_tellers
+from pknd.storage.store.records.quotas.supplied import copy_of
 
 
 def is_by_author_of_copy(db: sqlite3.Connection, arrival: QueuedArrival, view: PeopleView) -> bool:

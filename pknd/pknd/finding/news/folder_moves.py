@@ -11,8 +11,8 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP, names_in, path_problem
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
+from pknd.storage.store.records.items.version_list import distinct_versions
 from pknd.storage.store.records.lookup import decode_stored, get_record
-from pknd.storage.store.records.version_list import distinct_versions
 
 
 class FolderMove(NamedTuple):

@@ -13,7 +13,7 @@ from pkn_protocol.records.referrals import KEPT, WITHDRAWN, is_kept_note, status
 from pknd.finding.news.events import NewsEvent
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.news.arrivals import QueuedArrival
-from pknd.storage.store.records.conversations import read_side
+from pknd.storage.store.records.discussion.conversations import read_side
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
 
 

@@ -12,7 +12,7 @@ from pkn_protocol.teams import changes as teams
 from pkn_protocol.teams.disputes import find_removed_inviter, removers_of
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
-from pknd.social.circles.disputes import name_in_team
+from pknd.social.circles.teams.disputes import name_in_team
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView

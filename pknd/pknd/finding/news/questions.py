@@ -31,8 +31,8 @@ from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.news.arrivals import QueuedArrival, last_arrival_seq
 from pknd.storage.store.news.awaited_texts import AwaitedText, awaited_text
 from pknd.storage.store.news.watches import SavedWatch
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_by_rowid
-from pknd.storage.store.records.states import current_version
 from pknd.storage.store.rows import select_in
 
 

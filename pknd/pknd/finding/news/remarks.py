@@ -17,8 +17,8 @@ from pknd.finding.news.addressed import ends_solved_mark
 from pknd.library.remarks.views import describe_comments, describe_shares
 from pknd.library.versions.history import identify_person
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.version_list import VersionIds
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.version_list import VersionIds
 
 
 @value_class

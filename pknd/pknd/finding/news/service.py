@@ -66,12 +66,12 @@ from pknd.storage.store.news.unread import (
     unseen_news,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.records.conversations import read_side
+from pknd.storage.store.records.discussion.conversations import read_side
+from pknd.storage.store.records.discussion.remarks import current_remark
+from pknd.storage.store.records.items.places import is_blank_front_page
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.version_list import count_versions, distinct_versions
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
-from pknd.storage.store.records.places import is_blank_front_page
-from pknd.storage.store.records.remarks import current_remark
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import count_versions, distinct_versions
 from pknd.storage.store.settings import ENTRIES_COUNTED
 
 LineReader = Callable[[sqlite3.Connection, NewsEntry], NewsLine]

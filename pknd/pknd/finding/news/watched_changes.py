@@ -25,11 +25,11 @@ from pknd.storage.store.news.watched import (
     remove_watched,
     watched_rows,
 )
-from pknd.storage.store.records.audience_changes import replacement_or_trashed, successor_items
+from pknd.storage.store.records.items.audience_changes import replacement_or_trashed, successor_items
+from pknd.storage.store.records.items.places import folder_key
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import version_number
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
-from pknd.storage.store.records.places import folder_key
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import version_number
 
 
 @value_class

@@ -32,12 +32,12 @@ from pknd.storage.store.news.watched import (
     remove_watched,
     watched_rows,
 )
-from pknd.storage.store.records.audience_changes import current_item_id
-from pknd.storage.store.records.folder_settings import split_path
+from pknd.storage.store.records.folders.folder_settings import split_path
+from pknd.storage.store.records.folders.trees import TreeReader
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.places import path_of_folder_key
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.places import path_of_folder_key
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.social.circle_members import departure_times
 
 _LIST_WATCHES_NEXT_STEP = NextStep(Step.LIST_WATCHES)

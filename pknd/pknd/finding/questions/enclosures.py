@@ -40,10 +40,10 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.conversations import has_ended, is_deleted, is_retracted
+from pknd.storage.store.records.discussion.conversations import has_ended, is_deleted, is_retracted
+from pknd.storage.store.records.discussion.remarks import remarks_by_author
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.remarks import remarks_by_author
-from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import ENCLOSURE_ITEM
 
 MAX_TEXT_BYTES = 512 * 1024

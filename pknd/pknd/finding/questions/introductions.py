@@ -29,7 +29,7 @@ from pknd.library.references import find_record
 from pknd.library.remarks.onward import is_enclosure_recipient
 from pknd.library.remarks.service import RemarkService, SignedEnclosure
 from pknd.network.wiring import NetworkWing
-from pknd.social.circles.team_membership import confirmation_error
+from pknd.social.circles.teams.team_membership import confirmation_error
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
 from pknd.social.wiring import SocialWing

@@ -30,10 +30,10 @@ from pknd.library.remarks.answer_notes import reason_cannot_keep
 from pknd.library.remarks.service import RemarkService
 from pknd.social.trust.audiences import describe_audience
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.conversations import has_ended, kept_notes, read_side
+from pknd.storage.store.records.discussion.conversations import has_ended, kept_notes, read_side
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import current_version, state_of
 
 
 class _KeepNotePlan(NamedTuple):

@@ -24,9 +24,9 @@ from pknd.library.remarks.answer_notes import (
 )
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import has_ended, is_retracted, kept_notes, read_side
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.discussion.conversations import has_ended, is_retracted, kept_notes, read_side
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.states import state_of
 
 
 class KeptNotePlan(NamedTuple):

@@ -55,9 +55,9 @@ from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.states import current_version, state_of
 
 _MAX_REMEMBERED_PREVIEWS = 64
 """A preview is sent within minutes, or never."""

@@ -46,8 +46,8 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.index.changes import index_change_count
-from pknd.storage.store.records import states
-from pknd.storage.store.records.conversations import question_of, read_side
+from pknd.storage.store.records.discussion.conversations import question_of, read_side
+from pknd.storage.store.records.items import states
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     ItemFilter,

@@ -50,10 +50,14 @@ from pknd.library.remarks.service import audience_of_remark
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import MAX_CONVERSATION_ITEMS, Topic
-from pknd.storage.store.records.conversations import copied_originals, question_of, read_carried_question
+from pknd.storage.store.records.discussion.conversations import (
+    copied_originals,
+    question_of,
+    read_carried_question,
+)
 from pknd.storage.store.records.fields import STATUS_MARK
+from pknd.storage.store.records.items.states import current_version, owner_of, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
-from pknd.storage.store.records.states import current_version, owner_of, state_of
 from pknd.storage.store.settings import COPIED_ANSWER
 
 _FIRST_RETRY_SECONDS = 2.0

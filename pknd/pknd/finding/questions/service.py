@@ -51,9 +51,9 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.conversations import read_referrals, read_side
+from pknd.storage.store.records.discussion.conversations import read_referrals, read_side
+from pknd.storage.store.records.items.states import owner_of, state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import owner_of, state_of
 
 _MAX_SUGGESTED_PEOPLE = 2
 _MAX_SUGGESTED_NOTES = 3

@@ -44,9 +44,9 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.items.places import folder_moves, place_of
+from pknd.storage.store.records.items.states import owner_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_record
-from pknd.storage.store.records.places import folder_moves, place_of
-from pknd.storage.store.records.states import owner_of
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding

@@ -19,9 +19,9 @@ from pknd.library.publishing.typed_folders import checked_folder
 from pknd.social.circles.membership import find_managed_circle
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import folder_setting_of, split_path
-from pknd.storage.store.records.places import folder_key
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.folders.folder_settings import folder_setting_of, split_path
+from pknd.storage.store.records.items.places import folder_key
+from pknd.storage.store.records.items.states import state_of
 
 
 @value_class

@@ -20,9 +20,9 @@ from pknd.library.links.tables import targets_in
 from pknd.library.sources.existing_items import has_content
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.places import folder_key
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
-from pknd.storage.store.records.places import folder_key
-from pknd.storage.store.records.states import state_of
 
 
 @value_class

@@ -31,8 +31,8 @@ from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import earlier_notices
-from pknd.storage.store.records.states import state_of
 
 
 def preconditions_of(db: sqlite3.Connection, plan: AudienceChangePlan) -> list[Precondition]:

@@ -30,14 +30,14 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
-from pknd.storage.store.records.audience_changes import (
+from pknd.storage.store.records.deleting.kept_copies import KeptCopy, register_copy
+from pknd.storage.store.records.items.audience_changes import (
     mark_notice_checked,
     successor_items,
     unchecked_notices,
 )
-from pknd.storage.store.records.kept_copies import KeptCopy, register_copy
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.states import state_of
 
 _NEW_COPY_WAIT_SECONDS = 10.0
 """Longest wait for the new copy of a moved item.

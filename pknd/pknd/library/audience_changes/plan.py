@@ -42,16 +42,16 @@ from pknd.library.references import find_item
 from pknd.library.sources.files import find_source_path
 from pknd.library.versions.editors import controls_item, is_admin, is_own, is_own_version
 from pknd.library.versions.item_text import load_versions, merged_text
-from pknd.social.circles.read_only import check_writer
+from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import choose_audience, describe_audience, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import current_item_id, successor_items
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.audience_changes import current_item_id, successor_items
+from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.places import place_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
-from pknd.storage.store.records.places import place_of
-from pknd.storage.store.records.states import current_version, state_of
 
 _EMBEDDED_TYPE_PREFIXES = ("image/", "audio/", "video/")
 _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}

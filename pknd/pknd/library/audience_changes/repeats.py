@@ -22,9 +22,9 @@ from pknd.library.editing.copies import require_item_body
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import apply_withheld
-from pknd.storage.store.records.lost_audience_changes import lacks_successor, waiting_retractions
-from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.admission.ingest import apply_withheld
+from pknd.storage.store.records.items.lost_audience_changes import lacks_successor, waiting_retractions
+from pknd.storage.store.records.items.states import current_version
 
 _MAX_SYNC_WAIT_SECONDS = 60.0
 """Longest wait for the sync with peers to catch up. Until then, the item stays shared."""

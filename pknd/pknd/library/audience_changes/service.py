@@ -66,8 +66,8 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
-from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
 _MAX_SCANNED_BYTES = 8 * 1024 * 1024

@@ -39,11 +39,11 @@ from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import earlier_items
+from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
+from pknd.storage.store.records.items.audience_changes import earlier_items
+from pknd.storage.store.records.items.places import is_blank_front_page
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, stored_versions
-from pknd.storage.store.records.places import is_blank_front_page
-from pknd.storage.store.records.sign_offs import sign_offs_on
-from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.sources.source_files import is_published_from_file
 

@@ -33,10 +33,10 @@ from pknd.formats.capture.syntax.comments import (
 )
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.hidden_comments import hidden_records
+from pknd.storage.store.records.items.hidden_comments import hidden_records
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import latest_versions_by
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import latest_versions_by
 
 _READ_CHUNK_BYTES = 1024 * 1024
 

@@ -19,7 +19,7 @@ from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader, has_media_facts
 from pknd.formats.missing_text import ExtractionProblem
 from pknd.storage.store.index.document_texts import DocumentText, put_text, queue_for_reading
-from pknd.storage.store.records.recognised import searchable_words
+from pknd.storage.store.records.discussion.recognised import searchable_words
 
 
 @contextmanager

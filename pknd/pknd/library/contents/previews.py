@@ -28,8 +28,8 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.recognition import RecognitionJob, read_job
 from pknd.storage.store.index.document_texts import DocumentText, document_text, extraction_problems
+from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
-from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
 THUMBNAIL_PIXELS = 480

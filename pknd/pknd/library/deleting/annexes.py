@@ -33,13 +33,13 @@ from pknd.library.versions.item_text import current_text, load_versions
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.kept_records import SavedRecord
+from pknd.storage.store.records.deleting.kept_records import SavedRecord
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
+from pknd.storage.store.records.items.audience_changes import earlier_items
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import version_number
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
-from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.sign_offs import sign_offs_on
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import version_number
 
 _SIGN_OFF_VERBS = {READ: "read", APPROVED: "approved"}
 _UNSIGNED_COPY_WARNING = (

@@ -28,11 +28,11 @@ from pkn_protocol.text.matching import TooDifferent
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.audience_changes import successor_items
-from pknd.storage.store.records.kept_records import SavedRecord
+from pknd.storage.store.records.deleting.kept_records import SavedRecord
+from pknd.storage.store.records.deleting.seen_versions import read_seen
+from pknd.storage.store.records.items.audience_changes import successor_items
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.seen_versions import read_seen
-from pknd.storage.store.records.states import state_of
 
 _METADATA_LINE_COUNT = 2
 """Number of entries at the start of the result of `_lines` that hold the title and the file name."""

@@ -25,8 +25,8 @@ from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import load_versions
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.drops import is_level_proven
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.deleting.drops import is_level_proven
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.source_files import forget_sources
 from pknd.storage.store.store import Store
 

@@ -19,11 +19,11 @@ from pknd.library.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.item_names import items_with_title
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.item_names import items_with_title
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import version_numbers
 from pknd.storage.store.records.lookup import StoredRecord, stored_versions
-from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import version_numbers
 
 
 def old_versions_and_comments(

@@ -32,26 +32,26 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
-from pknd.storage.store.records.audience_changes import replacement_of
-from pknd.storage.store.records.kept_copies import (
+from pknd.storage.store.records.deleting.kept_copies import (
     KeptCopy,
     canonical_copy,
     duplicate_copies,
     kept_copy_of,
     register_copy,
 )
-from pknd.storage.store.records.kept_records import (
+from pknd.storage.store.records.deleting.kept_records import (
     erase_saved_records,
     has_lost_records,
     saved_items,
     saved_records,
     transfer_blocks,
 )
-from pknd.storage.store.records.late_versions import late_versions, mark_drafted
+from pknd.storage.store.records.deleting.seen_versions import seen_fields
+from pknd.storage.store.records.items.audience_changes import replacement_of
+from pknd.storage.store.records.items.late_versions import late_versions, mark_drafted
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.versions import gather_knowledge
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.seen_versions import seen_fields
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import gather_knowledge
 
 _BATCH_DELAY_SECONDS = 0.5
 """Delay for batching changes, because one erasure may arrive as several records."""

@@ -23,9 +23,9 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pknd.library.versions.editors import is_admin
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.discussion.remarks import IS_REMARK, first_version_id
+from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
 from pknd.storage.store.records.lookup import COLUMNS, stored_from_row
-from pknd.storage.store.records.remarks import IS_REMARK, first_version_id
-from pknd.storage.store.records.sign_offs import sign_offs_on
 
 SIGNED_VERSIONS_WARNING = (
     "versions that others have signed, approved or asked to read stay; an admin can erase them"

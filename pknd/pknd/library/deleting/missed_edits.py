@@ -45,15 +45,15 @@ from pknd.storage.store.private_drafts import (
     private_drafts,
     put_private_draft,
 )
-from pknd.storage.store.records.audience_changes import current_item_id, replacement_of
-from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.hidden_comments import hidden_records
-from pknd.storage.store.records.kept_records import SavedRecord
-from pknd.storage.store.records.late_versions import late_versions
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.deleting.drops import drops_of
+from pknd.storage.store.records.deleting.kept_records import SavedRecord
+from pknd.storage.store.records.items.audience_changes import current_item_id, replacement_of
+from pknd.storage.store.records.items.hidden_comments import hidden_records
+from pknd.storage.store.records.items.late_versions import late_versions
+from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.versions import level_of, state_records_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import level_of, state_records_of
 
 
 class MissedEdits:

@@ -21,8 +21,8 @@ from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.versions.successors import order_replaced_ids
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import stored_versions
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.store import Store
 

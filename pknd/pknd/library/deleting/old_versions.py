@@ -31,6 +31,8 @@ from pknd.library.remarks.note_warnings import warn_of_note_copies
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import (
     ITEM_KIND_LIST,
     StoredRecord,
@@ -38,8 +40,6 @@ from pknd.storage.store.records.lookup import (
     get_by_rowid,
     stored_versions,
 )
-from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.states import state_of
 
 _MAX_ALERTS = 20
 _BATCH_SIZE = 500

@@ -38,18 +38,18 @@ from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import check_not_ended, is_admin, is_own, may_edit
-from pknd.social.circles.read_only import check_writer
+from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.audience_changes import replacement_of
-from pknd.storage.store.records.distinct_versions import distinct_records_sql
-from pknd.storage.store.records.drops import dropped_versions, drops_of
+from pknd.storage.store.records.deleting.drops import dropped_versions, drops_of
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.audience_changes import replacement_of
+from pknd.storage.store.records.items.distinct_versions import distinct_records_sql
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import distinct_versions
+from pknd.storage.store.records.items.versions import level_of, state_records_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import distinct_versions
-from pknd.storage.store.records.versions import level_of, state_records_of
 from pknd.storage.store.store import Store
 
 NOT_ERASED_WARNING = (

@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.library.deleting.words import WordMatcher
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 
 _RETENTION_SECONDS = 3600
 """How long erased words are remembered.

@@ -46,18 +46,22 @@ from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label, describe_audience
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import is_private_now, restore_source_files, successor_items
+from pknd.storage.store.records.deleting.seen_versions import seen_fields
+from pknd.storage.store.records.discussion.remarks import find_remark_versions, first_version_id
+from pknd.storage.store.records.items.audience_changes import (
+    is_private_now,
+    restore_source_files,
+    successor_items,
+)
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
-from pknd.storage.store.records.remarks import find_remark_versions, first_version_id
-from pknd.storage.store.records.seen_versions import seen_fields
-from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.imports import last_import

@@ -68,15 +68,15 @@ from pknd.library.remarks.note_warnings import (
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.versions.editors import is_admin, is_own
 from pknd.social.circles.legacy.older_members import erasure_undo_warnings, older_members, remaining_erasures
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.audience_changes import replacement_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import current_version, state_of
 
 _TOO_MANY_ERASED_WARNING = (
     "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"

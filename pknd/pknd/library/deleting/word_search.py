@@ -30,12 +30,12 @@ from pknd.library.deleting.plans import DeletionOutcome, Erasure
 from pknd.library.deleting.recent_words import RecentlyErasedWords
 from pknd.library.deleting.typed_text import list_draft_texts
 from pknd.library.deleting.words import WordMatcher
-from pknd.social.circles.work_report import count_waiting_changes
+from pknd.social.circles.control.work_report import count_waiting_changes
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.drafts import draft_rows, read_step_tree
 from pknd.storage.store.private_drafts import erase_words_in_draft, private_drafts
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.store import Store
 

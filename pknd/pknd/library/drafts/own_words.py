@@ -31,10 +31,10 @@ from pknd.storage.store.private_drafts import (
     private_draft,
     put_private_draft,
 )
-from pknd.storage.store.records.audience_changes import successor_items
-from pknd.storage.store.records.kept_copies import KeptCopy, canonical_copy, register_copy
+from pknd.storage.store.records.deleting.kept_copies import KeptCopy, canonical_copy, register_copy
+from pknd.storage.store.records.items.audience_changes import successor_items
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored
-from pknd.storage.store.records.states import state_of
 
 
 async def save_words_as_note(

@@ -31,10 +31,10 @@ from pknd.library.versions.item_text import (
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraft, decode_base, encode_base
-from pknd.storage.store.records.audience_changes import successor_items
-from pknd.storage.store.records.drops import drops_of
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.versions import shown_level
+from pknd.storage.store.records.deleting.drops import drops_of
+from pknd.storage.store.records.items.audience_changes import successor_items
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.versions import shown_level
 
 _MAX_FOLLOWED_PAGE_MOVES = 16
 

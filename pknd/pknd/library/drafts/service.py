@@ -37,10 +37,10 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import delete_drafts, draft_rows, mark_batches_published
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.private_drafts import DraftBase, DraftCause, DraftFile, PrivateDraft
-from pknd.storage.store.records.drops import is_level_proven
+from pknd.storage.store.records.deleting.drops import is_level_proven
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.versions import shown_level
 from pknd.storage.store.records.lookup import time_of
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import shown_level
 
 _GONE_PAGE_RETENTION_MS = 10 * 60_000
 """How long to remember the time at which a page was first found to be gone.

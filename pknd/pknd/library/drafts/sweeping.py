@@ -33,8 +33,8 @@ from pknd.storage.store import private_drafts as stored
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import DraftRow, delete_drafts, draft_rows, mark_batches_published
 from pknd.storage.store.private_drafts import PrivateDraft
-from pknd.storage.store.records.links import linking_items
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.links import linking_items
+from pknd.storage.store.records.items.states import state_of
 
 _CLOSED_DRAFT_RETENTION_MS = 10 * 60_000
 """How long to keep the editing steps of a shared draft that no browser tab has open any more.

@@ -39,15 +39,15 @@ from pknd.library.versions.suggestions import (
 )
 from pknd.library.versions.texts import check_no_conflict_marks, compare_in_thread
 from pknd.network.sync.service import Sync
-from pknd.social.circles.read_only import check_writer
+from pknd.social.circles.members.read_only import check_writer
 from pknd.social.people.future_records import future_dated_items
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, stored_versions
-from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.states import current_version, state_of
 
 _FETCH_TIMEOUT_SECONDS = 10.0
 _SYNC_CATCH_UP_TIMEOUT_SECONDS = 30

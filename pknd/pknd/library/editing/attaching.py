@@ -53,7 +53,7 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.sources.source_files import source_at
 

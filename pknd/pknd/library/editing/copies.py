@@ -39,8 +39,8 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.settings import DEVICE
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.sources.source_files import sources_of

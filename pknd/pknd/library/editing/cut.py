@@ -17,7 +17,7 @@ from pknd.formats.capture.notes.titles import derive_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.editors import is_own_version
-from pknd.social.circles.read_only import check_writer, has_reader_role
+from pknd.social.circles.members.read_only import check_writer, has_reader_role
 from pknd.social.trust.audiences import (
     audience_label,
     check_widening,

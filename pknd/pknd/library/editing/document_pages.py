@@ -52,10 +52,10 @@ from pknd.library.sources.converted_files import is_converted
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import snapshot_file
 from pknd.library.sources.publish import PublishInput, UnchangedItem, apply_request_fields, plan_publication
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))

@@ -17,8 +17,8 @@ from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, current_text, load_versions, merge_version_texts
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record
-from pknd.storage.store.records.states import state_of
 
 _MERGED_MESSAGE = "merged with edits that are not in the file"
 _CONFLICT_MESSAGE = "its change conflicts with an edit, so readers see both wordings"

@@ -23,10 +23,10 @@ from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.versions.editors import may_edit
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import folder_setting_of
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.folders.folder_settings import folder_setting_of
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.store import Store
 

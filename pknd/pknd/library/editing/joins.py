@@ -27,7 +27,7 @@ from pknd.network.sync.service import Sync
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 
 TURN_SECONDS = 5.0
 """Time that each author waits for the previous author to publish a merged version.

@@ -34,9 +34,9 @@ from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import recent_history, version_number
 from pknd.storage.store.records.lookup import StoredRecord, stored_versions, time_of
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import recent_history, version_number
 
 _MARKDOWN_MEDIA_TYPE = "text/markdown"
 

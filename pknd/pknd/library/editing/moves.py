@@ -24,10 +24,16 @@ from pknd.library.publishing.typed_folders import checked_folder, checked_option
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of, split_path
+from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of, split_path
+from pknd.storage.store.records.folders.trees import (
+    Child,
+    FolderEntry,
+    TreeReader,
+    sort_children,
+    whole_tree_reader,
+)
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import Child, FolderEntry, TreeReader, sort_children, whole_tree_reader
 
 
 @dataclass(slots=True)

@@ -9,8 +9,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.places import KIND, Placement, placement_fields, read_placement
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import not_ended_or_erased
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.states import current_version
 
 
 def draft_placement(db: sqlite3.Connection, state: ItemState, placement: Placement) -> UnsignedRecord:

@@ -23,8 +23,8 @@ from pknd.library.versions.item_text import ItemText, load_versions, merge_versi
 from pknd.library.versions.successors import find_replaced_ids, find_versions_by_id, kind_after_edit
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import replacement_of
-from pknd.storage.store.records.drops import is_level_proven
+from pknd.storage.store.records.deleting.drops import is_level_proven
+from pknd.storage.store.records.items.audience_changes import replacement_of
 from pknd.storage.store.records.lookup import StoredRecord
 
 

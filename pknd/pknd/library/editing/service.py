@@ -55,10 +55,10 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import version_number
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import version_number
 
 
 class EditingService:

@@ -16,9 +16,9 @@ from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import is_only_attached
 from pknd.library.publishing.uploads import linked_file_names
 from pknd.storage.store.private_drafts import DraftCause, private_drafts, put_private_draft
-from pknd.storage.store.records.audience_changes import current_item_id
-from pknd.storage.store.records.links import linking_items
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.links import linking_items
+from pknd.storage.store.records.items.states import state_of
 
 
 def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict[Cid, ItemState]:

@@ -41,7 +41,7 @@ from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current_text, fetch_merged_text
 from pknd.library.versions.successors import find_versions_by_id
 from pknd.library.versions.suggestions import apply_edits, edits_sent_by
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView

@@ -43,6 +43,8 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.version_list import latest_versions_by
 from pknd.storage.store.records.lookup import (
     ITEM_KIND_LIST,
     StoredRecord,
@@ -50,8 +52,6 @@ from pknd.storage.store.records.lookup import (
     get_by_rowid,
     get_record,
 )
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import latest_versions_by
 from pknd.storage.store.settings import MISREAD_VERSIONS
 from pknd.storage.store.sources.former_items import is_former_item
 from pknd.storage.store.sources.imports import import_roots_of

@@ -19,9 +19,9 @@ from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import with_web_page
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.admission.removed_devices import removed_at
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import stored_versions
-from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.settings import DEVICE
 
 

@@ -16,9 +16,9 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import name_key
 from pknd.library.links.resolved import player_tag_of
-from pknd.storage.store.records.item_names import sibling_files
+from pknd.storage.store.records.items.item_names import sibling_files
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord, backlinks
-from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.feeds import feed_title
 
 _MAX_BACKLINKS = 100

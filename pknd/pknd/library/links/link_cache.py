@@ -17,11 +17,11 @@ from pknd.library.links.tables import missing_page_links, targets_in
 from pknd.library.links.titles import backlinks_by_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.changes import ChangeNotifier, Topic
-from pknd.storage.store.records.audience_changes import current_item_id
-from pknd.storage.store.records.comment_lists import backlink_rows, is_version_of_item
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.discussion.comment_lists import backlink_rows, is_version_of_item
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
-from pknd.storage.store.records.states import current_version
 
 _INVALIDATING_TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
 """The kinds of store change that can alter where a link leads."""

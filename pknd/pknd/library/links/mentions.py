@@ -24,8 +24,8 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.items.version_list import distinct_versions
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
-from pknd.storage.store.records.version_list import distinct_versions
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE_TYPES = ("text/markdown", "text/plain")

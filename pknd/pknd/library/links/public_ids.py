@@ -14,7 +14,7 @@ from pkn_protocol.records.referrals import MAX_ANSWER_BYTES
 from pknd.formats.capture.syntax.links import LinkForm, find_links
 from pknd.library.links.tables import comment_targets
 from pknd.library.links.titles import name_in_link
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 
 
 def with_public_ids(

@@ -16,7 +16,7 @@ from pkn_protocol.records.targets import link_key
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.library.links.tables import current_items, is_trashed, targets_in
 from pknd.library.links.titles import is_file_link, name_in_link
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.links import linked_ids
 
 PICTURE_TYPES = (
     "image/png",

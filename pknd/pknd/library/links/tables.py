@@ -33,13 +33,17 @@ from pknd.library.links.guesses import guess_link_targets, split_link_path
 from pknd.library.links.targets import PublishedFileIndex, item_id_in_link, local_hrefs
 from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link, link_origin_of, name_in_link
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.storage.store.records.audience_changes import current_item_id, current_item_ids, successor_items
-from pknd.storage.store.records.distinct_versions import distinct_rows_sql
-from pknd.storage.store.records.item_names import NAMED_RECORDS
-from pknd.storage.store.records.links import linked_ids, resolve_targets
+from pknd.storage.store.records.items.audience_changes import (
+    current_item_id,
+    current_item_ids,
+    successor_items,
+)
+from pknd.storage.store.records.items.distinct_versions import distinct_rows_sql
+from pknd.storage.store.records.items.item_names import NAMED_RECORDS
+from pknd.storage.store.records.items.links import linked_ids, resolve_targets
+from pknd.storage.store.records.items.states import STATE_OF_FOUND_ITEMS, state_of
+from pknd.storage.store.records.items.version_list import version_number
 from pknd.storage.store.records.lookup import decode_stored, get_record
-from pknd.storage.store.records.states import STATE_OF_FOUND_ITEMS, state_of
-from pknd.storage.store.records.version_list import version_number
 from pknd.storage.store.records.visibility import visible_sql
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.sources.source_files import path_of, source_at

@@ -19,11 +19,16 @@ from pkn_protocol.records.targets import hash_former_name, name_key, wanted_targ
 from pkn_protocol.values import value_class
 from pknd.library.links.file_names import FOLDER_NOTE_NAMES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.storage.store.records.audience_changes import earlier_items, replacement_of
-from pknd.storage.store.records.distinct_versions import distinct_rows_sql
-from pknd.storage.store.records.item_names import CURRENT_FOLDER, MAX_NAMESAKES, NAMED_RECORDS, folder_key
+from pknd.storage.store.records.items.audience_changes import earlier_items, replacement_of
+from pknd.storage.store.records.items.distinct_versions import distinct_rows_sql
+from pknd.storage.store.records.items.item_names import (
+    CURRENT_FOLDER,
+    MAX_NAMESAKES,
+    NAMED_RECORDS,
+    folder_key,
+)
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.visibility import by_known_sql, no_feed_entry_sql, visible_sql
 
 _MAX_LOOKUPS_PER_TEXT = 2000

@@ -20,7 +20,7 @@ from pknd.library.links.titles import LinkOrigin, is_file_link, link_origin_of, 
 from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.states import STATE_OF_FOUND_ITEMS, state_of
+from pknd.storage.store.records.items.states import STATE_OF_FOUND_ITEMS, state_of
 from pknd.storage.store.rows import select_from_values
 
 _MAX_LISTED_NAMES = 5

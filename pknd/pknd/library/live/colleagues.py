@@ -28,7 +28,7 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import discarded_batches, mark_batches_discarded
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 
 _MAX_MESSAGE_BURST, _MESSAGES_PER_SECOND = 4000, 1000
 """Rate limit on each peer's messages: the burst size, and the number of messages per second.

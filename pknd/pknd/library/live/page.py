@@ -28,10 +28,10 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.drafts import draft_rows
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.drops import drops_of
+from pknd.storage.store.records.deleting.drops import drops_of
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.versions import shown_level
 from pknd.storage.store.records.lookup import decode_stored, time_of
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import shown_level
 
 _MAX_DRAFT_VERSIONS = 64
 SUCCESSOR_WAIT_SECONDS = 10.0

@@ -18,7 +18,10 @@ from pknd.library.publishing.preconditions import Precondition, no_new_links, sa
 from pknd.social.trust.audiences import clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.links import LINKS_TO_ITEM, linked_ids
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM, linked_ids
+from pknd.storage.store.records.items.places import is_marked_attached, place_of
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import distinct_versions
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     StoredRecord,
@@ -26,9 +29,6 @@ from pknd.storage.store.records.lookup import (
     stored_from_row,
     stored_versions,
 )
-from pknd.storage.store.records.places import is_marked_attached, place_of
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import distinct_versions
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.imports import were_imported_together
 from pknd.storage.store.sources.source_files import sources_of

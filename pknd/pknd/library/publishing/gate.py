@@ -31,21 +31,21 @@ from pknd.base.errors import DomainError
 from pknd.library.publishing.next_version import time_after
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.versions.editors import check_may_edit
+from pknd.social.circles.control.section_checks import check_section_writable, stale_members_message
+from pknd.social.circles.members.read_only import check_writer
 from pknd.social.circles.membership import stored_membership, writing_key
-from pknd.social.circles.read_only import check_writer
-from pknd.social.circles.section_checks import check_section_writable, stale_members_message
-from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.circles.teams.team_writer import TeamWriter
 from pknd.social.trust.former_readers import earlier_keys, key_holders
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, ensure_current_key
 from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.former_members import is_stored_item, needs_writer_role
-from pknd.storage.store.records.ingest import IngestOutcome, IngestStatus, ingest, scope_of
+from pknd.storage.store.records.admission.former_members import is_stored_item, needs_writer_role
+from pknd.storage.store.records.admission.ingest import IngestOutcome, IngestStatus, ingest, scope_of
+from pknd.storage.store.records.admission.refusals import DEVICE_REMOVED
+from pknd.storage.store.records.discussion.recognised import stored_words, version_of_part
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.items.versions import refresh_stale_items
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.recognised import stored_words, version_of_part
-from pknd.storage.store.records.refusals import DEVICE_REMOVED
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.versions import refresh_stale_items
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.teams import known_circle
 from pknd.storage.store.sources.web_pages import page_of_version, saved_page

@@ -18,11 +18,11 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base.errors import DomainError
-from pknd.storage.store.records.audience_changes import replacement_of
-from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.discussion.remarks import IS_REMARK
+from pknd.storage.store.records.items.audience_changes import replacement_of
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.remarks import IS_REMARK
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, source_at
 
 T = TypeVar("T")

@@ -38,9 +38,9 @@ from pknd.storage.store.contents.blocks import (
 )
 from pknd.storage.store.contents.copied_files import register_copied_file, write_file_blocks
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.ingest import IngestOutcome
-from pknd.storage.store.records.recognised import stored_words
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.ingest import IngestOutcome
+from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.sources.kept_back import release_published
 from pknd.storage.store.sources.source_files import Source, move_source, put_sources
 from pknd.storage.store.sources.web_pages import saved_page

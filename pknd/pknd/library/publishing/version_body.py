@@ -31,8 +31,8 @@ from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.publishing.web_pages import copy_web_page_fields, with_web_page
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.states import owner_of, state_of
-from pknd.storage.store.records.versions import level_of
+from pknd.storage.store.records.items.states import owner_of, state_of
+from pknd.storage.store.records.items.versions import level_of
 from pknd.storage.store.sources.source_files import path_of
 from pknd.storage.store.sources.web_pages import plain_text
 

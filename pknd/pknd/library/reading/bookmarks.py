@@ -23,8 +23,8 @@ from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, get_by_rowid
-from pknd.storage.store.records.remarks import remarks_on
 
 _NOTE_EXCERPT_BYTES = 4096
 """Number of bytes of a bookmark's note that are read to make an excerpt."""

@@ -34,17 +34,15 @@ from pknd.library.reading.item_location import find_embedding_note
 from pknd.library.reading.periods import checked_period
 from pknd.library.reading.recent_changes import Changes, list_recent_changes
 from pknd.library.references import find_item
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.folder_names import readable_name
-from pknd.storage.store.records.folder_settings import folder_setting_of, split_path
-from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.places import name_sort_key, place_of
-from pknd.storage.store.records.trees import (
+from pknd.storage.store.records.folders.folder_names import readable_name
+from pknd.storage.store.records.folders.folder_settings import folder_setting_of, split_path
+from pknd.storage.store.records.folders.trees import (
     Child,
     FolderEntry,
     ListsInUse,
@@ -52,6 +50,8 @@ from pknd.storage.store.records.trees import (
     lists_in_use,
     sort_children,
 )
+from pknd.storage.store.records.items.places import name_sort_key, place_of
+from pknd.storage.store.records.lookup import ItemFilter
 
 _TREE_CHANGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
 _CACHE_LIFETIME_MS = 60_000

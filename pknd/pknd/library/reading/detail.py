@@ -25,12 +25,12 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original_error
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.audience_changes import replacement_of
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.audience_changes import replacement_of
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import VersionIds, count_versions, writers_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices
-from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.supplied import last_readable_version
-from pknd.storage.store.records.version_list import VersionIds, count_versions, writers_of
+from pknd.storage.store.records.quotas.supplied import last_readable_version
 from pknd.storage.store.sources.feeds import enclosures_of
 from pknd.storage.store.sources.web_pages import plain_text, saved_page
 

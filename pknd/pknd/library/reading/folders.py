@@ -34,17 +34,17 @@ from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.library.reading.trash import trash_condition, trashed_folder_of, who_trashed
 from pknd.library.remarks.note_warnings import warn_of_sent_copies
-from pknd.social.circles.read_only import check_writer
+from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of
-from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
+from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.folders.trees import TreeReader
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM
+from pknd.storage.store.records.items.places import BLANK_FRONT_NAME, is_blank_front_page
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.places import BLANK_FRONT_NAME, is_blank_front_page
-from pknd.storage.store.records.sign_offs import sign_offs_on
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.records.visibility import visible_sql
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.sources.source_files import sources_of

@@ -8,8 +8,8 @@ from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
+from pknd.storage.store.records.items.places import place_of
 from pknd.storage.store.records.lookup import StoredRecord, backlinks
-from pknd.storage.store.records.places import place_of
 
 _MAX_LINKING_NOTES = 20
 

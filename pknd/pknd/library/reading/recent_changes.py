@@ -27,6 +27,9 @@ from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.folders.trees import exclude_circles_clause
+from pknd.storage.store.records.items.places import IS_BLANK_FRONT, IS_IMPORTED, is_blank_front_page
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import (
     ITEM_KIND_LIST,
     ItemFilter,
@@ -35,9 +38,6 @@ from pknd.storage.store.records.lookup import (
     get_by_rowid,
     get_record,
 )
-from pknd.storage.store.records.places import IS_BLANK_FRONT, IS_IMPORTED, is_blank_front_page
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import exclude_circles_clause
 
 ADDED = "added"
 EDITED = "edited"

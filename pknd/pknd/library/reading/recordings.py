@@ -17,8 +17,8 @@ from pknd.library.links.companion_files import companion_files, episode_of, is_r
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.feeds import transcript_addresses
 
 

@@ -21,16 +21,16 @@ from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.library.editing.filing import save_folder_settings
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
-from pknd.social.circles.read_only import check_writer, has_reader_role
+from pknd.social.circles.members.read_only import check_writer, has_reader_role
 from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.audience_changes import current_item_id
-from pknd.storage.store.records.folder_settings import folder_setting_of, subfolder_settings
+from pknd.storage.store.records.folders.folder_settings import folder_setting_of, subfolder_settings
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.places import path_of_folder_key
+from pknd.storage.store.records.items.states import STATE_OF_ITEM, state_of
 from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, get_by_rowid
-from pknd.storage.store.records.places import path_of_folder_key
-from pknd.storage.store.records.states import STATE_OF_ITEM, state_of
 from pknd.storage.store.settings import FAVOURITES_AND_RECENT
 
 PINS_FOLDER, TEMPLATES_FOLDER = "/.pinned", "/.templates"

@@ -23,10 +23,10 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.conversations import sent_enclosures
+from pknd.storage.store.records.discussion.conversations import sent_enclosures
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.records.quotas.supplied import copy_of
 from pknd.storage.store.sources.feeds import feed_title
 
 

@@ -13,11 +13,11 @@ from pkn_protocol.records.places import read_placement
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.versions.history import identify_person
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.folders.trees import AFTER_FRONT_PAGES, Folder
+from pknd.storage.store.records.items.places import FRONT_PAGE_NAMES, folder_key
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import COLUMNS, get_record, stored_from_row
-from pknd.storage.store.records.places import FRONT_PAGE_NAMES, folder_key
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import AFTER_FRONT_PAGES, Folder
 
 
 def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:

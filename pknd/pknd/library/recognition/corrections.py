@@ -21,8 +21,8 @@ from pknd.library.references import find_with_state
 from pknd.library.remarks.service import check_no_secret
 from pknd.library.versions.editors import may_correct
 from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.recognised import stored_words
 from pknd.storage.store.store import Store
 
 _WORD_CHAR = rf"[^\W{UNSPACED_RANGES}]"

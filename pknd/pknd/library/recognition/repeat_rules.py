@@ -21,11 +21,11 @@ from pkn_protocol.teams.sections import followed_team
 from pknd.base.advice import RECOGNISE_AGAIN_COMMAND
 from pknd.library.links.companion_files import companion_files, is_transcript
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.drops import drops_of
+from pknd.storage.store.records.deleting.drops import drops_of
+from pknd.storage.store.records.discussion.recognised import has_same_content, stored_words
+from pknd.storage.store.records.items.audience_changes import earlier_items
+from pknd.storage.store.records.items.versions import state_records_of
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
-from pknd.storage.store.records.recognised import has_same_content, stored_words
-from pknd.storage.store.records.versions import state_records_of
 
 ERASED_MESSAGE = "an admin has erased words or comments of it, so only a new upload is recognised"
 NEEDS_CONSENT_MESSAGE = (

@@ -29,13 +29,13 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.recognition.repeat_rules import TeamErasures, repeat_refusal_reason
 from pknd.library.references import find_item
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents import recognition as queue
+from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
-from pknd.storage.store.records.recognised import stored_words
 
 if TYPE_CHECKING:
     from pknd.library.recognition.session import RecognitionSession

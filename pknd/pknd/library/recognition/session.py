@@ -48,9 +48,9 @@ from pknd.storage.store.contents import recognition as queue
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import document_text
+from pknd.storage.store.records.discussion.recognised import stored_words
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
-from pknd.storage.store.records.recognised import stored_words
-from pknd.storage.store.records.states import state_of
 
 _FETCH_TIMEOUT_SECONDS = 60.0
 _DEBOUNCE_SECONDS = 1.0

@@ -14,10 +14,10 @@ from pknd.library.versions.item_text import read_merged_text
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index.file_uses import is_unlinked, put_link_check, stale_files
-from pknd.storage.store.records.audience_changes import earlier_items
+from pknd.storage.store.records.discussion.recognised import reindex_file
+from pknd.storage.store.records.items.audience_changes import earlier_items
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, backlinks
-from pknd.storage.store.records.recognised import reindex_file
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import select_in
 from pknd.storage.store.store import Store
 

@@ -26,7 +26,7 @@ from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.library.publishing.preconditions import Precondition, WriteConflict, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.recognition.repeat_rules import may_have_erased_words, uncorrected_ranges
-from pknd.storage.store.records.recognised import has_room_for_parts, stored_words
+from pknd.storage.store.records.discussion.recognised import has_room_for_parts, stored_words
 
 
 async def write_words(

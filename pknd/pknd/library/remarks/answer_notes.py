@@ -30,14 +30,19 @@ from pkn_protocol.records.referrals import (
 from pkn_protocol.teams.team import readers_of
 from pknd.library.remarks.onward import read_other_side
 from pknd.library.remarks.verdicts import verdicts_on
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import enclosing_comment, has_ended, kept_notes, read_side
+from pknd.storage.store.records.discussion.conversations import (
+    enclosing_comment,
+    has_ended,
+    kept_notes,
+    read_side,
+)
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.states import current_version, owner_of, state_of
+from pknd.storage.store.records.items.version_list import distinct_versions
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import current_version, owner_of, state_of
-from pknd.storage.store.records.version_list import distinct_versions
 
 KEPT_NOTE_AUDIENCES = ("circle", "trusted")
 """The kinds of audience for which an asker may republish ("keep") a note that came with an answer."""

@@ -17,9 +17,9 @@ from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.library.versions.suggestions import decisions_on, mark_of
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.comment_lists import CommentList
+from pknd.storage.store.records.discussion.comment_lists import CommentList
+from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import first_version_id
 
 _MAX_COMMENTS_FROM_OTHER_PAGES = 2 * PAGE_LENGTH
 """Maximum number of comments that are added from other pages to complete a page's threads.

@@ -32,10 +32,10 @@ from pknd.library.remarks.onward import OtherSide, describe_other_side, is_enclo
 from pknd.network.deliveries.service import STAGE_NAMES
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import read_referrals, read_side
-from pknd.storage.store.records.deliveries import delivery_stages
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.discussion.conversations import read_referrals, read_side
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.states import current_version
+from pknd.storage.store.records.sync.deliveries import delivery_stages
 from pknd.storage.store.settings import SKIPPED_QUESTION
 
 

@@ -15,8 +15,8 @@ from pkn_protocol.text.passages import QuotableText
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.states import state_of
 
 
 class QuoteFilter:

@@ -26,16 +26,16 @@ from pknd.library.remarks.onward import read_other_side
 from pknd.library.remarks.sent_notes import find_answer, list_sent_copies
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import (
+from pknd.storage.store.records.discussion.conversations import (
     enclosing_comment,
     has_ended,
     kept_notes,
     read_side,
     relayed_enclosures,
 )
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.states import current_version, owner_of, state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import current_version, owner_of, state_of
 
 SENT_COPY_PREFIX = "a copy of "
 """The beginning of each warning of `warn_of_sent_copies`."""

@@ -22,9 +22,9 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.referrals import MAX_ANSWERS
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import read_side
+from pknd.storage.store.records.discussion.conversations import read_side
+from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.remarks import first_version_id
 
 _OBSTACLE_MESSAGES = {
     ForwardingObstacle.OLD_CARRIER: "{carrier}'s pkn passes no replies on",

@@ -18,7 +18,7 @@ from pknd.library.publishing.gate import Gate, UnsignedRecord, retraction_draft,
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.relayed import (
+from pknd.storage.store.records.admission.relayed import (
     PendingRelay,
     is_relayed_by_user,
     open_relay_cached,

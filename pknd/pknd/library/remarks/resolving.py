@@ -11,10 +11,10 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, current_marks
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.comment_lists import marked_replies
+from pknd.storage.store.records.discussion.comment_lists import marked_replies
+from pknd.storage.store.records.discussion.remarks import find_edited_comment, first_version_id
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.remarks import find_edited_comment, first_version_id
-from pknd.storage.store.records.states import state_of
 
 _MAX_THREAD_DEPTH = 1000
 

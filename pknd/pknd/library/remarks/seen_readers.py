@@ -14,10 +14,14 @@ from pknd.library.links.targets import item_id_in_link
 from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.audience_changes import current_item_id, earlier_items, first_stored_version
-from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.deleting.drops import dropped_versions
+from pknd.storage.store.records.items.audience_changes import (
+    current_item_id,
+    earlier_items,
+    first_stored_version,
+)
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.states import state_of
 
 _MAX_EDITOR_OPEN_MS = 12 * 3600 * 1000
 """Longest time that an editor is assumed to stay open."""

@@ -13,9 +13,9 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.referrals import is_enclosure, referral_in
 from pknd.library.remarks.answer_notes import describe_sent_copy, recipient_name
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import enclosing_comment, read_side, sent_enclosures
-from pknd.storage.store.records.remarks import first_version_id
-from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.discussion.conversations import enclosing_comment, read_side, sent_enclosures
+from pknd.storage.store.records.discussion.remarks import first_version_id
+from pknd.storage.store.records.items.states import current_version
 
 _QUESTION_READERS = "the readers of the question"
 

@@ -69,11 +69,11 @@ from pknd.social.trust.audiences import audience_label, find_audience, widens_au
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.audience_changes import current_item_id
+from pknd.storage.store.records.discussion.remarks import first_version_id, remarks_by_author
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.remarks import first_version_id, remarks_by_author
-from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.records.quotas.supplied import copy_of
 
 VALID_RATINGS = range(1, 6)
 _MAX_TITLE_CHARS = 60

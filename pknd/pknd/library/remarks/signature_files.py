@@ -19,7 +19,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
-from pknd.storage.store.records.sign_offs import device_record
+from pknd.storage.store.records.discussion.sign_offs import device_record
 
 _MAX_TITLE_CHARS = 60
 

@@ -9,8 +9,8 @@ from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Comment, Record
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.states import owner_of
-from pknd.storage.store.records.tellers import count_own_remarks_on
+from pknd.storage.store.records.discussion.tellers import count_own_remarks_on
+from pknd.storage.store.records.items.states import owner_of
 
 
 def owner_to_tell(view: PeopleView, state: ItemState, version: Record) -> AuthorId | None:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from pkn_protocol.questions.state import QuestionStatus, question_status_of
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import read_side
+from pknd.storage.store.records.discussion.conversations import read_side
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items
 
 _BATCH_SIZE = 200

@@ -19,7 +19,11 @@ from pknd.base.errors import DomainError
 from pknd.library.versions.item_text import load_versions
 from pknd.library.versions.suggestions import MARKED_COMMENT_SQL
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import read_side
+from pknd.storage.store.records.discussion.conversations import read_side
+from pknd.storage.store.records.discussion.remarks import current_remark, first_version_id
+from pknd.storage.store.records.items.places import folder_moves
+from pknd.storage.store.records.items.states import owner_of, state_of
+from pknd.storage.store.records.items.version_list import VersionIds
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     ItemFilter,
@@ -28,11 +32,7 @@ from pknd.storage.store.records.lookup import (
     get_record,
     stored_from_row,
 )
-from pknd.storage.store.records.places import folder_moves
-from pknd.storage.store.records.remarks import current_remark, first_version_id
-from pknd.storage.store.records.states import owner_of, state_of
-from pknd.storage.store.records.supplied import copy_of
-from pknd.storage.store.records.version_list import VersionIds
+from pknd.storage.store.records.quotas.supplied import copy_of
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 _VERDICT_SQL = f"{MARKED_COMMENT_SQL} AND shown AND +mark NOT IN ('resolved', 'reopened')"

@@ -35,13 +35,13 @@ from pknd.library.versions.suggestion_views import with_suggestions
 from pknd.library.versions.suggestions import find_open_suggestions
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.conversations import read_side
-from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.deleting.drops import dropped_versions
+from pknd.storage.store.records.discussion.conversations import read_side
+from pknd.storage.store.records.discussion.remarks import Remarks, first_version_id, times_of
+from pknd.storage.store.records.items.audience_changes import earlier_items
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.remarks import Remarks, first_version_id, times_of
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.records.quotas.supplied import copy_of
 
 
 def describe_comments(

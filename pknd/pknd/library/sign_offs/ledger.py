@@ -43,10 +43,10 @@ from pknd.library.versions.item_text import load_versions, merge_version_texts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.discussion.sign_offs import items_with_read_requests, marked_comments
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import version_number
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.sign_offs import items_with_read_requests, marked_comments
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import version_number
 
 
 class SignOffLedger:

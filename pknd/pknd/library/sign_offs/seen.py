@@ -10,7 +10,7 @@ from pkn_protocol.records.model import Item
 from pknd.library.reading.read_marks import last_read_versions
 from pknd.library.sign_offs.ledger import SignOffLedger
 from pknd.library.versions.item_text import load_versions
-from pknd.storage.store.records.comment_lists import CommentList
+from pknd.storage.store.records.discussion.comment_lists import CommentList
 
 _MAX_OWN_VERSIONS = 200
 

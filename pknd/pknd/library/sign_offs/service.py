@@ -65,7 +65,7 @@ from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.deleting.drops import dropped_versions
 
 _T = TypeVar("_T")
 _FETCH_TIMEOUT_SECONDS = 30.0

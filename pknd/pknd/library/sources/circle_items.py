@@ -19,9 +19,9 @@ from pknd.library.contents.payloads import possible_sizes
 from pknd.library.sources.existing_items import has_content
 from pknd.library.sources.file_versions import last_imported_version, source_hash_of
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.records.items.places import path_of_folder_key
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored, stored_versions
-from pknd.storage.store.records.places import path_of_folder_key
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _CIRCLE_ITEMS_SQL = (

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from pkn_protocol.file_formats import WORD_PROCESSOR_SUFFIXES, note_suffixes, suffix_of
 from pkn_protocol.pages.history import body_of
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import source_at
 
 _CONVERTIBLE_SUFFIXES = frozenset(

@@ -22,9 +22,9 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.existing_items import has_content
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored, get_record
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, all_sources, put_sources
 
 

@@ -14,7 +14,7 @@ from pknd.library.sources.carry_over import parse_stored_text
 from pknd.library.sources.existing_items import may_lack_sources
 from pknd.library.sources.files import digest_of_content
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.drops import drops_of, is_level_proven
+from pknd.storage.store.records.deleting.drops import drops_of, is_level_proven
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import Source
 

@@ -15,8 +15,8 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.contents.payloads import is_content_of, possible_sizes
 from pknd.library.sources.files import merges_edits
 from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_by_rowid, stored_versions
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.recovery import recovery_progress
 from pknd.storage.store.sources.source_files import Source, SourceFile

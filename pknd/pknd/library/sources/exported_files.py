@@ -11,8 +11,8 @@ from pknd.formats.capture.notes.export_manifest import ManifestEntry
 from pknd.library.contents.hidden_comments import insertions_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.deleting.retract import retraction_of
 from pknd.storage.store.records.lookup import get_record, time_of
-from pknd.storage.store.records.retract import retraction_of
 from pknd.storage.store.sources.web_pages import web_page_text
 
 

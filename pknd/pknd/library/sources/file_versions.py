@@ -17,7 +17,7 @@ from pknd.library.sources.files import digest_of_content
 from pknd.library.versions.item_text import load_versions
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.deleting.drops import dropped_versions
 from pknd.storage.store.records.lookup import earlier_notices, get_record, stored_versions
 from pknd.storage.store.sources.source_files import Source
 

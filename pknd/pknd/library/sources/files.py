@@ -24,7 +24,7 @@ from pknd.library.sources.canonical_paths import (
 )
 from pknd.library.versions.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.audience_changes import first_stored_version, replacement_of
+from pknd.storage.store.records.items.audience_changes import first_stored_version, replacement_of
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     Source,

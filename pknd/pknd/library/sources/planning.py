@@ -37,13 +37,13 @@ from pknd.library.sources.files import (
 )
 from pknd.library.versions.editors import controls_item, is_own, may_edit
 from pknd.library.versions.successors import find_replaced_ids
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label, choose_audience, clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.settings import CONVERTS_SINCE
 from pknd.storage.store.sources.source_files import Source, SourceFile, is_published_from_file
 

@@ -54,8 +54,8 @@ from pknd.social.trust.audiences import audience_label, check_widening, choose_a
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, source_at
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store

@@ -7,9 +7,9 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
+from pknd.storage.store.records.items.states import current_version, owner_of
+from pknd.storage.store.records.items.version_list import writers_of
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.states import current_version, owner_of
-from pknd.storage.store.records.version_list import writers_of
 
 _MAX_EXCERPT_CHAIN_LENGTH = 8
 """Longest chain of cuttings (items made from a part of another item) that is followed to its origin."""

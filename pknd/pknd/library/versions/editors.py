@@ -12,10 +12,10 @@ from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.base.errors import DomainError
-from pknd.social.circles.read_only import check_writer, has_reader_role
+from pknd.social.circles.members.read_only import check_writer, has_reader_role
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.records.admission.removed_devices import removed_devices
 
 
 def is_own(state: ItemState, me: AuthorId) -> bool:

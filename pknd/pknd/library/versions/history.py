@@ -13,11 +13,11 @@ from pkn_protocol.records.model import Item, Record
 from pknd.library.versions.item_text import load_versions
 from pknd.library.versions.suggestions import suggestions_by_version
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.late_versions import is_concealed
+from pknd.storage.store.records.admission.relayed import relayed_name_of
+from pknd.storage.store.records.items.late_versions import is_concealed
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import VersionIds, count_versions, numbered_versions
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.relayed import relayed_name_of
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import VersionIds, count_versions, numbered_versions
 
 
 def read_history(

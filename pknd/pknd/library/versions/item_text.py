@@ -15,11 +15,11 @@ from pkn_protocol.values import value_class
 from pknd.library.contents.hidden_comments import restore_own_comments, with_earlier_comments
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.drops import drops_of
+from pknd.storage.store.records.deleting.drops import drops_of
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import has_drops, recent_history
+from pknd.storage.store.records.items.versions import gather_knowledge, state_records_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import has_drops, recent_history
-from pknd.storage.store.records.versions import gather_knowledge, state_records_of
 
 
 @value_class

@@ -31,8 +31,8 @@ from pknd.library.versions.item_text import (
 )
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 
 

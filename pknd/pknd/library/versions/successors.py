@@ -17,9 +17,9 @@ from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.versions.item_text import load_versions, read_merged_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import replacement_in_range, replacement_or_trashed
+from pknd.storage.store.records.items.audience_changes import replacement_in_range, replacement_or_trashed
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.states import state_of
 
 
 def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> list[StoredRecord]:

@@ -14,10 +14,10 @@ from pkn_protocol.records.suggestions import HEADING
 from pknd.library.versions.editors import accepting_device, controls_item, editing_mode, is_admin
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.suggestions import OPEN, apply_edits, edits_sent_by, suggestions_among
-from pknd.social.circles.read_only import has_reader_role
+from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.states import state_of
 
 
 def with_suggestions(

@@ -16,9 +16,9 @@ from pkn_protocol.text.patches import hunks_of, patched
 from pkn_protocol.values import value_class
 from pknd.library.versions.item_text import ItemText
 from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.discussion.remarks import IS_REMARK, remarks_by_author, remarks_on
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_record, stored_from_row
-from pknd.storage.store.records.remarks import IS_REMARK, remarks_by_author, remarks_on
-from pknd.storage.store.records.states import state_of
 
 OPEN = "open"
 MARKED_COMMENT_SQL = f"kind = 'comment' AND {IS_REMARK} AND mark NOT NULL"

@@ -60,7 +60,7 @@ from pknd.storage.store.contents.missing import (
     missing_rows_by_authors,
 )
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, is_in_row
-from pknd.storage.store.records.supplied import copy_of, is_shared
+from pknd.storage.store.records.quotas.supplied import copy_of, is_shared
 from pknd.storage.store.rows import slice_into_batches
 
 BACKGROUND_BYTES = 64 * 1024

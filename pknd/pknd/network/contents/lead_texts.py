@@ -27,8 +27,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.lead_texts import LeadText, all_lead_texts, drop_lead_texts, lead_texts_of
 from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.records.quotas.lead_texts import (
+    LeadText,
+    all_lead_texts,
+    drop_lead_texts,
+    lead_texts_of,
+)
 from pknd.storage.store.rows import slice_into_batches
 
 _DEBOUNCE_SECONDS = 0.3

@@ -20,9 +20,9 @@ from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher
 from pknd.network.contents.mirror_plan import STATEMENT_LIFETIME_MS, CopyDuty, MirrorPlan, plan_mirror
 from pknd.network.contents.small_contents import batch_small_contents, find_unavailable_blocks
 from pknd.network.retention import Retention
-from pknd.social.circles.departures import write_sealed
+from pknd.social.circles.control.work_report import circle_alerts
+from pknd.social.circles.members.departures import write_sealed
 from pknd.social.circles.membership import writing_key
-from pknd.social.circles.work_report import circle_alerts
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

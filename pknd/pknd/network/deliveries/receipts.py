@@ -25,8 +25,8 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records import deliveries
-from pknd.storage.store.records.deliveries import (
+from pknd.storage.store.records.sync import deliveries
+from pknd.storage.store.records.sync.deliveries import (
     PUBLIC_AUDIENCE,
     DeliveryStage,
     PendingDelivery,

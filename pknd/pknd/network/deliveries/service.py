@@ -34,7 +34,10 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.deliveries import (
+from pknd.storage.store.records.admission.removed_devices import removed_devices
+from pknd.storage.store.records.items.states import current_version
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.sync.deliveries import (
     DeliveryStage,
     UndeliveredCounts,
     comment_stages,
@@ -43,9 +46,6 @@ from pknd.storage.store.records.deliveries import (
     linked_files,
     pending_stage,
 )
-from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.records.states import current_version
 from pknd.storage.store.social.circle_members import member_changes_after
 from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import devices_of

@@ -28,7 +28,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import mark_state_restored

@@ -23,7 +23,7 @@ from pknd.network.invitations.service import InvitationService
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import load_author_key
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.social.people import device_block, devices_of
 

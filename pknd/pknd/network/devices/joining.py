@@ -46,7 +46,7 @@ from pknd.storage.keys.secrets import (
     save_joining_seed,
 )
 from pknd.storage.store.engine.database import read_database_owner
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.peers import add_address, save_address_book
 from pknd.storage.store.social.recovery import begin_recovery, mark_state_restored
 from pknd.storage.store.store import Store

@@ -15,8 +15,12 @@ from pknd.network.devices.topics import TOPICS, trust_since
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
 from pknd.storage.store.engine.erasure import schedule_erasure
-from pknd.storage.store.records.ingest import IngestStatus, ingest
-from pknd.storage.store.records.removed_devices import is_listed_as_valid, removal_notices, removed_at
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.removed_devices import (
+    is_listed_as_valid,
+    removal_notices,
+    removed_at,
+)
 from pknd.storage.store.social.own_settings import (
     StoredSetting,
     save_setting,

@@ -20,9 +20,9 @@ from pknd.network.invitations.addresses import is_local, range_of
 from pknd.network.invitations.circles import is_introduction_link, was_member
 from pknd.network.invitations.joining import CLOCK_TOLERANCE_MS, EXPIRED_MESSAGE, JoinAttempt, Joiner
 from pknd.network.peers.service import join_address
-from pknd.social.circles.consent import confirm_switch_error
-from pknd.social.circles.continuations import follow_variant
-from pknd.social.circles.description import describe_circle
+from pknd.social.circles.control.consent import confirm_switch_error
+from pknd.social.circles.control.description import describe_circle
+from pknd.social.circles.teams.continuations import follow_variant
 from pknd.social.people.petnames import validate_petname
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment

@@ -33,16 +33,16 @@ from pknd.network.channel.connection import Connection
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantExchange
-from pknd.social.circles.continuations import find_invited_variant, follow_variant, needs_consent
+from pknd.social.circles.members.seats import admit_guest, managed_circle
 from pknd.social.circles.membership import membership
-from pknd.social.circles.rosters import key_grants_for_device
-from pknd.social.circles.seats import admit_guest, managed_circle
-from pknd.social.circles.team_membership import invitation_to_link
+from pknd.social.circles.single_owner.rosters import key_grants_for_device
+from pknd.social.circles.teams.continuations import find_invited_variant, follow_variant, needs_consent
+from pknd.social.circles.teams.team_membership import invitation_to_link
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.records.lookup import decode_stored, get_record
-from pknd.storage.store.records.removed_devices import removed_at
 from pknd.storage.store.settings import ACCEPTED_OFFER
 from pknd.storage.store.social.circle_members import recorded_circles
 from pknd.storage.store.social.circles import opt_into_circle

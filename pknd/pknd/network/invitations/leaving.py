@@ -14,9 +14,9 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
 from pknd.social.circles.legacy.abilities import Ability, people_without_ability
+from pknd.social.circles.members.rejoin_requests import needs_admin_to_rejoin, save_rejoin_request
+from pknd.social.circles.members.seats import answer_leave_request
 from pknd.social.circles.membership import membership
-from pknd.social.circles.rejoin_requests import needs_admin_to_rejoin, save_rejoin_request
-from pknd.social.circles.seats import answer_leave_request
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic

@@ -33,10 +33,10 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
+from pknd.social.circles.control.section_checks import check_allows_links
+from pknd.social.circles.members.reader_links import add_reader_link, is_reader_invitation
+from pknd.social.circles.members.seats import is_invitation_suspended
 from pknd.social.circles.membership import find_managed_circle, stored_membership
-from pknd.social.circles.reader_links import add_reader_link, is_reader_invitation
-from pknd.social.circles.seats import is_invitation_suspended
-from pknd.social.circles.section_checks import check_allows_links
 from pknd.social.people.petnames import validate_petname
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label

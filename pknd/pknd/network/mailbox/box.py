@@ -47,12 +47,12 @@ from pknd.network.mailbox.rounds import RoundRunner
 from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus, read_status, save_status
-from pknd.social.circles.confirmations import unconfirmed_removals
-from pknd.social.circles.work_report import unread_mailbox_work
+from pknd.social.circles.control.work_report import unread_mailbox_work
+from pknd.social.circles.members.confirmations import unconfirmed_removals
 from pknd.storage.keys.logins import Login, read_login, save_login
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.deliveries import mark_in_mailbox, undelivered_ids
 from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.sync.deliveries import mark_in_mailbox, undelivered_ids
 from pknd.storage.store.settings import UNREAD_WORK
 from pknd.storage.store.social.mailboxes import SavedMailbox, save_mailbox
 from pknd.storage.store.social.people import device_block

@@ -19,11 +19,15 @@ from pkn_protocol.mailbox.receipts import (
     refusing_members,
 )
 from pkn_protocol.mailbox.snapshot import MailboxSnapshot
-from pknd.social.circles.confirmations import mark_confirmed, unconfirmed_removals
-from pknd.social.circles.team_pulls import is_informed_peer
-from pknd.social.circles.team_upkeep import last_sync_time, save_sync_time
+from pknd.social.circles.members.confirmations import mark_confirmed, unconfirmed_removals
+from pknd.social.circles.teams.team_pulls import is_informed_peer
+from pknd.social.circles.teams.team_upkeep import last_sync_time, save_sync_time
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.deliveries import mark_in_mailbox, record_mailbox_receipts, undelivered_ids
+from pknd.storage.store.records.sync.deliveries import (
+    mark_in_mailbox,
+    record_mailbox_receipts,
+    undelivered_ids,
+)
 from pknd.storage.store.social.disputes import people_refusing_changes, set_refusing
 from pknd.storage.store.social.peers import record_sign_of_life
 

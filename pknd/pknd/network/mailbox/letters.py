@@ -34,7 +34,7 @@ from pkn_protocol.values import dataclass
 from pknd.network.mailbox.local_state import carried_teams, read_membership
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
-from pknd.social.circles.team_pulls import PullReply, ingest_pull_reply
+from pknd.social.circles.teams.team_pulls import PullReply, ingest_pull_reply
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.teams import device_blocks, known_circle, secret_of, team_from_root, team_of
 

@@ -19,12 +19,12 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.state import MailboxDependencies
-from pknd.social.circles.sections import read_stale_members
-from pknd.social.circles.team_membership import TeamMembership
+from pknd.social.circles.teams.sections import read_stale_members
+from pknd.social.circles.teams.team_membership import TeamMembership
 from pknd.social.trust.view import PeopleView, is_participant
-from pknd.storage.store.records.deliveries import pending_deliveries
+from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.records.lookup import current_record, decode_stored
-from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.records.sync.deliveries import pending_deliveries
 from pknd.storage.store.social.circles import circle_choices, epoch_of, latest_grants
 from pknd.storage.store.social.disputes import removal_refusals
 from pknd.storage.store.social.people import devices_of

@@ -33,11 +33,11 @@ from pknd.base.errors import DomainError
 from pknd.network.mailbox.letters import OpenedLetter
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
-from pknd.social.circles.continuations import follow_variant
-from pknd.social.circles.rejoin_requests import needs_admin_to_rejoin
-from pknd.social.circles.seats import admit_guest, answer_leave_request
-from pknd.social.circles.team_membership import MembershipDecision
-from pknd.storage.store.records.ingest import ingest
+from pknd.social.circles.members.rejoin_requests import needs_admin_to_rejoin
+from pknd.social.circles.members.seats import admit_guest, answer_leave_request
+from pknd.social.circles.teams.continuations import follow_variant
+from pknd.social.circles.teams.team_membership import MembershipDecision
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.circles import circle_choices, set_circle_choice
 from pknd.storage.store.social.invitations import mark_secret_sent, saved_invitations
 from pknd.storage.store.social.mailboxes import SavedMailbox

@@ -27,9 +27,9 @@ from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.small_payloads import CarriedRecords, load_records, store_payloads
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
-from pknd.storage.store.records.ingest import scope_of
+from pknd.storage.store.records.admission.ingest import scope_of
+from pknd.storage.store.records.admission.refusals import refusal_if_retracted
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.refusals import refusal_if_retracted
 from pknd.storage.store.rows import select_from_values, slice_into_batches
 from pknd.storage.store.social.teams import team_of
 

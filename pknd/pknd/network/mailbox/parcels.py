@@ -28,9 +28,9 @@ from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.network.mailbox.uploads import UploadLimit
-from pknd.storage.store.records.deliveries import mark_in_mailbox, record_receipts
-from pknd.storage.store.records.ingest import scope_of
-from pknd.storage.store.records.refusals import refusal_if_retracted
+from pknd.storage.store.records.admission.ingest import scope_of
+from pknd.storage.store.records.admission.refusals import refusal_if_retracted
+from pknd.storage.store.records.sync.deliveries import mark_in_mailbox, record_receipts
 from pknd.storage.store.social.circles import epoch_of
 
 

@@ -34,10 +34,10 @@ from pknd.network.mailbox.box import MAX_LISTED, ROUND_INTERVAL_SECONDS, Mailbox
 from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
 from pknd.network.mailbox.state import MailboxDependencies, MailboxState, state_from_log
-from pknd.social.circles.commands import reload_circle
+from pknd.social.circles.control.commands import reload_circle
 from pknd.social.circles.membership import find_managed_circle, membership
-from pknd.social.circles.team_membership import confirmation_error, conflict_error
-from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.circles.teams.team_membership import confirmation_error, conflict_error
+from pknd.social.circles.teams.team_writer import TeamWriter
 from pknd.social.trust.audiences import find_circle, match_circles
 from pknd.storage.keys.logins import Login, read_login, save_login
 from pknd.storage.store.records.lookup import StoredRecord

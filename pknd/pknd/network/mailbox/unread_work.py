@@ -14,8 +14,8 @@ from pknd.network.mailbox.packs import Packs, UnreadRecord
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.former_members import DELETING_KINDS
-from pknd.storage.store.records.waiting_titles import UnreadRecordRow, hide_unread_titles
+from pknd.storage.store.records.admission.former_members import DELETING_KINDS
+from pknd.storage.store.records.deleting.waiting_titles import UnreadRecordRow, hide_unread_titles
 from pknd.storage.store.settings import UNREAD_WORK
 
 _MAX_UNREAD_RECORDS = 1000

@@ -10,7 +10,7 @@ from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
 from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState
 from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, PackPlan
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.records.deliveries import undelivered_ids
+from pknd.storage.store.records.sync.deliveries import undelivered_ids
 
 _UPLOAD_LIMIT_LIFETIME_MS = 6 * HOUR_MS
 _MIN_UPLOAD_BYTES = 32 * 1024

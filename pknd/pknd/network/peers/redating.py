@@ -31,8 +31,8 @@ from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.people import devices_of
 

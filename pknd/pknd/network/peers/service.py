@@ -50,7 +50,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.places import count_notes_by_author
+from pknd.storage.store.records.items.places import count_notes_by_author
 from pknd.storage.store.social.device_names import device_names
 from pknd.storage.store.social.peers import (
     PeerRow,

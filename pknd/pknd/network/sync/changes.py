@@ -28,18 +28,18 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.social.circles.confirmations import mark_confirmed, unconfirmed_removals
 from pknd.social.circles.legacy.abilities import Ability, lacks_ability
-from pknd.social.circles.resealing import needs_resealing, reseal_records
-from pknd.social.circles.sections import automatic_removals, remove_stale_members
-from pknd.social.circles.team_pulls import (
+from pknd.social.circles.members.confirmations import mark_confirmed, unconfirmed_removals
+from pknd.social.circles.teams.resealing import needs_resealing, reseal_records
+from pknd.social.circles.teams.sections import automatic_removals, remove_stale_members
+from pknd.social.circles.teams.team_pulls import (
     PullReply,
     PullResult,
     answer_pull,
     ingest_pull_reply,
     people_to_notify,
 )
-from pknd.social.circles.team_upkeep import needs_upkeep, run_upkeep
+from pknd.social.circles.teams.team_upkeep import needs_upkeep, run_upkeep
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic

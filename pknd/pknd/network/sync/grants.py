@@ -19,13 +19,18 @@ from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
 from pknd.network.channel.connection import Connection
 from pknd.social.circles.membership import membership
-from pknd.social.circles.rosters import farewell_records, ingest_rosters, key_grants_for_device, past_rosters
+from pknd.social.circles.single_owner.rosters import (
+    farewell_records,
+    ingest_rosters,
+    key_grants_for_device,
+    past_rosters,
+)
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices, read_current_key
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.caps import CapCheck
-from pknd.storage.store.records.ingest import IngestStatus, ingest
-from pknd.storage.store.records.removed_devices import is_void, removal_notices, removed_at
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.removed_devices import is_void, removal_notices, removed_at
+from pknd.storage.store.records.quotas.caps import CapCheck
 from pknd.storage.store.social.circles import add_epoch, circles_of, latest_grants
 from pknd.storage.store.social.teams import (
     circle_people,

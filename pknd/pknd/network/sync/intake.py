@@ -35,16 +35,16 @@ from pkn_protocol.values import dataclass, value_class
 from pknd.network.sync.signatures import MIN_PROCESS_BATCH, SignatureVerifier
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.caps import CapCheck
-from pknd.storage.store.records.circle_quota import CircleQuota
-from pknd.storage.store.records.ingest import IngestStatus, scope_of
-from pknd.storage.store.records.lead_quota import LeadQuota
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.ingest import IngestStatus, scope_of
+from pknd.storage.store.records.admission.refusals import DROPPED
+from pknd.storage.store.records.admission.relayed import open_relay_cached
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.refusals import DROPPED
-from pknd.storage.store.records.relayed import open_relay_cached
-from pknd.storage.store.records.retention import trim_to_quota
-from pknd.storage.store.records.sums import quota_usage_of
+from pknd.storage.store.records.quotas.caps import CapCheck
+from pknd.storage.store.records.quotas.circle_quota import CircleQuota
+from pknd.storage.store.records.quotas.lead_quota import LeadQuota
+from pknd.storage.store.records.quotas.retention import trim_to_quota
+from pknd.storage.store.records.sync.sums import quota_usage_of
 from pknd.storage.store.rows import select_in
 
 _PEOPLE_KINDS = frozenset({"profile", "device", "grant", DEPARTURE})

@@ -22,7 +22,7 @@ from pkn_protocol.sync.upload import in_parts
 from pknd.network.sync.peer import SyncPeer
 from pknd.social.trust.former_readers import key_holders
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.former_members import DELETING_KINDS
+from pknd.storage.store.records.admission.former_members import DELETING_KINDS
 from pknd.storage.store.social.circles import Epoch
 from pknd.storage.store.store import Store
 

@@ -23,7 +23,7 @@ from pknd.social.trust.leads import friends_given_as_leads, readers_to_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.forgetting import forget_lead
+from pknd.storage.store.records.quotas.forgetting import forget_lead
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.leads import (
     hidden_leads,

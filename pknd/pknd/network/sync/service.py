@@ -49,17 +49,17 @@ from pknd.network.sync.store_reads import (
     read_records,
     read_rows,
 )
-from pknd.social.circles.admin_rights import find_former_admin_updates, update_former_admins
-from pknd.social.circles.departures import apply_departures, pending_departures
+from pknd.social.circles.members.admin_rights import find_former_admin_updates, update_former_admins
+from pknd.social.circles.members.departures import apply_departures, pending_departures
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import COPY_SCOPE
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.floors import all_floors
-from pknd.storage.store.records.ingest import scope_of
-from pknd.storage.store.records.lead_quota import lift_cuts
-from pknd.storage.store.records.row_feed import CommittedRowChanges
+from pknd.storage.store.records.admission.ingest import scope_of
+from pknd.storage.store.records.quotas.floors import all_floors
+from pknd.storage.store.records.quotas.lead_quota import lift_cuts
+from pknd.storage.store.records.sync.row_feed import CommittedRowChanges
 from pknd.storage.store.social.acquaintances import remember_acquaintances
 from pknd.storage.store.social.circles import Epoch, epochs
 from pknd.storage.store.social.teams import known_circles

@@ -28,9 +28,9 @@ from pknd.base import log
 from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
-from pknd.storage.store.records.circle_quota import CircleQuota
-from pknd.storage.store.records.lead_quota import LeadQuota
-from pknd.storage.store.records.retention import lift_floors
+from pknd.storage.store.records.quotas.circle_quota import CircleQuota
+from pknd.storage.store.records.quotas.lead_quota import LeadQuota
+from pknd.storage.store.records.quotas.retention import lift_floors
 
 MAX_STRANGERS = 1024
 """Limit on remembered strangers. With more, each stranger's share of the disk would be uselessly small.

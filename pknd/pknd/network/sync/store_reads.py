@@ -13,10 +13,10 @@ from pkn_protocol.records.model import Grant, Record, Sealed
 from pkn_protocol.records.recognised import RECOGNISED_MARK
 from pkn_protocol.sync.effects import ReadRecords
 from pkn_protocol.sync.facts import PUBLIC_SCOPE, RecordFacts, RowName, RowsQuery, RowsRead
+from pknd.storage.store.records.deleting.retract import retraction_of
 from pknd.storage.store.records.lookup import WireRecord, get_wire_record, resolve_short_ids
-from pknd.storage.store.records.retract import retraction_of
-from pknd.storage.store.records.row_feed import RowFeed
-from pknd.storage.store.records.sums import PeriodRow, has_expired_or_future, ids_in_period, sums_at
+from pknd.storage.store.records.sync.row_feed import RowFeed
+from pknd.storage.store.records.sync.sums import PeriodRow, has_expired_or_future, ids_in_period, sums_at
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.teams import known_circle
 

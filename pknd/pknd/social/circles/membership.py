@@ -6,9 +6,9 @@ import sqlite3
 
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.teams.team import AnyCircle, Team
-from pknd.social.circles.roster_membership import RosterMembership
-from pknd.social.circles.sections import read_stale_members
-from pknd.social.circles.team_membership import TeamMembership
+from pknd.social.circles.single_owner.roster_membership import RosterMembership
+from pknd.social.circles.teams.sections import read_stale_members
+from pknd.social.circles.teams.team_membership import TeamMembership
 from pknd.social.trust.audiences import find_circle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.teams import known_circle

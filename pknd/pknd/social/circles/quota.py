@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.circle_quota import CircleQuota
+from pknd.storage.store.records.quotas.circle_quota import CircleQuota
 
 
 def circle_quota(view: PeopleView, max_disk: int) -> CircleQuota:

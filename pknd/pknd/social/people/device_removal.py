@@ -20,17 +20,17 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.facts import Progress
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.social.circles.key_rotation import rotate_circle_keys
-from pknd.social.circles.team_upkeep import find_intruders, save_device_loss
+from pknd.social.circles.single_owner.key_rotation import rotate_circle_keys
+from pknd.social.circles.teams.team_upkeep import find_intruders, save_device_loss
 from pknd.social.people.devices import Devices, find_device
 from pknd.social.people.removal_plan import Cutoff, RemovalPlan, choose_cutoff, plan_removal
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import load_author_key
-from pknd.storage.store.records.ingest import IngestStatus, ingest
-from pknd.storage.store.records.removed_devices import ids_listed_as_valid, removed_at
-from pknd.storage.store.records.void_records import delete_void_records
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, removed_at
+from pknd.storage.store.records.admission.void_records import delete_void_records
 from pknd.storage.store.social.circles import rosters, unrecovered_circles
 from pknd.storage.store.social.recovery import forget_void_states, recovery_progress, restore_state
 from pknd.storage.store.social.teams import (

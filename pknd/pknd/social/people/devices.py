@@ -15,7 +15,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.peers import get_peer
 

@@ -14,7 +14,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.keys.device_record import read_device_record, save_device_record
 from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.pause import RECOVERY, Rollback, save_rollback
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import LEADS_BY_DEFAULT, OWN_STATE, STARTED_WITHOUT_NAME
 from pknd.storage.store.social.people import device_block, device_record_id

@@ -20,10 +20,11 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.membership import Membership, mark
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle, Roster, seal_roster
-from pknd.social.circles.rosters import members_without, write_roster
+from pknd.social.circles.single_owner.rosters import members_without, write_roster
 from pknd.social.people.future_records import CopyWriter, IneffectiveCopy
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     StoredRecord,
@@ -32,7 +33,6 @@ from pknd.storage.store.records.lookup import (
     stored_from_row,
     time_of,
 )
-from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.settings import OWN_STATE, ROSTER_CORRECTED_AT
 from pknd.storage.store.social.circles import epoch_of, rosters
 from pknd.storage.store.social.people import device_record_id

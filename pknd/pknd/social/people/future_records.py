@@ -37,8 +37,11 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.former_members import DELETING_KINDS
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.former_members import DELETING_KINDS
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.refusals import CORRECTED_KINDS
+from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.deleting.retract import undo_retraction
 from pknd.storage.store.records.lookup import (
     CLOCK_CORRECTION_MS,
     COLUMNS,
@@ -46,9 +49,6 @@ from pknd.storage.store.records.lookup import (
     get_record,
     stored_from_row,
 )
-from pknd.storage.store.records.refusals import CORRECTED_KINDS
-from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.retract import undo_retraction
 from pknd.storage.store.social.circles import epoch_of
 
 _REDATABLE_KINDS_SQL = ", ".join(

@@ -22,7 +22,7 @@ from pkn_protocol.records.recovery import KIND, MAX_PARTS, SelfState, recovery_r
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import ingest, scope_of
+from pknd.storage.store.records.admission.ingest import ingest, scope_of
 from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import devices_of

@@ -21,7 +21,7 @@ from pkn_protocol.records.model import (
 )
 from pkn_protocol.values import dataclass, value_class
 from pknd.storage.keys.secrets import Keys
-from pknd.storage.store.records.removed_devices import ids_listed_as_valid
+from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid
 from pknd.storage.store.social.own_settings import stored_settings
 
 _TALLIED_RECORD_KINDS = ITEM_KINDS | ABOUT_KINDS | STANDING_KINDS

@@ -17,9 +17,9 @@ from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.base.listeners import Listeners
-from pknd.social.circles.admin_rights import find_new_admins, grant_admin_rights
-from pknd.social.circles.key_rotation import devices_needing_rotation, rotate_circle_keys
-from pknd.social.circles.rosters import (
+from pknd.social.circles.members.admin_rights import find_new_admins, grant_admin_rights
+from pknd.social.circles.single_owner.key_rotation import devices_needing_rotation, rotate_circle_keys
+from pknd.social.circles.single_owner.rosters import (
     circles_needing_repair,
     grant_to_new_devices,
     remove_from_circles,
@@ -42,12 +42,12 @@ from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.forgetting import forget_blocked
-from pknd.storage.store.records.ingest import scope_of
-from pknd.storage.store.records.places import count_notes_by_author
-from pknd.storage.store.records.relayed import relayed_name_of
-from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.records.versions import set_near_authors
+from pknd.storage.store.records.admission.ingest import scope_of
+from pknd.storage.store.records.admission.relayed import relayed_name_of
+from pknd.storage.store.records.admission.removed_devices import removed_at
+from pknd.storage.store.records.items.places import count_notes_by_author
+from pknd.storage.store.records.items.versions import set_near_authors
+from pknd.storage.store.records.quotas.forgetting import forget_blocked
 from pknd.storage.store.social.acquaintances import acquaintances, remember_acquaintances
 from pknd.storage.store.social.circle_members import (
     MembershipChange,

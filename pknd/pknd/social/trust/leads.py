@@ -14,8 +14,8 @@ from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import readers_of
 from pkn_protocol.trust.leads import MAX_PARTNER_TEAM_SIZE, Partners, current_lead_lists, leads_disk_budget
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lead_quota import LeadQuota
-from pknd.storage.store.records.tellers import owners_told_by
+from pknd.storage.store.records.discussion.tellers import owners_told_by
+from pknd.storage.store.records.quotas.lead_quota import LeadQuota
 from pknd.storage.store.social.leads import lead_lists, leads_left_out_by_quota, people_with_public_items
 
 

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.settings import GRANTED_DEVICES
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epochs_of, latest_grants
 from pknd.storage.store.social.people import devices_of, opinions

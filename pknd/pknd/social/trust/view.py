@@ -26,7 +26,7 @@ from pkn_protocol.values import dataclass
 from pknd.social.trust.member_names import MemberNames, index_member_names
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
-from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.settings import LEADS_BY_DEFAULT, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import recorded_circles, recorded_members

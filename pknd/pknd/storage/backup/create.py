@@ -40,7 +40,7 @@ from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.engine.traces import erase_from_copy
 from pknd.storage.store.errors import BackupFailed
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.kept_records import has_kept_tables
+from pknd.storage.store.records.deleting.kept_records import has_kept_tables
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.social.people import device_block
 

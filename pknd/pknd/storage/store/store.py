@@ -41,9 +41,9 @@ from pknd.storage.store.engine.writer import GroupWriter
 from pknd.storage.store.errors import StoreReplaced, translate_error
 from pknd.storage.store.index import index
 from pknd.storage.store.pause import SharingPause
-from pknd.storage.store.records.kept_records import saved_items
-from pknd.storage.store.records.row_feed import RowFeed
-from pknd.storage.store.records.versions import refresh_stale_items
+from pknd.storage.store.records.deleting.kept_records import saved_items
+from pknd.storage.store.records.items.versions import refresh_stale_items
+from pknd.storage.store.records.sync.row_feed import RowFeed
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]

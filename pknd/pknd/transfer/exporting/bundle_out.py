@@ -36,13 +36,13 @@ from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import (
     get_by_rowid,
     get_record,
     outgoing_records_of,
     standing_records_of,
 )
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.social.circles import epochs_of, latest_grants
 from pknd.storage.store.social.people import device_record_id
 from pknd.transfer.exporting.contents import ContentFetcher

@@ -17,8 +17,8 @@ from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current_text
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_by_rowid
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.layout import ExportedItem
 

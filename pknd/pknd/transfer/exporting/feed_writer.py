@@ -31,7 +31,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
 from pknd.transfer.exporting.rss import render_rss
 

@@ -29,7 +29,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original_error
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.sources.source_files import source_at
 

@@ -23,9 +23,9 @@ from pknd.library.links.targets import outermost_folders
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.places import Place, place_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, list_items, stored_versions
-from pknd.storage.store.records.places import Place, place_of
-from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import Source, all_sources
 from pknd.transfer.exporting.file_names import (

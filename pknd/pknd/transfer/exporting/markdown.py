@@ -39,9 +39,9 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, stored_versions
-from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.contents import ContentFetcher, read_chunks

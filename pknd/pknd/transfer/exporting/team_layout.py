@@ -33,13 +33,13 @@ from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
 from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.folder_settings import folder_setting_of
-from pknd.storage.store.records.links import linking_items
+from pknd.storage.store.records.discussion.remarks import first_version_id, remarks_on
+from pknd.storage.store.records.folders.folder_settings import folder_setting_of
+from pknd.storage.store.records.folders.trees import Folder, whole_tree_reader
+from pknd.storage.store.records.items.links import linking_items
+from pknd.storage.store.records.items.places import FRONT_PAGE_NAMES, place_of
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, stored_versions
-from pknd.storage.store.records.places import FRONT_PAGE_NAMES, place_of
-from pknd.storage.store.records.remarks import first_version_id, remarks_on
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import Folder, whole_tree_reader
 from pknd.transfer.exporting.file_names import PathAllocator, portable_path
 from pknd.transfer.exporting.front_matter import format_date
 from pknd.transfer.exporting.layout import ExportedItem, describe_item, file_name, select_versions

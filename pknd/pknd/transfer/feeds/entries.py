@@ -23,8 +23,8 @@ from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record, stored_versions
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
     StoredEntry,

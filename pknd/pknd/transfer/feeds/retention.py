@@ -25,7 +25,7 @@ from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.sources.feeds import (
     downloads_to_prolong,
     entries_to_keep,

@@ -15,8 +15,8 @@ from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.transfer.folders.missing import MissingFiles
 from pknd.transfer.folders.own_thread import run_in_own_thread
 from pknd.transfer.folders.scan import FolderScan
-from pknd.transfer.importing.renamed_folders import RenamedFolders, RenamedFolderSearch
-from pknd.transfer.importing.vanished_folders import find_vanished_folders
+from pknd.transfer.importing.kept_back.renamed_folders import RenamedFolders, RenamedFolderSearch
+from pknd.transfer.importing.kept_back.vanished_folders import find_vanished_folders
 
 _MIN_MOMENT_S = 0.25
 _MAX_MOMENT_S = 60.0

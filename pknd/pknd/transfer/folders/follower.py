@@ -57,7 +57,7 @@ from pknd.transfer.folders.scan import (
 )
 from pknd.transfer.importing.file_selection import SelectedFiles, waiting_folders
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.merge_conflicts import CONFLICT_IN_CODE_NOTICE
+from pknd.transfer.importing.kept_back.merge_conflicts import CONFLICT_IN_CODE_NOTICE
 from pknd.transfer.importing.scan import describe_failure
 
 WATCHED_SCAN_INTERVAL_S = 600.0

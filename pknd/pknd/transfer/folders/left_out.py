@@ -29,20 +29,20 @@ from pknd.storage.store.sources.kept_back import (
 from pknd.transfer.folders.events import FolderWatcher
 from pknd.transfer.folders.own_thread import run_in_own_thread
 from pknd.transfer.importing.file_hashes import hash_file
-from pknd.transfer.importing.kept_back_matches import (
+from pknd.transfer.importing.kept_back.kept_back_matches import (
     build_lasting_row,
     find_kept_back_rows,
     has_template_text,
     is_copy_of,
 )
-from pknd.transfer.importing.kept_back_rows import (
+from pknd.transfer.importing.kept_back.kept_back_rows import (
     RememberedPath,
     build_left_out_rows,
     folders_to_remember,
     is_content_shared,
     single_files_to_remember,
 )
-from pknd.transfer.importing.templates import TemplateFinder
+from pknd.transfer.importing.kept_back.templates import TemplateFinder
 
 _RELIST_INTERVAL_S = 600.0
 """Time between two listings of watched folders. Listings are still needed, since an event may get lost."""

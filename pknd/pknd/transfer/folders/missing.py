@@ -32,9 +32,9 @@ from pknd.storage.store.sources.source_files import (
     sources_below,
 )
 from pknd.transfer.folders.scan import FolderScan
-from pknd.transfer.importing.missing_files import find_missing_files
-from pknd.transfer.importing.moved_texts import published_text
-from pknd.transfer.importing.templates import TemplateFinder
+from pknd.transfer.importing.kept_back.templates import TemplateFinder
+from pknd.transfer.importing.matching.moved_texts import published_text
+from pknd.transfer.importing.reporting.missing_files import find_missing_files
 
 _MIN_SIMILARITY = 0.5
 """The similarity from which a new file may be a renamed copy of a missing note. It is Git's default."""

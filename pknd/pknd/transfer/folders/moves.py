@@ -14,7 +14,7 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.library.sources.files import snapshot_file
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.sources.source_files import source_at
-from pknd.transfer.importing.moved_texts import find_moves
+from pknd.transfer.importing.matching.moved_texts import find_moves
 
 
 class MoveTracker:

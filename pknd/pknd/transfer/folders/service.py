@@ -35,7 +35,7 @@ from pknd.social.trust.audiences import audience_label, find_audience, widens_au
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.folders import (
     FollowedFolder,
     follow_folder,
@@ -47,9 +47,8 @@ from pknd.transfer.folders.follower import FolderFollower, files_with_erased_wor
 from pknd.transfer.folders.own_thread import run_in_own_thread
 from pknd.transfer.folders.scan import scan_folder
 from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files
-from pknd.transfer.importing.folder_planning import needs_folder_name_consent
 from pknd.transfer.importing.import_files import Importer
-from pknd.transfer.importing.left_behind import (
+from pknd.transfer.importing.reporting.left_behind import (
     LEFT_OUT_AUDIENCE,
     find_still_shared,
     find_unreported_attachments,
@@ -57,8 +56,9 @@ from pknd.transfer.importing.left_behind import (
     report_overshared_items,
     with_overshared_items,
 )
-from pknd.transfer.importing.sent_copies import sent_copy_notes
-from pknd.transfer.importing.unpacked_exports import SHARED_EARLY_NOTICE
+from pknd.transfer.importing.reporting.sent_copies import sent_copy_notes
+from pknd.transfer.importing.round_trip.unpacked_exports import SHARED_EARLY_NOTICE
+from pknd.transfer.importing.structure.folder_planning import needs_folder_name_consent
 
 
 class FollowedFolderService:

@@ -1,0 +1,1 @@
+"""Import of files and folders. Read `import_files.py` first."""

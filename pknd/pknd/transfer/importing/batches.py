@@ -32,13 +32,13 @@ from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import FilePlan, draft_file_version
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.imports import add_imported_items, begin_import
 from pknd.transfer.importing.analysis_pool import AnalysisPool
-from pknd.transfer.importing.folder_planning import FolderPlan
-from pknd.transfer.importing.relinking import link_targets
+from pknd.transfer.importing.reporting.sent_copies import sent_copy_notes
 from pknd.transfer.importing.scan import ImportScan, describe_failure
-from pknd.transfer.importing.sent_copies import sent_copy_notes
+from pknd.transfer.importing.structure.folder_planning import FolderPlan
+from pknd.transfer.importing.structure.relinking import link_targets
 
 BATCH_FILES = 256
 """Files that are stored together: one transaction and one fsync."""

@@ -34,7 +34,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS, canonical_path
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import FilePlan, plan_as_page, plan_file
-from pknd.social.circles.read_only import check_writer
+from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -51,42 +51,46 @@ from pknd.storage.store.sources.source_files import (
     update_source_details,
 )
 from pknd.storage.store.sources.standalone import mark_standalone
-from pknd.transfer.importing.account import build_import_report
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
-from pknd.transfer.importing.converted_exports import ConvertedExports
-from pknd.transfer.importing.doubted_files import DOUBTED_REASON, mark_doubted_files
-from pknd.transfer.importing.exports import ExportConverter, collapse_export_paths
 from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files, waiting_folders, walk_request
-from pknd.transfer.importing.folder_planning import FolderPlan, FolderPlanner
-from pknd.transfer.importing.item_matching import keep_current_folders, match_existing_items
-from pknd.transfer.importing.kept_back_check import KeptBackCheck
-from pknd.transfer.importing.kept_back_rows import (
+from pknd.transfer.importing.kept_back.doubted_files import DOUBTED_REASON, mark_doubted_files
+from pknd.transfer.importing.kept_back.kept_back_check import KeptBackCheck
+from pknd.transfer.importing.kept_back.kept_back_rows import (
     build_left_out_rows,
     folders_to_remember,
     single_files_to_remember,
 )
-from pknd.transfer.importing.left_behind import describe_left_item, find_replaced_versions, publish_redirects
-from pknd.transfer.importing.missing_files import find_missing_files
-from pknd.transfer.importing.moved_folders import match_moved_folders
-from pknd.transfer.importing.newly_private import (
+from pknd.transfer.importing.kept_back.newly_private import (
     find_earlier_drawings,
     mark_newly_private,
     skip_named_archives,
 )
-from pknd.transfer.importing.older_sources import migrate_sources
-from pknd.transfer.importing.ordering import apply_navigations
-from pknd.transfer.importing.own_exports import DELETED_REASON
-from pknd.transfer.importing.relinking import dead_link_notes, may_lack_links, relink
-from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, describe_failure
-from pknd.transfer.importing.sent_copies import sent_copy_notes
-from pknd.transfer.importing.team_wikis import restore_wikis
-from pknd.transfer.importing.unmarked_notes import warn_of_unmarked_notes
-from pknd.transfer.importing.withheld import (
+from pknd.transfer.importing.matching.item_matching import keep_current_folders, match_existing_items
+from pknd.transfer.importing.matching.moved_folders import match_moved_folders
+from pknd.transfer.importing.matching.older_sources import migrate_sources
+from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
+from pknd.transfer.importing.other_programs.exports import ExportConverter, collapse_export_paths
+from pknd.transfer.importing.reporting.account import build_import_report
+from pknd.transfer.importing.reporting.left_behind import (
+    describe_left_item,
+    find_replaced_versions,
+    publish_redirects,
+)
+from pknd.transfer.importing.reporting.missing_files import find_missing_files
+from pknd.transfer.importing.reporting.sent_copies import sent_copy_notes
+from pknd.transfer.importing.reporting.unmarked_notes import warn_of_unmarked_notes
+from pknd.transfer.importing.reporting.withheld import (
     check_uncovered_pictures,
     narrow_audience_notes,
     withheld_file_notes,
 )
+from pknd.transfer.importing.round_trip.own_exports import DELETED_REASON
+from pknd.transfer.importing.round_trip.team_wikis import restore_wikis
+from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan, describe_failure
+from pknd.transfer.importing.structure.folder_planning import FolderPlan, FolderPlanner
+from pknd.transfer.importing.structure.ordering import apply_navigations
+from pknd.transfer.importing.structure.relinking import dead_link_notes, may_lack_links, relink
 
 _FILES_PER_READ = 128
 _LARGE_IMPORT_FILES = 5000

@@ -54,7 +54,7 @@ from pknd.social.trust.audiences import choose_audience, clamp_audience, widens_
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import is_withdrawn
+from pknd.storage.store.records.items.audience_changes import is_withdrawn
 from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import (
     Source,
@@ -70,25 +70,25 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_items_outside
-from pknd.transfer.importing.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
 from pknd.transfer.importing.content_cache import ContentCache
-from pknd.transfer.importing.converted_exports import ConvertedExports
-from pknd.transfer.importing.former_addresses import FormerAddresses
-from pknd.transfer.importing.known_entries import KnownBookmarks
-from pknd.transfer.importing.merge_conflicts import find_merge_conflict
-from pknd.transfer.importing.moved_texts import find_moves, find_moves_into_ignored
-from pknd.transfer.importing.outside_notes import find_published_embeds, links_in_left_out_notes
-from pknd.transfer.importing.own_exports import ListedFile, OwnExports, ReadFile, SeparateCopy
-from pknd.transfer.importing.returning_files import ExportMatch
-from pknd.transfer.importing.sites import SCAFFOLDING, SiteFinder
-from pknd.transfer.importing.team_files import TeamFiles
-from pknd.transfer.importing.unpacked_exports import (
+from pknd.transfer.importing.kept_back.merge_conflicts import find_merge_conflict
+from pknd.transfer.importing.matching.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
+from pknd.transfer.importing.matching.known_entries import KnownBookmarks
+from pknd.transfer.importing.matching.moved_texts import find_moves, find_moves_into_ignored
+from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
+from pknd.transfer.importing.other_programs.former_addresses import FormerAddresses
+from pknd.transfer.importing.other_programs.sites import SCAFFOLDING, SiteFinder
+from pknd.transfer.importing.other_programs.vault_folders import VaultFolders
+from pknd.transfer.importing.round_trip.own_exports import ListedFile, OwnExports, ReadFile, SeparateCopy
+from pknd.transfer.importing.round_trip.returning_files import ExportMatch
+from pknd.transfer.importing.round_trip.team_files import TeamFiles
+from pknd.transfer.importing.round_trip.unpacked_exports import (
     SHARED_EARLY_NOTICE,
     UnconvertedNotionFiles,
     find_parts_shared_early,
     match_converted_notion_file,
 )
-from pknd.transfer.importing.vault_folders import VaultFolders
+from pknd.transfer.importing.structure.outside_notes import find_published_embeds, links_in_left_out_notes
 
 _PLAIN_TEXT_SUFFIX = ".txt"
 _UNLINKED_FILE_OMISSION = OmissionKind(

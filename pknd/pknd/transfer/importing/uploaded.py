@@ -22,7 +22,7 @@ from pknd.social.trust.audiences import find_audience
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.sources.uploads import forget_uploaded
-from pknd.transfer.importing.folder_planning import forget_import_root
+from pknd.transfer.importing.structure.folder_planning import forget_import_root
 
 
 class UploadFolders:

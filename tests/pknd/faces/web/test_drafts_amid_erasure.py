@@ -9,7 +9,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES
 from pkn_protocol.records.ids import did_key, parse_cid
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import decode_stored
 from tests.support.audience_changes import change_audience
 from tests.support.authoring import seen

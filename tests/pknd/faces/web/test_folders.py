@@ -17,7 +17,7 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.records.ids import cid_text
-from pknd.storage.store.records.folder_names import readable_name
+from pknd.storage.store.records.folders.folder_names import readable_name
 from tests.support.authoring import seen
 from tests.support.folders import imported, items, write
 from tests.support.inside import Inside

@@ -20,7 +20,7 @@ from pknd.library.reading.folders import TrashPlan
 from pknd.library.reading.recent_changes import Change
 from pknd.storage.backup.envelope import Header
 from pknd.storage.store.private_drafts import DraftFile
-from pknd.storage.store.records.trees import FolderEntry
+from pknd.storage.store.records.folders.trees import FolderEntry
 from tests.support.page import Browser, anna, browser, published
 
 __all__ = ["anna", "browser"]

@@ -30,8 +30,8 @@ from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.versions import set_near_authors
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.social.people import forget_opinion, set_opinion
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person

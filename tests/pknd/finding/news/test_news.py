@@ -17,8 +17,8 @@ from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.finding.news.collector import MATCH_QUEUE_SIZE, MAX_WATCHERS
 from pknd.storage.store.news import unread as store_news
+from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.settings import DOUBTED_AUTHOR
 from tests.pknd.finding.news.conftest import Reader, titles, told
 from tests.support.people import NOW, Person

@@ -27,9 +27,9 @@ from pknd.daemon import Daemon
 from pknd.library.editing.copies import require_item_body
 from pknd.library.editing.filing import place_items, save_folder_settings
 from pknd.social.trust.audiences import find_audience
-from pknd.storage.store.records.folder_settings import folder_setting_of
+from pknd.storage.store.records.folders.folder_settings import folder_setting_of
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import stored_versions
-from pknd.storage.store.records.states import state_of
 from tests.support import inside_node
 from tests.support.audience_changes import PICTURE, change_audience, lists, write
 from tests.support.authoring import TEXT, friends, reads, refused, seen, text_of

@@ -16,9 +16,9 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records import lookup
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.versions import refresh_stale_items
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.versions import refresh_stale_items
 from pknd.storage.store.store import Store
 from tests.protocol.pages.members import CIRCLE, payload_of, person
 from tests.support.inside import Inside

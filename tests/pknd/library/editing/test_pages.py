@@ -18,10 +18,10 @@ from pkn_protocol.records.ids import cid_text, parse_cid, raw_cid
 from pkn_protocol.records.model import Payload
 from pknd.base.errors import DomainError
 from pknd.library.versions.successors import order_replaced_ids
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.lookup import stored_versions
-from pknd.storage.store.records.versions import set_near_authors
 from tests.support.authoring import TEXT, friends, reaches, refused, seen
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person

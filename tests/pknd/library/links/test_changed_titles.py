@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.daemon import Daemon
 from pknd.library.editing.placing import draft_placement
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.items.states import state_of
 from tests.support.audience_changes import write
 from tests.support.authoring import friends, seen
 from tests.support.inside import Inside

@@ -28,7 +28,7 @@ from pknd.base.errors import DomainError
 from pknd.library.editing.filing import move_to_folders
 from pknd.library.publishing.gate import Gate
 from pknd.library.wiring import LibraryWing
-from pknd.social.circles.roles import RoleCommands
+from pknd.social.circles.control.roles import RoleCommands
 from pknd.social.trust.own_circles import granted_devices
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.social.circles import epochs_of

@@ -27,8 +27,8 @@ from pknd.formats.recognition.programs import RecognitionFailed
 from pknd.formats.recognition.steps import RecognitionStep
 from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.library.recognition.writing import replace_words, write_words
-from pknd.storage.store.records.recognised import stored_words
-from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.discussion.recognised import stored_words
+from pknd.storage.store.records.items.states import current_version, state_of
 from tests.support import settling
 from tests.support.audience_changes import change_audience
 from tests.support.harness import running

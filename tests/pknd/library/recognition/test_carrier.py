@@ -21,7 +21,7 @@ from pknd.base.errors import DomainError
 from pknd.library.publishing.gate import recognised_word_drafts
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantExchange
-from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.items.states import current_version
 from tests.support.apart import Apart, awake, visit
 from tests.support.audience_changes import change_audience
 from tests.support.harness import running, wait_for

@@ -19,7 +19,7 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph, RecognisedPart
 from pknd.library.publishing.gate import recognised_word_drafts
-from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.items.states import current_version
 from tests.support import settling
 from tests.support.disk import small_volume
 from tests.support.harness import running, wait_for

@@ -35,11 +35,11 @@ from pknd.library.remarks.relay import RemarkRelay
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.salvage import salvage
-from pknd.storage.store.records.floors import Floor, raise_author_floor
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.admission.relayed import MAX_RELAYED_REMARKS
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.relayed import MAX_RELAYED_REMARKS
-from pknd.storage.store.records.sums import PeriodRow, add_to_sum, quota_usage_of
+from pknd.storage.store.records.quotas.floors import Floor, raise_author_floor
+from pknd.storage.store.records.sync.sums import PeriodRow, add_to_sum, quota_usage_of
 from pknd.storage.store.social.circles import add_epoch, latest_grants
 from pknd.storage.store.social.people import devices_of, set_opinion
 from tests.support.empty_store import new_database

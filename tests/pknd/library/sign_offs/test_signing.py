@@ -36,8 +36,8 @@ from pkn_protocol.sign_offs.proof import check_proof
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.version_drafts import UnsignedVersion
-from pknd.social.circles.roles import RoleCommands
-from pknd.storage.store.records.ingest import ingest
+from pknd.social.circles.control.roles import RoleCommands
+from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.authoring import refused, seen
 from tests.support.forging import key_of, publish_unplanned, write_record
 from tests.support.inside import Inside

@@ -32,8 +32,8 @@ from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.store.contents.blocks import get_block, is_complete, sum_record_bytes
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.partials import PartialFile
+from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
-from pknd.storage.store.records.removal import remove_records
 from tests.support.disk import small_volume
 from tests.support.inside import Inside, until
 from tests.support.party import LOOPBACK, Party

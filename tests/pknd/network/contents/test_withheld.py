@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Payload
 from pknd.network.contents import withheld_texts
 from pknd.network.contents.withheld_texts import STRIKE_LIMIT, WithheldTexts, find_resolved_records
 from pknd.storage.store.contents.blocks import set_complete
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.people import NOW, Person
 
 MINUTE, HOUR = 60.0, 3600.0

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.daemon import Daemon
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from tests.support.inside import Inside, until
 from tests.support.links import in_step
 from tests.support.settling import settle

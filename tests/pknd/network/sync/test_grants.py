@@ -19,7 +19,7 @@ from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, ensure_current_key
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs_of
 from pknd.storage.store.social.people import set_opinion
 from tests.support.people import NOW, Person

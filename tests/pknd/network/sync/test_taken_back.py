@@ -5,7 +5,7 @@ from __future__ import annotations
 from pkn_protocol.records.model import Comment
 from pknd.network.sync.intake import Intake
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from tests.support.people import NOW, Person
 
 

@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.errors import DomainError
-from pknd.social.circles.service import CircleService
+from pknd.social.circles.control.service import CircleService
 from tests.support.office import circles, open_office
 
 pytestmark = pytest.mark.slow

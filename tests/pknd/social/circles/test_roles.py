@@ -17,7 +17,7 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
-from pknd.social.circles.roles import RoleCommands
+from pknd.social.circles.control.roles import RoleCommands
 from tests.support.authoring import refused, seen, text_of
 from tests.support.forging import write_record
 from tests.support.homes import back_up, go_back
@@ -49,7 +49,7 @@ async def roles(at: Inside, circle: str = CIRCLE) -> dict[str, str]:
 @contextmanager
 def changed_program() -> Iterator[None]:
     """Take away the refusal of a reader's own machine."""
-    with patch("pknd.social.circles.read_only.readers_of", lambda _: frozenset()):
+    with patch("pknd.social.circles.members.read_only.readers_of", lambda _: frozenset()):
         yield
 
 

@@ -21,7 +21,7 @@ from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys, read_author_seed, recover_keys
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.circles import epochs_of
 from pknd.storage.store.social.people import opinions, set_opinion, withdraw_opinion
 from pknd.storage.store.store import Store

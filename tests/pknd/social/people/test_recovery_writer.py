@@ -20,7 +20,7 @@ from pknd.social.trust.own_circles import TRUSTED, ensure_current_key
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.social.recovery import own_recovery_records
 from pknd.storage.store.store import Store

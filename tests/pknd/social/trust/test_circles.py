@@ -15,7 +15,7 @@ from pknd.social.people.founding_records import write_founding_records
 from pknd.social.trust.own_circles import TRUSTED, ensure_current_key, retire_trusted_key, write_grants
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.store import Store
 

@@ -7,9 +7,9 @@ from random import Random
 
 import pytest
 
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import store_counts
-from pknd.storage.store.records.retention import bytes_of_author
+from pknd.storage.store.records.quotas.retention import bytes_of_author
 from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person
 

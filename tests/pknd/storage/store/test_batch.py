@@ -17,8 +17,8 @@ from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.local import statistics_of
 from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.ingest import IngestOutcome, IngestStatus, ingest
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.ingest import IngestOutcome, IngestStatus, ingest
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 from tests.support.sizes import examples

@@ -34,7 +34,7 @@ from pknd.storage.store.contents.missing import (
     missing_rows_by_authors,
 )
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.settings import OWNER
 from tests.support.people import NOW, Person
 from tests.support.settling import settle

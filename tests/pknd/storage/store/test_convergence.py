@@ -16,10 +16,10 @@ from hypothesis import strategies as st
 from pkn_protocol.reconciliation.sums import PeriodSum
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.lookup import ItemFilter, get_record, list_items
-from pknd.storage.store.records.sums import PeriodRow, sums_at
-from pknd.storage.store.records.versions import set_near_authors
+from pknd.storage.store.records.sync.sums import PeriodRow, sums_at
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 from tests.support.sizes import examples

@@ -11,7 +11,7 @@ import pytest
 
 from pknd.storage.store.engine import corruption
 from pknd.storage.store.errors import StoreReplaced
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 

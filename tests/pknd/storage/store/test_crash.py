@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Item
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.engine.database import was_closed_cleanly
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.sums import PeriodRow, sums_at
+from pknd.storage.store.records.sync.sums import PeriodRow, sums_at
 from pknd.storage.store.store import Store
 from tests.support.people import Person
 
@@ -31,7 +31,7 @@ from pathlib import Path
 from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Payload
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_block
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 

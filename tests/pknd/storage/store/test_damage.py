@@ -12,7 +12,7 @@ import pytest
 from pknd.base.advice import with_advice
 from pknd.storage.store.engine.backups import intact_backups, list_backups
 from pknd.storage.store.errors import StoreDamaged
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.store import Store
 from tests.support.homes import filled_home

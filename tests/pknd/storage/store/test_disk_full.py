@@ -16,7 +16,7 @@ from pknd.storage.store.contents.blocks import get_block, put_block
 from pknd.storage.store.engine.backups import list_backups, make_backup
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import DiskFull
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import get_record, store_counts
 from pknd.storage.store.store import Store
 from tests.support.disk import small_volume

@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Payload, Record
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_block
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.engine.erasure import release_database_pages
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import store_counts
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.store import Store

@@ -15,9 +15,9 @@ from pkn_protocol.text.analysis import analyse
 from pknd.storage.store.contents.blocks import is_complete, put_block, set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.floors import Floor, floor_of, raise_author_floor
-from pknd.storage.store.records.forgetting import forget_stranger
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.deleting.removal import remove_expired
+from pknd.storage.store.records.deleting.retract import retraction_of
 from pknd.storage.store.records.lookup import (
     ItemFilter,
     get_record,
@@ -27,9 +27,9 @@ from pknd.storage.store.records.lookup import (
     store_counts,
     stored_versions,
 )
-from pknd.storage.store.records.removal import remove_expired
-from pknd.storage.store.records.retract import retraction_of
-from pknd.storage.store.records.sums import sums_at
+from pknd.storage.store.records.quotas.floors import Floor, floor_of, raise_author_floor
+from pknd.storage.store.records.quotas.forgetting import forget_stranger
+from pknd.storage.store.records.sync.sums import sums_at
 from pknd.storage.store.social.people import claimed_names, devices_of, set_opinion
 from tests.support.people import NOW, Person
 

@@ -11,7 +11,7 @@ from pknd.finding.search.matching.local import filter_documents
 from pknd.storage.store.contents.missing import missing_content_rows
 from pknd.storage.store.index import index, recent
 from pknd.storage.store.news.unread import count_unseen
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.lookup import (
     ItemFilter,
     current_record,
@@ -19,7 +19,7 @@ from pknd.storage.store.records.lookup import (
     records_of_kind,
     store_counts,
 )
-from pknd.storage.store.records.retention import disk_usage, strangers_to_evict
+from pknd.storage.store.records.quotas.retention import disk_usage, strangers_to_evict
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.trust.leads import LeadList
-from pknd.storage.store.records.lead_quota import LeadQuota
+from pknd.storage.store.records.quotas.lead_quota import LeadQuota
 from pknd.storage.store.social.leads import put_lead_list
 from tests.support.people import NOW, Person
 

@@ -10,10 +10,10 @@ import pytest
 from pkn_protocol.records.ids import Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import link_key
-from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.lookup import backlinks, get_record
-from pknd.storage.store.records.versions import set_near_authors
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 

@@ -41,7 +41,7 @@ from pknd.storage.store.errors import (
 )
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import get_record, store_counts
 from pknd.storage.store.store import Store
 from tests.support.homes import filled_home, garbage

@@ -9,7 +9,7 @@ import pytest
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.records.model import Profile, Vouch
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.settings import WEB_PORT
 from pknd.storage.store.social import peers
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of, epochs_of

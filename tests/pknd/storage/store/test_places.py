@@ -10,12 +10,12 @@ import pytest
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item, Unknown
-from pknd.storage.store.records.departures import apply_departure, reinstate_writer
-from pknd.storage.store.records.folder_settings import folder_setting_of
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.departures import apply_departure, reinstate_writer
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.folders.folder_settings import folder_setting_of
+from pknd.storage.store.records.folders.trees import TreeReader
 from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.trees import TreeReader
 from tests.support.empty_store import new_database
 from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person

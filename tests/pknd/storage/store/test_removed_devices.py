@@ -21,11 +21,11 @@ from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Comment, Grant, Profile, Rating, Record, Retraction, Vouch
 from pkn_protocol.records.rosters import named_circles, seal_roster
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.void_records import resume_removals
+from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.versions import set_near_authors
-from pknd.storage.store.records.void_records import resume_removals
 from pknd.storage.store.social.circles import add_epoch, latest_grants, rosters
 from pknd.storage.store.social.people import claimed_names, devices_of
 from tests.support.people import NOW, Person

@@ -14,11 +14,11 @@ from pkn_protocol.reconciliation.rows import RowSum
 from pkn_protocol.reconciliation.sums import comparison_instant
 from pkn_protocol.sync.facts import RowName
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.floors import Floor, raise_author_floor
-from pknd.storage.store.records.forgetting import forget_blocked
-from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.removal import remove_expired
-from pknd.storage.store.records.row_feed import CommittedRowChanges
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.deleting.removal import remove_expired
+from pknd.storage.store.records.quotas.floors import Floor, raise_author_floor
+from pknd.storage.store.records.quotas.forgetting import forget_blocked
+from pknd.storage.store.records.sync.row_feed import CommittedRowChanges
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 

@@ -15,8 +15,8 @@ from pknd.storage.backup.create import _snapshot_database
 from pknd.storage.home import open_home
 from pknd.storage.store.engine.corruption import check_integrity
 from pknd.storage.store.index.index import removed_documents
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.disk import files_with
 from tests.support.empty_store import copy_database

@@ -18,13 +18,13 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Profile, Record
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.records.floors import Floor, floor_of, raise_author_floor
-from pknd.storage.store.records.forgetting import forget_blocked
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.deleting.removal import remove_expired
+from pknd.storage.store.records.deleting.retract import retraction_of
 from pknd.storage.store.records.lookup import get_record
-from pknd.storage.store.records.removal import remove_expired
-from pknd.storage.store.records.retract import retraction_of
-from pknd.storage.store.records.sums import PeriodRow, ids_in_period, sums_at
+from pknd.storage.store.records.quotas.floors import Floor, floor_of, raise_author_floor
+from pknd.storage.store.records.quotas.forgetting import forget_blocked
+from pknd.storage.store.records.sync.sums import PeriodRow, ids_in_period, sums_at
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 

@@ -14,7 +14,7 @@ from pkn_protocol.control.status import UPGRADE_FILE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.salvage import salvage
-from pknd.storage.store.records.versions import mark_stale, refresh_stale_items
+from pknd.storage.store.records.items.versions import mark_stale, refresh_stale_items
 from tests.support.empty_store import new_database
 from tests.support.homes import kill_in_migration, unpack
 

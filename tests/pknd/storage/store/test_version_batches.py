@@ -10,8 +10,8 @@ import pytest
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Record
 from pknd.storage.store.records import lookup
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.items.states import state_of
 from tests.protocol.pages.members import CIRCLE, payload_of
 from tests.support.people import NOW, Person
 from tests.support.records import EPOCH

@@ -11,7 +11,7 @@ import pytest
 from pknd.storage.repair import check, repair
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.errors import StoreDamaged
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import store_counts
 from tests.support.people import NOW, Person
 

@@ -21,7 +21,7 @@ from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.syntax.links import find_links
 from pknd.storage.store.contents.reading import read_payload
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.lookup import ItemFilter, list_items, stored_versions
 from pknd.transfer.exporting.file_names import MAX_NAME_BYTES
 from tests.support.authoring import PAGE, keep

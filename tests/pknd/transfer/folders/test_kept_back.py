@@ -11,7 +11,7 @@ import pytest
 from pkn_protocol.control.items import PublishRequest
 from pkn_system import system
 from pknd.storage.store.sources import kept_back
-from pknd.transfer.importing import kept_back_rows
+from pknd.transfer.importing.kept_back import kept_back_rows
 from tests.support.failing_reads import failing
 from tests.support.folders import imported, write
 from tests.support.following import following

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pknd.transfer.importing import kept_back_rows
+from pknd.transfer.importing.kept_back import kept_back_rows
 from tests.support.folders import imported, write
 from tests.support.following import Garden, following
 from tests.support.inside import Inside

@@ -22,7 +22,7 @@ from pkn_protocol.control.exporting import ExportRequest
 from pkn_protocol.control.summaries import ListFilter
 from pknd.formats.capture.syntax.conflicts import has_conflict_marks
 from pknd.storage.store.sources.kept_back import Reason
-from pknd.transfer.importing.kept_back_check import REASON_MESSAGES
+from pknd.transfer.importing.kept_back.kept_back_check import REASON_MESSAGES
 from tests.support.folders import imported, write
 from tests.support.following import Garden
 from tests.support.inside import Inside

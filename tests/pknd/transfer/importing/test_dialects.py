@@ -6,7 +6,7 @@ import pytest
 
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.transfer.importing.sites import SiteFinder
+from pknd.transfer.importing.other_programs.sites import SiteFinder
 from tests.support.folders import write
 
 FIELDS = "---\ntitle: A\ndescription: \npublished: true\ndate: 2023-05-25T22:35:46.343Z\ntags: \n---\n"

@@ -22,8 +22,8 @@ from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.sources.planning import AudienceRules
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.sources.source_files import SourceFile
-from pknd.transfer.importing.relinking import split_into_batches
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
+from pknd.transfer.importing.structure.relinking import split_into_batches
 from tests.support.inside import Inside
 
 MB = 1024 * 1024

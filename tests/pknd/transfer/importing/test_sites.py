@@ -10,7 +10,7 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.html.rendering import markdown_html
-from pknd.transfer.importing.sites import SiteFinder
+from pknd.transfer.importing.other_programs.sites import SiteFinder
 from tests.support.folders import imported, items, write
 from tests.support.inside import until_so
 from tests.support.page import anna

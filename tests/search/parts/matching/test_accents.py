@@ -14,7 +14,7 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW
 

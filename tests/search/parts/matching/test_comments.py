@@ -16,7 +16,7 @@ from pknd.finding.search.matching.comments import merge_comment_matches
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_one_step
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.answering import answered
 from tests.support.homes import repeat_migration

@@ -14,7 +14,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.matching.full_texts import MAX_RESCORED_HITS, MAX_TEXT_BYTES, rescore_by_full_texts
 from pknd.finding.search.matching.local import search_index, statistics_of
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW, Person
 

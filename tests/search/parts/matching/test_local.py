@@ -20,7 +20,7 @@ from pknd.finding.search.matching.local import LocalHit, search_index, statistic
 from pknd.finding.search.matching.texts import PartialText
 from pknd.finding.search.passages.item_passages import select_passage
 from pknd.storage.store.index.index import IndexReader, index_totals, languages
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.social.people import set_opinion
 from tests.support.answering import answered

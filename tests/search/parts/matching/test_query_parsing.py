@@ -17,7 +17,7 @@ from pknd.finding.search.matching.query_parsing import suggest_spellings, unknow
 from pknd.storage.store.index import index, runs
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from pknd.storage.store.social.people import set_opinion
 from tests.support.indexing import add_terms

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Comment, Rating, Record
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.local import LocalHit, search_index, statistics_of
 from pknd.finding.search.matching.ratings import Ratings
-from pknd.storage.store.records.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import ItemFilter, decode_stored, get_record
 from tests.support.people import NOW, Person
 

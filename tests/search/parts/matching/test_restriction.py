@@ -18,8 +18,8 @@ from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index import restricted, vocabulary
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.index.index import add_document
-from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.deleting.removal import remove_records
 from tests.support.empty_store import new_database
 from tests.support.indexing import texts
 from tests.support.people import NOW, Person

@@ -11,7 +11,7 @@ from pknd.finding.search.matching.local import statistics_of
 from pknd.finding.search.matching.strangers import MIN_NEAR_ITEMS, ExclusionCache
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.people import NOW, Person
 
 

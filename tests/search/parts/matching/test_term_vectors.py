@@ -21,7 +21,7 @@ from pknd.finding.search.passages.item_passages import select_passage
 from pknd.formats.capture.syntax.markdown_stripping import visible_words
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter, get_by_rowid
 from tests.support.indexing import WORDS, texts, written
 from tests.support.people import NOW, Person

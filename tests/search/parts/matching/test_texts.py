@@ -8,7 +8,7 @@ import pytest
 
 from pknd.finding.search.matching import texts
 from pknd.finding.search.matching.texts import cached_text_loader
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from tests.support.people import NOW, Person
 

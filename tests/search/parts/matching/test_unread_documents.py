@@ -20,8 +20,8 @@ from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import recent, runs
 from pknd.storage.store.index.index import NewDocument, add_documents, purge_removed_documents
-from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.removal import drop_payload, remove_records
+from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.store.records.deleting.removal import drop_payload, remove_records
 from tests.support.indexing import WORDS, written
 from tests.support.people import NOW, Person
 

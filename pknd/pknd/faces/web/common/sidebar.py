@@ -26,7 +26,7 @@ from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeRoot, TreeView
 from pknd.faces.web.face import COOKIE, FACE, RENDERED_TEMPLATE, REVISION, TREE_STAMP, Face
 from pknd.faces.web.news.inbox import is_seen_by_user
 from pknd.library.reading.collections import FolderListing
-from pknd.storage.store.records.trees import Child, Folder, ListsInUse
+from pknd.storage.store.records.folders.trees import Child, Folder, ListsInUse
 
 _SIDEBAR_PLACEHOLDER = b"<!--sidebar-->"
 """The comment in base.html that the sidebar replaces."""

@@ -16,7 +16,7 @@ from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import Face, KnownPeople, form_field
 from pknd.library.reading.collections import Branch
-from pknd.storage.store.records.trees import Child, Folder, FolderEntry
+from pknd.storage.store.records.folders.trees import Child, Folder, FolderEntry
 
 SIDEBAR_ROWS = 50
 """The most items and subfolders that the sidebar shows of one folder. The folder's own view has all."""

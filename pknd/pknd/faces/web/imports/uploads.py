@@ -24,7 +24,7 @@ from pknd.faces.control.replies import SHUTDOWN_SECONDS, explain_error
 from pknd.faces.web.common.large_files import DAMAGED_FORM_ERRORS, incomplete_upload_error, read_form_start
 from pknd.faces.web.face import FACE, Face
 from pknd.library.publishing.uploads import safe_file_name
-from pknd.storage.store.records.folder_names import readable_name
+from pknd.storage.store.records.folders.folder_names import readable_name
 
 MAX_FILES, MAX_BYTES = 50_000, 8 * 1000**3
 """The limits of one upload. For more, the user should run `pkn import`, which reads the files in place."""

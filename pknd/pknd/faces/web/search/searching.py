@@ -37,8 +37,8 @@ from pknd.faces.web.face import FACE, IN_PLACE_HEADER, Face, form_field, query_n
 from pknd.faces.web.search.typing_help import may_end_mid_word
 from pknd.finding.search.far_reranking import RerankTiming
 from pknd.finding.search.unquoted_retry import final_result
-from pknd.storage.store.records.places import name_sort_key
-from pknd.storage.store.records.trees import Folder
+from pknd.storage.store.records.folders.trees import Folder
+from pknd.storage.store.records.items.places import name_sort_key
 
 _DEFAULT_HIT_LIMIT = 20
 _SHOW_MORE_HIT_LIMIT = 100

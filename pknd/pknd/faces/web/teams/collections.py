@@ -28,7 +28,7 @@ from pknd.faces.web.pages.formatted import format_item_text
 from pknd.faces.web.pages.versions import mark_as_read, may_edit
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.library.editing.moves import no_such_folder_error
-from pknd.storage.store.records.trees import Folder
+from pknd.storage.store.records.folders.trees import Folder
 
 _MAX_LISTED_ENTRIES = 100
 _CHANGES_PER_PAGE = 50

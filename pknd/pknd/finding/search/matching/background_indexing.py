@@ -36,9 +36,9 @@ from pknd.storage.store.index.comments import add_comments
 from pknd.storage.store.index.document_texts import DocumentText, documents_failed_with, queue_for_reading
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.sketches import doubt_author
+from pknd.storage.store.records.items.states import current_version
+from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
 from pknd.storage.store.records.lookup import get_by_rowid
-from pknd.storage.store.records.states import current_version
-from pknd.storage.store.records.versions import PUBLIC_SCOPE
 
 COMMENTS_PER_BATCH = 200
 """Number of comments indexed in one batch. Most have a few dozen words."""

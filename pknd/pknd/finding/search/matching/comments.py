@@ -40,8 +40,8 @@ from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, matching_comments
 from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.items.version_list import VersionIds
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses, get_by_rowid
-from pknd.storage.store.records.version_list import VersionIds
 from pknd.storage.store.rows import select_in
 
 _MAX_COMMENT_LOOKUPS = 1000

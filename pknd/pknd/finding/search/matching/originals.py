@@ -11,7 +11,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.links import linked_ids
 
 _ORIGINAL_FILE_LINE = re.compile(r"(?m)^[*_]Made from \[(.{1,600}?)\]\(")
 

@@ -16,7 +16,7 @@ from pkn_protocol.search.rank import Rank, Weights, rank_as_passer_by, rank_by_s
 from pkn_protocol.values import value_class
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord, is_introduced, item_counts_by_author
-from pknd.storage.store.records.supplied import copy_of
+from pknd.storage.store.records.quotas.supplied import copy_of
 
 
 @value_class

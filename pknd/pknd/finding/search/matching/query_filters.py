@@ -31,8 +31,8 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_author
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.deleting.retract import retraction_against, retraction_of
 from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.retract import retraction_against, retraction_of
 
 
 def parse_request(

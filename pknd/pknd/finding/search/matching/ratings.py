@@ -14,7 +14,7 @@ from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues
-from pknd.storage.store.records.remarks import IS_RATING_CURRENT
+from pknd.storage.store.records.discussion.remarks import IS_RATING_CURRENT
 from pknd.storage.store.rows import select_in
 
 _Rating: TypeAlias = tuple[bytes, int]

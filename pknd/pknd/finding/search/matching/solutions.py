@@ -12,9 +12,9 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.referrals import SOLVED, is_enclosure, is_kept_note, original_of, stated_speaker
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.conversations import read_side
+from pknd.storage.store.records.discussion.conversations import read_side
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.states import current_version
 
 _SELECT_MARKED_ANSWERS = (
     "SELECT mark.item AS question, answer.rowid AS answer FROM record AS mark INDEXED BY record_mark"  # noqa: S608

@@ -23,8 +23,8 @@ from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, trans
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
+from pknd.storage.store.records.discussion.recognised import searchable_words
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.recognised import searchable_words
 from pknd.storage.store.sources.web_pages import web_page_text
 
 FIRST_READ_BYTES = 512 * 1024

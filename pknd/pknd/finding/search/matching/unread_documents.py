@@ -35,8 +35,8 @@ from pknd.storage.store.index.document_texts import DocumentText, document_text,
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.index.index import NewDocument, add_documents, update_postings
 from pknd.storage.store.index.postings import IndexedTerms
+from pknd.storage.store.records.discussion.recognised import searchable_words
 from pknd.storage.store.records.lookup import get_by_rowid
-from pknd.storage.store.records.recognised import searchable_words
 
 MAX_DOCUMENTS_PER_BATCH = 500
 """Maximum number of documents in one batch."""

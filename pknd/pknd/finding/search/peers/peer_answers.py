@@ -33,8 +33,8 @@ from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.records.versions import PUBLIC_SCOPE
 from pknd.storage.store.sources.web_pages import web_page_stems
 
 

@@ -24,8 +24,8 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.fetching import fetch_records
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.admission.removed_devices import is_void
 from pknd.storage.store.records.lookup import ItemFilter, get_record
-from pknd.storage.store.records.removed_devices import is_void
 
 _SEEN_HASH_PERSONALISATION = b"pkn query seen 1"
 _MAX_HIGHLIGHTS = 32

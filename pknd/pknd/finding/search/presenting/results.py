@@ -27,7 +27,7 @@ from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.item_location import parent_note
 from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of, supplier_name
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.places import place_of
+from pknd.storage.store.records.items.places import place_of
 
 Sources = Mapping[Cid, Collection[DeviceId]]
 """For each record id, the devices that answered with that record."""

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from enum import IntEnum
 
 from pkn_protocol.records.ids import AuthorId
-from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.social.peers import peers
 
 

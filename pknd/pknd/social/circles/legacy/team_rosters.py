@@ -10,7 +10,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import MAX_MEMBERS, ROSTER_FIELD, NamedCircle, named_circles, seal_roster
 from pkn_protocol.teams.changes import Act, Add, Former, OldEpoch, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
-from pknd.social.circles.rosters import next_key_number, write_farewell_roster
+from pknd.social.circles.single_owner.rosters import next_key_number, write_farewell_roster
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.circles import epoch_of, rostered_circles, rosters

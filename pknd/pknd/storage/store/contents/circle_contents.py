@@ -15,7 +15,7 @@ from pkn_protocol.search.believed import is_text
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
-from pknd.storage.store.records.late_versions import IS_LATE
+from pknd.storage.store.records.items.late_versions import IS_LATE
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
 
 CopyHolders: TypeAlias = dict[tuple[AuthorId, DeviceId], int]

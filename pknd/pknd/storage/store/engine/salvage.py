@@ -23,12 +23,12 @@ from pknd.storage.store.contents.blocks import put_block, register_block_files, 
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OwnFileRow, own_file_row
 from pknd.storage.store.engine.erasure import schedule_erasure
-from pknd.storage.store.records.batch import IncomingRecord, ingest_many
-from pknd.storage.store.records.departures import withhold_unlisted
-from pknd.storage.store.records.former_members import former_members
-from pknd.storage.store.records.ingest import IngestStatus
-from pknd.storage.store.records.kept_records import has_kept_tables
-from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.departures import withhold_unlisted
+from pknd.storage.store.records.admission.former_members import former_members
+from pknd.storage.store.records.admission.ingest import IngestStatus
+from pknd.storage.store.records.deleting.kept_records import has_kept_tables
+from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.settings import INDEX_CHANGES
 from pknd.storage.store.sources.source_files import forget_sources
 

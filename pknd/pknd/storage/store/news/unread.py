@@ -27,8 +27,8 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import IS_MERGED_BY_JOIN, delete_arrivals, last_arrival_seq
+from pknd.storage.store.records.admission.relayed import IS_RELAYED_BY_NEAR
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses
-from pknd.storage.store.records.relayed import IS_RELAYED_BY_NEAR
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
     copy_row_sql,

@@ -1,1 +1,1 @@
-"""Signed records: ingestion, versions, retraction, sums and quotas. Read `ingest.py` first."""
+"""Signed records: ingestion, versions, retraction, sums and quotas. Read `admission/ingest.py` first."""

@@ -12,8 +12,8 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.audience_changes import earlier_items, redirect_notice_of
-from pknd.storage.store.records.links import LINKS_TO_ITEM
+from pknd.storage.store.records.items.audience_changes import earlier_items, redirect_notice_of
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
     by_known_sql,

@@ -28,31 +28,36 @@ from pkn_protocol.text.languages import primary
 from pknd.base import log
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.index.index import NewDocument, add_documents
-from pknd.storage.store.records.audience_changes import index_audience_changes
-from pknd.storage.store.records.drops import apply_drop, find_forbidding_drop
+from pknd.storage.store.records.admission.former_members import is_withheld
+from pknd.storage.store.records.admission.ingest import store_waiting_remarks
+from pknd.storage.store.records.deleting.drops import apply_drop, find_forbidding_drop
+from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.deleting.retract import remark_retraction
+from pknd.storage.store.records.discussion.recognised import reindex_words
+from pknd.storage.store.records.discussion.remarks import (
+    IS_REMARK,
+    add_remark,
+    is_never_shown,
+    remember_copy_or_enclosure,
+)
 from pknd.storage.store.records.fields import (
     FIELD_COLUMNS,
     FIELD_PLACEHOLDERS,
     fields_of,
     index_named_ids,
 )
-from pknd.storage.store.records.folder_settings import add_folder_setting
-from pknd.storage.store.records.former_members import is_withheld
-from pknd.storage.store.records.ingest import store_waiting_remarks
-from pknd.storage.store.records.item_names import index_names
-from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_by_rowid
-from pknd.storage.store.records.places import put_new_items
-from pknd.storage.store.records.recognised import reindex_words
-from pknd.storage.store.records.remarks import (
-    IS_REMARK,
-    add_remark,
-    is_never_shown,
-    remember_copy_or_enclosure,
+from pknd.storage.store.records.folders.folder_settings import add_folder_setting
+from pknd.storage.store.records.items.audience_changes import index_audience_changes
+from pknd.storage.store.records.items.item_names import index_names
+from pknd.storage.store.records.items.links import index_links
+from pknd.storage.store.records.items.places import put_new_items
+from pknd.storage.store.records.items.versions import (
+    PUBLIC_SCOPE,
+    STATE_KINDS,
+    refresh_item,
+    refresh_stale_items,
 )
-from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.retract import remark_retraction
-from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale_items
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, StoredRecord, get_by_rowid
 from pknd.storage.store.sources.shared_feeds import adopt_feed_entry
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 

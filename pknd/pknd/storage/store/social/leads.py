@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.leads import LeadList
-from pknd.storage.store.records.lead_texts import drop_texts_by
+from pknd.storage.store.records.quotas.lead_texts import drop_texts_by
 from pknd.storage.store.records.visibility import no_hidden_lead_sql
 
 _MAX_LEAD_LISTS_PER_PERSON = 16

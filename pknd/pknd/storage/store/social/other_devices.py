@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch, SelfState
-from pknd.storage.store.records.forgetting import forget_blocked
+from pknd.storage.store.records.quotas.forgetting import forget_blocked
 from pknd.storage.store.settings import GRANTED_DEVICES
 from pknd.storage.store.social.acquaintances import acquaintances, remember_acquaintances
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of

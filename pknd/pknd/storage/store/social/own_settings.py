@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.settings import PETNAME, TRUST, OwnSetting, own_setting
-from pknd.storage.store.records.removed_devices import is_void, removed_devices
+from pknd.storage.store.records.admission.removed_devices import is_void, removed_devices
 
 
 class StoredSetting(NamedTuple):

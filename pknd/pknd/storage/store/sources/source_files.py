@@ -12,8 +12,8 @@ from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.links import LINKS_TO_ITEM
-from pknd.storage.store.records.states import STATE_OF_ITEM
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM
+from pknd.storage.store.records.items.states import STATE_OF_ITEM
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import DOUBTED_SOURCE, RETRACTED_SOURCE, Setting
 from pknd.storage.store.sources.former_items import forget_former_item, remember_former_items

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from pathlib import Path
 
-from pknd.storage.store.records.audience_changes import redirect_notice_of
+from pknd.storage.store.records.items.audience_changes import redirect_notice_of
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.source_files import source_paths_below
 

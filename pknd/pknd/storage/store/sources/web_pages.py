@@ -15,7 +15,7 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.text.sketch import Sketch
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.storage.store.index.doubted_authors import is_doubted
-from pknd.storage.store.records.hidden_comments import hidden_records
+from pknd.storage.store.records.items.hidden_comments import hidden_records
 from pknd.storage.store.records.lookup import decode_stored, stored_versions
 from pknd.storage.store.settings import OWNER
 

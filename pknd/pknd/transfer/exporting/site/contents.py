@@ -9,8 +9,8 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import value_class
 from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.records.folders.trees import Folder, TreeReader
 from pknd.storage.store.records.lookup import ItemFilter
-from pknd.storage.store.records.trees import Folder, TreeReader
 
 
 @value_class

@@ -42,9 +42,9 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
-from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_by_rowid
-from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.former_items import is_former_item
 from pknd.storage.store.sources.source_files import Source, all_sources
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom

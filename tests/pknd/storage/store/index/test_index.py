@@ -21,7 +21,7 @@ from pknd.storage.store.index import index, recent, runs
 from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents, remove_document
 from pknd.storage.store.index.postings import classes_of, documents_of
 from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.store import Store
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person

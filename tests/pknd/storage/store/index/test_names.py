@@ -20,7 +20,7 @@ from pknd.finding.search.matching.local import statistics_of
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.postings import IndexedTerms, name_key
 from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.empty_store import new_database
 from tests.support.indexing import add_terms
 from tests.support.people import NOW, Person

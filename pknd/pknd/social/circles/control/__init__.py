@@ -1,0 +1,1 @@
+"""The commands of the control API for circles, and their replies."""

@@ -1,0 +1,265 @@
+"""Report on a circle's items that are at risk: without a second copy, over the quota, or hidden."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from itertools import chain
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.circle_work import CircleWork, Contribution
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.recognised import is_recognised_part
+from pkn_protocol.teams.team import AnyCircle, readers_of
+from pknd.social.circles.control.section_checks import stale_member_alerts
+from pknd.social.circles.holders import list_shared_files
+from pknd.social.circles.legacy.older_members import refusal_alerts
+from pknd.social.circles.members.departures import lacks_admin_right
+from pknd.social.circles.members.rejoin_requests import rejoin_alerts
+from pknd.social.circles.membership import membership
+from pknd.social.circles.teams.continuations import continuation_offers
+from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.circle_contents import missing_texts
+from pknd.storage.store.records.admission.former_members import (
+    DELETING_KINDS,
+    has_reader_role,
+    is_stored_item,
+    withheld_records,
+)
+from pknd.storage.store.records.deleting.waiting_titles import has_erased_text, hide_unread_titles
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import get_by_rowid, get_record
+from pknd.storage.store.records.quotas.floors import all_floors
+from pknd.storage.store.records.sync.deliveries import DeliveryStage, pending_deliveries
+from pknd.storage.store.settings import UNREAD_WORK
+
+MAX_LISTED_ENTRIES = 20
+_CONTRIBUTION_RECORD_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
+
+
+def build_work_report(
+    db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int, count_copies: bool = True
+) -> CircleWork:
+    """Report a circle's items that have fewer than two copies, are missing here, or await approval.
+
+    If `count_copies` is False, skip counting copies and missing texts, which needs a scan of all items.
+    """
+    single_copy_rows: list[int] = []
+    lost_rows: list[int] = []
+    for file in list_shared_files(db, view, [circle], now=now) if count_copies else ():
+        content = file.content
+        implied_holders = ({content.author} & file.members) | ({view.me} if content.is_stored else set())
+        copy_count = len(file.copies) + len(implied_holders.difference(member for member, _ in file.copies))
+        if content.is_head and copy_count < 2:
+            (single_copy_rows if copy_count else lost_rows).append(content.row)
+    open_deliveries = pending_deliveries(db, [circle]) if count_copies else []
+    local_rows = [
+        delivery.row
+        for delivery in open_deliveries
+        if delivery.is_content and delivery.stage == DeliveryStage.LOCAL
+    ]
+    single_copy_rows = list(dict.fromkeys([*single_copy_rows, *reversed(local_rows)]))
+    withheld_changes = _all_withheld_work(db, view, circle)
+    unread_contributions = unread_mailbox_work(db, view, circle)
+    is_waiting = bool(withheld_changes or unread_contributions)
+    missed_erasure = is_waiting and has_erased_text(db, circle)
+    unaccepted = []
+    for record in withheld_changes[:MAX_LISTED_ENTRIES]:
+        contribution = _describe_contribution(db, view, record)
+        if missed_erasure:
+            contribution = replace(contribution, title=_readable_title(db, record.item_id))
+        unaccepted.append(contribution)
+    unaccepted += unread_contributions
+
+    def describe_rows(rows: list[int]) -> tuple[Contribution, ...]:
+        records = (get_by_rowid(db, row) for row in rows[:MAX_LISTED_ENTRIES])
+        return tuple(
+            _describe_contribution(db, view, stored.record) for stored in records if stored is not None
+        )
+
+    return CircleWork(
+        single=describe_rows(single_copy_rows),
+        single_total=len(single_copy_rows),
+        lost=describe_rows(lost_rows),
+        lost_total=len(lost_rows),
+        withheld=tuple(
+            sorted(unaccepted, key=lambda contribution: contribution.kind not in DELETING_KINDS)[
+                :MAX_LISTED_ENTRIES
+            ]
+        ),
+        withheld_total=len(withheld_changes) + len(unread_contributions),
+        missing_texts=sum(content.is_head for content in missing_texts(db, [circle])) if count_copies else 0,
+        cut=bool(_list_partly_kept_authors(db, view, circle)),
+        missed_erasure=missed_erasure,
+    )
+
+
+def _readable_title(db: sqlite3.Connection, item: Cid) -> str:
+    """Return the title that members see now, which an erasure has cleaned. A withheld page has none."""
+    state = state_of(db, item)
+    return state.text_merge.title if state.readable_versions else ""
+
+
+def count_waiting_changes(db: sqlite3.Connection, view: PeopleView, circle: str) -> int:
+    """Count the changes that wait for an admin's acceptance, in the store and in the mailbox."""
+    return len(_all_withheld_work(db, view, circle)) + len(unread_mailbox_work(db, view, circle))
+
+
+def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Collection[str]) -> list[Alert]:
+    """Build the alerts about circles for the user's status report."""
+    disk_hint = Notice(
+        "the rest comes when there is room",
+        NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
+    )
+    alerts = refusal_alerts(db, view) + rejoin_alerts(db, view) + stale_member_alerts(view)
+    for audience, circle in view.circles.items():
+        name = circle_label(view, circle)
+        truncated = _list_partly_kept_authors(db, view, audience)
+        late_work_hint = Notice("", NextStep(Step.LIST_LATE_WORK, {"circle": name}))
+        # `full_circles` names the circles whose texts did not fit on disk.
+        if truncated or audience in full_circles:
+            subject = view.name(truncated[0])[0] if len(truncated) == 1 else f"{len(truncated)} people"
+            missing = f"older pages of {subject}" if truncated else "some texts"
+            alerts.append(
+                Alert(
+                    "circle-full", f"{name} does not fit into max_disk, so {missing} are missing", disk_hint
+                )
+            )
+        if view.me in circle.admins and (
+            (withheld := _all_withheld_work(db, view, audience)) or unread_mailbox_work(db, view, audience)
+        ):
+            by_readers = any(record.author in circle.people for record in withheld)
+            subject = (
+                "changes by readers or former members" if by_readers else "late changes by former members"
+            )
+            text = f"{name} has {subject}, which count only if you accept them"
+            alerts.append(Alert("circle-withheld", text, late_work_hint))
+        if view.me in readers_of(circle) and (own_withheld_changes := withheld_work(db, audience, [view.me])):
+            text = (
+                f"you are a reader in {name}, so an admin must accept "
+                f"{count(len(own_withheld_changes), 'change')} of yours"
+            )
+            alerts.append(Alert("circle-withheld", text, late_work_hint))
+        if view.me in circle.admins and not membership(circle).removes_blocked:
+            alerts += _member_alerts(view, circle, name)
+    for offer in continuation_offers(db, view.me, view.blocked):
+        # A stranger must not raise an alert by inventing a circle.
+        if offer.id in view.circles or offer.owner in view.trusted:
+            name, is_self_chosen_name = view.name(offer.owner)
+            owner_label = f"“{name}” (as they call themselves)" if is_self_chosen_name else name
+            text = f"{owner_label} continues {offer.name} as its admin, and asks you to come along"
+            alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
+    return alerts
+
+
+def _member_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[Alert]:
+    """Yield an admin's alerts about blocked people who are still members, and about people who dropped out.
+
+    A person drops out if the admin or device that added the person was removed meanwhile.
+    """
+    for code, people, text in (
+        ("circle-blocked", view.blocked & circle.people, f"blocked people read {name} until you remove them"),
+        (
+            "circle-voided",
+            circle.voided,
+            f"{name} lost people whom a removed admin or computer added; add or remove them",
+        ),
+    ):
+        if people:
+            names = sorted(view.name(person)[0] for person in people)[:MAX_LISTED_ENTRIES]
+            yield Alert(code, f"{text}: {', '.join(names)}")
+
+
+def _list_partly_kept_authors(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
+    """List a circle's present and former members whose older records this machine does not keep."""
+    return sorted(
+        all_floors(db).keys()
+        & view.all_time_colleagues
+        & (view.members(circle) | view.former_members(circle))
+    )
+
+
+def _all_withheld_work(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Record]:
+    return withheld_work(db, circle, view.former_members(circle) | readers_of(view.circles.get(circle)))
+
+
+def unread_mailbox_work(
+    db: sqlite3.Connection, view: PeopleView, circle: str, mailbox: int = 0
+) -> list[Contribution]:
+    """List the changes that former members left in a circle's mailbox, and that no admin has accepted yet.
+
+    `mailbox` is the number of one mailbox, or 0 for all mailboxes. The changes enter the store only once an
+    admin accepts them.
+    """
+    contributions = {}
+    people = view.former_members(circle) - view.blocked
+    lists = [UNREAD_WORK.of(mailbox).get(db) or []] if mailbox else UNREAD_WORK.members(db).values()
+    for audience, sealed_id, author, kind, item, title in hide_unread_titles(db, [*chain(*lists)]):
+        if (
+            audience == circle
+            and author in people
+            and kind in _CONTRIBUTION_RECORD_KINDS
+            and not get_record(db, sealed_id)
+        ):
+            stored_item = get_record(db, item)
+            shown_title = _describe_contribution(db, view, stored_item.record).title if stored_item else title
+            contributions[sealed_id] = Contribution(
+                cid_text(item), kind, shown_title, did_key(author), *view.name(author)
+            )
+    return list(contributions.values())
+
+
+def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[AuthorId]) -> list[Record]:
+    """List the changes by `people` (readers or former members) that are hidden until an admin accepts them.
+
+    Deletions come first, so that the admin notices them.
+    """
+    authors = db.execute(
+        "SELECT DISTINCT author FROM record INDEXED BY record_without_effect WHERE NOT understood"
+    )
+    records = (
+        stored.record
+        for (author,) in authors.fetchall()
+        if author in people
+        for stored in withheld_records(db, author)
+    )
+    in_circle = (
+        record
+        for record in records
+        if record.audience == circle and record.kind in _CONTRIBUTION_RECORD_KINDS
+    )
+    # Skip the records that no admin can accept.
+    acceptable_records = [
+        record
+        for record in in_circle
+        if not (lacks_admin_right(db, record) or _retracts_remark(db, circle, record))
+    ]
+    return sorted(acceptable_records, key=lambda record: record.kind not in DELETING_KINDS)
+
+
+def _retracts_remark(db: sqlite3.Connection, circle: str, record: Record) -> bool:
+    """Tell whether a record deletes a comment, rating or tag, and was signed by a reader of the circle.
+
+    Such a deletion needs no admin's approval.
+    """
+    is_by_reader = record.kind == "retraction" and has_reader_role(db, circle, record.author)
+    return is_by_reader and not is_stored_item(db, record.item)
+
+
+def _describe_contribution(db: sqlite3.Connection, view: PeopleView, record: Record) -> Contribution:
+    stored_item = (
+        None
+        if isinstance(record.body, Item | Comment) and not is_recognised_part(record)
+        else get_record(db, record.item_id)
+    )
+    body = (record if stored_item is None else stored_item.record).body
+    title = body.title if isinstance(body, Item) else body.text if isinstance(body, Comment) else ""
+    return Contribution(
+        cid_text(record.item_id), record.kind, title, did_key(record.author), *view.name(record.author)
+    )

@@ -1,0 +1,1 @@
+"""People who join or leave a circle, and the rights of their roles."""

@@ -1,0 +1,273 @@
+"""Departures: an admin's lists of the records that stay valid when a member leaves or becomes a reader.
+
+Each departure can have a cutoff time, its floor. Members hide ("withhold") the person's records that are
+newer than the floor and not on the list.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterable
+from hashlib import sha256
+
+from pkn_protocol.pages.rights import Rights
+from pkn_protocol.pages.state import PAGE
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.cbor import Value
+from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - with the key of its change
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.departures import KIND, DeparturePart, departure_fields, departure_part, listed_from
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record, Unknown
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.places import read_placement
+from pkn_protocol.sign_offs.marks import parse_sign_off
+from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pknd.social.circles.members.admin_rights import authorised_departures
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.admission.departures import (
+    apply_departure,
+    digest_of,
+    ids_with_admin_right,
+    reinstate_writer,
+)
+from pknd.storage.store.records.admission.former_members import (
+    applied_floor,
+    former_members,
+    has_reader_role,
+    is_stored_item,
+)
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.versions import gather_knowledge
+from pknd.storage.store.records.lookup import decode_stored, get_record
+from pknd.storage.store.records.quotas.floors import floor_of
+
+
+def write_sealed(
+    db: sqlite3.Connection,
+    env: Environment,
+    circle: str,
+    epoch: EpochKey,
+    kind: str,
+    fields: Iterable[dict[str, Value]],
+    *,
+    expires: int | None = None,
+    time: int | None = None,
+) -> list[Record]:
+    """Sign, encrypt and store one record in a circle for each dict in `fields`. Return the new records.
+
+    `epoch` is the circle's key to encrypt with. `time` is the records' date, by default now.
+    """
+    keys = env.keys
+    now = env.now()
+    sealed_records = []
+    for extra_fields in fields:
+        record = sign_record(
+            author=keys.author,
+            key=keys.device_key,
+            time=now if time is None else time,
+            kind=kind,
+            body=Unknown(),
+            audience=circle,
+            expires=expires,
+            extra=extra_fields,
+        )
+        sealed = seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
+        if ingest(db, sealed, now=now, inner=record).status is IngestStatus.ADDED:
+            sealed_records.append(sealed)
+    return sealed_records
+
+
+def write_departure(
+    db: sqlite3.Connection,
+    env: Environment,
+    circle: str,
+    epoch: EpochKey,
+    person: AuthorId,
+    *,
+    strict: bool,
+    is_admin: bool = False,
+    is_reader: bool = False,
+) -> list[Record]:
+    """Write a departure: the list of `person`'s records that stay valid after their removal or demotion.
+
+    The list includes the person's records that were hidden until now, so those become visible.
+
+    If `strict`, only the listed records stay valid. Otherwise unlisted records dated before now stay valid
+    too.
+
+    `is_admin` means that the person was an admin until now.
+
+    `is_reader` means that the person had the reader role. Their hidden records then stay hidden, and `strict`
+    is implied.
+    """
+    now = env.now()
+    ids = _listable_record_ids(db, circle, person, is_admin=is_admin, include_withheld=not is_reader)
+    fields = departure_fields(person, ids, floor=_quota_floor(db, person) if strict or is_reader else now)
+    return write_sealed(db, env, circle, epoch, KIND, fields, time=now)
+
+
+def carry_over_departure(
+    db: sqlite3.Connection, env: Environment, old: AnyCircle, epoch: EpochKey, person: AuthorId
+) -> list[Record]:
+    """Sign a new list of the valid records of `person`, a former member or reader of the circle `old`.
+
+    The user does this on taking over the circle as its admin, so that the same records stay valid.
+    """
+    now = env.now()
+    is_admin = person in old.admins
+    floors = [now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person)]
+    if isinstance(old, Team) and person in old.readers and not old.has_past(env.keys.author):
+        # The user cannot list what the reader wrote as a writer before the user joined.
+        floors.append(min((seat.time for seat, _ in old.log.seats(env.keys.author)), default=now))
+    fields = departure_fields(
+        person,
+        _listable_record_ids(db, old.id, person, is_admin=is_admin, include_withheld=False),
+        floor=max(filter(None, floors), default=None),
+        was_admin=is_admin or bool(ids_with_admin_right(db, old.id, person)),
+    )
+    return write_sealed(db, env, old.id, epoch, KIND, fields, time=now)
+
+
+def lacks_admin_right(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a record does something that only an admin may do, but was not signed as an admin.
+
+    Never put such a record on the list of a former admin's valid records, or it would take effect.
+    """
+    if record.kind == KIND:
+        return not has_admin_right(db, record)
+    if record.kind == DROP:
+        dropped_records = (stored for cid in record.replaces if (stored := get_record(db, cid)))
+        return any(
+            dropped_record.record.author != record.author for dropped_record in dropped_records
+        ) and not has_admin_right(db, record)
+    if (sign_off := parse_sign_off(record)) is not None:
+        return sign_off.needs_admin and not has_admin_right(db, record)
+    if record.item is None or not (record.is_item or record.kind == PLACE):
+        return False
+    # Any writer may restore.
+    if record.kind == PLACE and (placement := read_placement(record)).path is None and not placement.trash:
+        return False
+    state = state_of(db, record.item)
+    rights = Rights(state.owner, state.audience, state.kind in (PAGE, ""), gather_knowledge(db, record.item))
+    return not rights.may_change(record)
+
+
+def _listable_record_ids(
+    db: sqlite3.Connection, circle: str, person: AuthorId, *, is_admin: bool, include_withheld: bool
+) -> list[Cid]:
+    """List the ids of the encrypted records of `person` that may stay valid after removal or demotion.
+
+    Records that are now hidden are listed only if `include_withheld`. Records that do what only an admin may
+    do, but lack that right, are listed only if `is_admin`.
+    """
+    rows = db.execute(
+        "SELECT outside.id, iif(?, NULL, record.block), ? OR record.understood, record.kind, record.item"
+        " FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
+        " WHERE record.author = ? AND record.audience = ? AND outside.wire",
+        (is_admin, include_withheld, person, circle),
+    )
+    is_reader = has_reader_role(db, circle, person)
+    return [
+        cid
+        for cid, block, is_eligible, kind, item in rows
+        # A reader's retraction of a remark acts although it is withheld.
+        if (is_eligible or (is_reader and kind == "retraction" and not is_stored_item(db, item)))
+        and (is_admin or not lacks_admin_right(db, decode_stored(block)))
+    ]
+
+
+def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
+    """Return the time up to which this machine has dropped a person's records to save space, or None.
+
+    This machine cannot put those records on a departure (the list of records that stay valid). So the
+    departure's cutoff time must be late enough to keep them valid.
+    """
+    floor = floor_of(db, person)
+    return None if floor is None else floor.time
+
+
+def pending_departures(
+    db: sqlite3.Connection, view: PeopleView
+) -> dict[tuple[AuthorId, str], list[Record] | None]:
+    """Find the former members and readers whose records must now be hidden or shown again."""
+    records_by_circle: dict[str, list[Record]] = defaultdict(list)
+    rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
+    for author, circle, block in rows:
+        if circle in view.circles and author in view.all_time_admins(circle):
+            records_by_circle[circle].append(decode_stored(block))
+    records_by_person: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
+    for circle, records in records_by_circle.items():
+        for record in authorised_departures(db, view.circles[circle], records):
+            if isinstance(person_id := record.extra.get("person"), bytes):
+                records_by_person[person_id, circle].append(record)
+    applied = former_members(db)
+    # Maps (person, circle id) to the admins' lists of visible records, or to None if the person writes again.
+    departures_to_apply: dict[tuple[AuthorId, str], list[Record] | None] = {}
+    for circle in view.circles:
+        readers = readers_of(view.circles[circle])
+        departures_to_apply |= {
+            (member, circle): None for member in view.members(circle) - readers if (member, circle) in applied
+        }
+        for person in view.former_members(circle) | readers:
+            records = records_by_person[person, circle]
+            if applied.get((person, circle)) == _departure_digest(view.circles[circle], person, records):
+                continue
+            # A reader's removal arrives before its departure. Their edits must not show in between.
+            awaits_departure = person not in readers and listed_from(_departure_parts(records)) is None
+            if not (
+                awaits_departure
+                and has_reader_role(db, circle, person)
+                and person not in view.circles[circle].never_seated
+            ):
+                departures_to_apply[person, circle] = records
+    return departures_to_apply
+
+
+def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
+    """Hide or show the records of former members, as the circles' admins decided.
+
+    Return True if records that were refused earlier must be fetched again.
+    """
+    needs_refetch = False  # True if records that were refused earlier must be fetched again.
+    for (person, circle), records in pending_departures(db, view).items():
+        if records is None:
+            reinstate_writer(db, circle, person)
+        else:
+            needs_refetch |= apply_departure(
+                db,
+                circle,
+                person,
+                _departure_parts(records),
+                _departure_digest(view.circles[circle], person, records),
+                # No admin knew of such a person, so no departure will come.
+                complete=person in view.circles[circle].never_seated,
+                earlier_epochs=_tags_before_reader_role(view.circles[circle], person),
+            )
+    return needs_refetch
+
+
+def _departure_parts(records: list[Record]) -> list[DeparturePart]:
+    return [part for record in records if (part := departure_part(record)) is not None]
+
+
+def _tags_before_reader_role(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
+    """List the ids of the keys that a circle used before `person` was given the reader role.
+
+    Return None if the person does not have that role.
+    """
+    if isinstance(circle, Team) and person in circle.readers:
+        return sorted(circle.epochs_before_demotion(person))
+    return None
+
+
+def _departure_digest(circle: AnyCircle, person: AuthorId, records: list[Record]) -> bytes:
+    """Hash the inputs that decide which of a person's records are hidden, to detect a change in them."""
+    if (tags := _tags_before_reader_role(circle, person)) is not None:
+        return digest_of(records) + b"reader" + sha256(b"".join(tags)).digest()
+    return digest_of(records) + (b"void" if person in circle.never_seated else b"")

@@ -1,0 +1,109 @@
+"""An admin's answers to invited guests, and to members who ask to leave."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.changes import Add
+from pkn_protocol.teams.sections import followed_team
+from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.social.circles.members.reader_links import role_from_link
+from pknd.social.circles.members.rejoin_requests import (
+    has_asked_to_rejoin,
+    needs_admin_to_rejoin,
+    save_rejoin_request,
+)
+from pknd.social.circles.membership import membership, stored_membership
+from pknd.social.circles.teams.team_membership import MembershipDecision, invitation_to_link
+from pknd.social.trust.member_names import unused_name
+from pknd.social.trust.view import is_participant
+from pknd.storage.environment import Environment
+from pknd.storage.store.settings import OFFERED_TEAM
+from pknd.storage.store.social.invitations import SavedInvitation, mark_joined, saved_invitations
+from pknd.storage.store.social.teams import known_circle
+
+
+def managed_circle(db: sqlite3.Connection, me: AuthorId, audience: str) -> AnyCircle | None:
+    """Load the circle with the id `audience`. Return None unless the user may change its members."""
+    circle = known_circle(db, audience)
+    return circle if circle is not None and _is_admin(db, me, circle) else None
+
+
+def _is_admin(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
+    return me in circle.admins and is_participant(db, me, circle)
+
+
+def is_invitation_suspended(db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
+    """Tell whether an invitation stopped working, because it was revoked or a member was removed."""
+    members = stored_membership(db, saved.circle)
+    return saved.basis is not None if members is None else members.is_suspended(db, me, saved)
+
+
+def admit_guest(
+    db: sqlite3.Connection,
+    env: Environment,
+    audience: str,
+    key: bytes,
+    guest: AuthorId,
+    name: str,
+    *,
+    allow_expired: bool = False,
+) -> MembershipDecision:
+    """Add an invited guest to a circle if the invitation is valid. The guest may read earlier items.
+
+    If `allow_expired`, also accept an invitation that has expired but is otherwise valid.
+    """
+    me = env.keys.author
+    circle = known_circle(db, audience)
+    # Release 0.3 can make a link into a section.
+    if circle is None or followed_team(circle):
+        return JoinState.UNKNOWN, None
+    own_invitations = [link for link in saved_invitations(db, own=True) if link.circle == audience]
+    saved = next(
+        (invitation for invitation in own_invitations if invitation_to_link(invitation).key == key), None
+    )
+    members = membership(circle)
+    is_admin = _is_admin(db, me, circle)
+    state = members.invitation_state(db, env, key, saved)
+    if state is None:
+        if not is_admin or saved is None:
+            return JoinState.UNKNOWN, None
+        if saved.content.expires <= env.now():
+            state = JoinState.EXPIRED
+        else:
+            state = JoinState.SUSPENDED if members.is_suspended(db, me, saved) else JoinState.ADMITTED
+    if not is_admin:
+        return JoinState.NOT_NOW if state is JoinState.ADMITTED else state, None
+    if circle.has_past(guest) or (guest in circle.people and _has_rejoined(db, circle, guest)):
+        # The first answer may have been lost. The admin who brought a person back chose what they read.
+        return JoinState.ADMITTED, None
+    if state is not JoinState.ADMITTED and not (allow_expired and state is JoinState.EXPIRED):
+        return state, None
+    if needs_admin_to_rejoin(circle, guest):
+        save_rejoin_request(db, circle, guest)
+        return JoinState.NOT_NOW, None
+    is_offer = saved in own_invitations[:1] and OFFERED_TEAM.of(audience).exists(db)
+    if is_offer and not mark_joined(db, own_invitations[0].number, guest, name, env.now()):
+        return JoinState.USED, None
+    name = circle.names.get(guest) or unused_name(circle, name)
+    return members.admit(db, env, Add(guest, name, role=role_from_link(circle, key, guest)))
+
+
+def _has_rejoined(db: sqlite3.Connection, circle: AnyCircle, member: AuthorId) -> bool:
+    return has_asked_to_rejoin(db, circle, member) or (
+        isinstance(circle, Team) and bool(circle.log.removals(member))
+    )
+
+
+def answer_leave_request(
+    db: sqlite3.Connection, env: Environment, audience: str, person: AuthorId
+) -> MembershipDecision:
+    """Answer a member's request to leave."""
+    circle = managed_circle(db, env.keys.author, audience)
+    if circle is None or person == env.keys.author or person not in circle.people | circle.former:
+        return JoinState.UNKNOWN, None
+    if person not in circle.people:
+        return JoinState.ADMITTED, None
+    return membership(circle).remove_on_request(db, env, person)

@@ -1,0 +1,1 @@
+"""Circles with one owner, who signs the whole member list."""

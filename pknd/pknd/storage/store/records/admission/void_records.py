@@ -1,0 +1,85 @@
+"""Deletion of void records, and reversal of their effects.
+
+A record is void if a removed device signed it, and the removal does not list it as still valid.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.device_removal import removal_part
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.model import DeviceRetraction, Record, Retraction
+from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, is_removal_complete
+from pknd.storage.store.records.deleting.removal import Removal, remove_records
+from pknd.storage.store.records.deleting.retract import undo_retraction
+from pknd.storage.store.records.lookup import decode_stored
+from pknd.storage.store.settings import DOUBTED_AUTHOR, OWN_KEY
+
+
+def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, device: DeviceId) -> Removal:
+    """Store one of the records that together make up a device's removal.
+
+    When the removal first becomes complete, delete the device's records that it does not list as valid.
+    """
+    part = removal_part(record)
+    was_removal_complete = is_removal_complete(db, record.author, device)
+    db.execute(
+        "INSERT INTO device_retraction (record, author, device, time, parts) VALUES (?, ?, ?, ?, ?)",
+        (rowid, record.author, device, record.time, None if part is None else part.parts),
+    )
+    db.executemany(
+        "INSERT OR IGNORE INTO remaining_record (id, retraction) VALUES (?, ?)",
+        [(cid, rowid) for cid in (() if part is None else part.remaining)],
+    )
+    if was_removal_complete or not is_removal_complete(db, record.author, device):
+        return Removal()
+    if OWN_KEY.of(device).exists(db):
+        # This is the removed machine or its backup, which may have the only copies.
+        return Removal()
+    return delete_void_records(db, record.author, device)
+
+
+def resume_removals(db: sqlite3.Connection, own_device: DeviceId) -> None:
+    """Remember this device's key, and apply the device removals that an earlier release left unapplied."""
+    OWN_KEY.of(own_device).put(db, b"")
+    rows = db.execute(
+        "SELECT rowid, block FROM record WHERE kind = 'retraction' AND wire AND understood AND +item IS NULL"
+        " AND rowid NOT IN (SELECT record FROM device_retraction)"
+    )
+    for rowid, block in rows.fetchall():
+        if isinstance((record := decode_stored(block)).body, DeviceRetraction):
+            apply_device_retraction(db, rowid, record, record.body.device)
+
+
+def delete_void_records(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> Removal:
+    """Delete the records that a removed device has signed, except those that are listed as still valid."""
+    listed_ids = ids_listed_as_valid(db, author, device)
+    # A former member's new machine cannot list their work in a circle: it never gets it.
+    listed_ids.update(
+        cid for (cid,) in db.execute("SELECT id FROM listed_record WHERE author = ?", (author,))
+    )
+    rows = db.execute("SELECT rowid, id, inner FROM record WHERE author = ?", (author,)).fetchall()
+    valid_rowids = {row for rowid, cid, inner in rows if cid in listed_ids for row in (rowid, inner)}
+    doubt_cause_id = DOUBTED_AUTHOR.of(author).get(db)
+    void_rowids: list[int] = []
+    retractions: list[Record] = []
+    for rowid, cid, _ in rows:
+        if rowid not in valid_rowids and (record := _record_if_signed_by(db, rowid, device)) is not None:
+            void_rowids.append(rowid)
+            if isinstance(record.body, Retraction):
+                retractions.append(record)
+            if cid == doubt_cause_id:
+                DOUBTED_AUTHOR.of(author).remove(db)
+    removal = remove_records(db, void_rowids)
+    for retraction in retractions:
+        undo_retraction(db, retraction)
+    if void_rowids:
+        schedule_erasure(db)
+    return removal
+
+
+def _record_if_signed_by(db: sqlite3.Connection, rowid: int, device: DeviceId) -> Record | None:
+    row = db.execute("SELECT block FROM record WHERE rowid = ? AND signer = ?", (rowid, device)).fetchone()
+    return None if row is None else decode_stored(row[0])

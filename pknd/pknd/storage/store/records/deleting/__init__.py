@@ -1,0 +1,1 @@
+"""Retractions and erasures, and the user's own text that outlives them."""

@@ -1,0 +1,1 @@
+"""Records about an item: remarks, answers to questions, recognised words and sign-offs."""

@@ -1,0 +1,1 @@
+"""The tree of folders, with their titles and order."""

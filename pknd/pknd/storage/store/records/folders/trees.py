@@ -1,0 +1,296 @@
+"""Reading of a folder tree, one folder at a time.
+
+The cost of reading a folder does not grow with the number of items in other folders.
+"""
+
+# ruff: noqa: S608
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple, TypeAlias
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.sync.facts import PUBLIC_SCOPE
+from pknd.storage.store.records.folders.folder_names import readable_name
+from pknd.storage.store.records.folders.folder_settings import (
+    OWN_TREE,
+    folder_setting_of,
+    split_path,
+    subfolder_settings,
+)
+from pknd.storage.store.records.items.places import (
+    FRONT_PAGE_NAMES,
+    FRONT_PAGE_PREFIX,
+    RANKED_PREFIX,
+    folder_key,
+    name_sort_key,
+    path_of_folder_key,
+    position_of,
+)
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses
+from pknd.storage.store.records.visibility import visible_sql
+from pknd.storage.store.settings import OWNER
+
+AFTER_FRONT_PAGES = f"{RANKED_PREFIX}{FRONT_PAGE_RANK}!"
+"""A `position` that sorts after all possible front pages."""
+
+
+class FolderEntry(NamedTuple):
+    """An item as a folder lists it. `is_front` marks the folder's front page."""
+
+    item: Cid
+    title: str
+    kind: str
+    name: str | None
+    time: int
+    owner: AuthorId
+    audience: str | None
+    is_front: bool
+    rank: str | None = None
+    dated: int | None = None
+
+    @property
+    def key(self) -> Cid:
+        return self.item
+
+
+class Folder(NamedTuple):
+    """A folder in a tree of items."""
+
+    path: str
+    title: str = ""
+    """The title that was set for the folder, or else the title of its front page, or else ""."""
+    rank: str | None = None
+
+    @property
+    def key(self) -> str:
+        return self.path
+
+    @property
+    def name(self) -> str:
+        return split_path(self.path)[1]
+
+    @property
+    def label(self) -> str:
+        return self.title or readable_name(self.name)
+
+
+Child: TypeAlias = FolderEntry | Folder
+
+
+class ListsInUse(NamedTuple):
+    """Flags that say which of the lists shown beside the user's own tree are not empty."""
+
+    bookmarks: bool = False
+    feeds: bool = False
+    public_notes: bool = False
+
+
+def lists_in_use(db: sqlite3.Connection, me: AuthorId) -> ListsInUse:
+    query = (
+        f"SELECT EXISTS (SELECT 1 FROM record WHERE kind = 'bookmark' AND {visible_sql()}),"
+        " EXISTS (SELECT 1 FROM feed), EXISTS (SELECT 1 FROM record INDEXED BY record_period"
+        " WHERE wire AND scope = ? AND author = ? AND head AND shown)"
+    )
+    return ListsInUse(*map(bool, db.execute(query, (PUBLIC_SCOPE, me)).fetchone()))
+
+
+def sort_children(children: Iterable[Child]) -> list[Child]:
+    """Sort a folder's contents: the front page, then items and subfolders together."""
+    return sorted(children, key=_sort_key)
+
+
+class TreeReader:
+    """Reader of a folder tree, with only the items that match a filter.
+
+    If `owner` is given, only the items that this person began are read. The items of `excluded_circles` are
+    left out.
+    """
+
+    def __init__(
+        self,
+        db: sqlite3.Connection,
+        item_filter: ItemFilter,
+        owner: AuthorId | None,
+        excluded_circles: Collection[str] = (),
+    ) -> None:
+        self._db = db
+        circle = item_filter.audience if name_in(item_filter.audience or "") is not None else None
+        is_own = item_filter.private and owner is not None and owner == OWNER.get(db)
+        self.tree = circle or (OWN_TREE if is_own else None)
+        """The tree whose settings give the folders' titles and ranks: a circle, `OWN_TREE` or None.
+
+        It is None for another person's folders, whose settings are not known.
+        """
+        scope = {
+            column: column_value
+            for column, column_value in (("circle", circle), ("owner", owner))
+            if column_value is not None
+        }
+        self._scope_values = (*scope.values(), *excluded_circles)
+        self._scope_clause = "".join(
+            f" AND item_state.{column} = ?" for column in scope
+        ) + exclude_circles_clause(excluded_circles)
+        clause, values = filter_clauses(item_filter)
+        self._parameters = (*values, *self._scope_values)
+        self._from_clause = (
+            "item_state CROSS JOIN record ON record.rowid = item_state.record"
+            f" WHERE live AND NOT attached AND {clause}{self._scope_clause}"
+        )
+
+    def children(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Child]:
+        """List a folder's own items and subfolders in their order."""
+        end = None if limit < 0 else skip + limit
+        children = sort_children(
+            [*self._read_folders(folder), *self.entries(folder, limit=-1 if end is None else end)]
+        )
+        return [
+            self._with_front_page_title(child) if isinstance(child, Folder) else child
+            for child in children[skip:end]
+        ]
+
+    def entries(self, folder: str, *, limit: int = -1) -> list[FolderEntry]:
+        """List a folder's own items in their order."""
+        entries = self._read_entries(folder, "<", -1)
+        front_page = _pick_front_page(entries)
+        entries = [entry._replace(is_front=entry is front_page) for entry in entries]
+        entries += self._read_entries(folder, ">=", limit)
+        return sorted(entries, key=_sort_key)[: None if limit < 0 else limit]
+
+    def front_page(self, folder: str) -> FolderEntry | None:
+        """Find a folder's front page."""
+        return _pick_front_page(self._read_entries(folder, "<", -1))
+
+    def folders(self, folder: str) -> list[Folder]:
+        """List a folder's own subfolders in their order."""
+        return sorted(map(self._with_front_page_title, self._read_folders(folder)), key=_sort_key)
+
+    def folder(self, path: str) -> Folder:
+        setting = folder_setting_of(self._db, self.tree, path)
+        return (
+            Folder(TOP)
+            if path == TOP
+            else self._with_front_page_title(Folder(path, setting.title, setting.rank))
+        )
+
+    def has_items_in(self, folder: str) -> bool:
+        """Tell whether any item is in or below a folder."""
+        key = folder_key(folder)
+        query = f"SELECT 1 FROM {self._from_clause} AND folder >= ? AND folder < ? LIMIT 1"
+        return self._db.execute(query, (*self._parameters, key, _key_range_end(key))).fetchone() is not None
+
+    def items_below(self, folder: str) -> list[Cid]:
+        """List the items in and below a folder, including the items in the trash."""
+        key = folder_key(folder)
+        rows = self._db.execute(
+            f"SELECT record.item FROM {self._from_clause} AND folder >= ? AND folder < ? UNION ALL "
+            "SELECT item"
+            f" FROM item_state WHERE trashed IS NOT NULL{self._scope_clause} AND folder >= ? AND folder < ?",
+            (*self._parameters, key, _key_range_end(key), *self._scope_values, key, _key_range_end(key)),
+        )
+        return [item for (item,) in rows]
+
+    def subfolder_names(self, folder: str) -> list[str]:
+        """List the names of a folder's direct subfolders. The query skips everything below each of them."""
+        key = folder_key(folder)
+        rows = self._db.execute(
+            "WITH RECURSIVE child (base, called) AS (SELECT ?, '' UNION ALL SELECT base,"
+            " (SELECT substr(folder, length(base) + 1, instr(substr(folder, length(base) + 1), '/') - 1)"
+            f" FROM {self._from_clause} AND folder >= base || called || iif(called = '', ' ', '0') "
+            "AND folder < ?"
+            " ORDER BY folder LIMIT 1) FROM child WHERE called IS NOT NULL)"
+            " SELECT called FROM child WHERE called <> ''",
+            (key, *self._parameters, _key_range_end(key)),
+        )
+        return sorted((name for (name,) in rows), key=name_sort_key)
+
+    def item_counts(self, folder: str) -> dict[str, int]:
+        """Map a folder, and each folder below it, to the number of items directly in it."""
+        key = folder_key(folder)
+        rows = self._db.execute(
+            f"SELECT folder, count(*) FROM {self._from_clause} AND folder >= ? AND folder < ? "
+            "GROUP BY folder",
+            (*self._parameters, key, _key_range_end(key)),
+        )
+        return {path_of_folder_key(subfolder_key): count for subfolder_key, count in rows}
+
+    def _read_entries(self, folder: str, operator: str, limit: int) -> list[FolderEntry]:
+        """Read one of the two parts of a folder's items.
+
+        The `operator` "<" selects the items that may be the front page. The `operator` ">=" selects all other
+        items.
+        """
+        rows = self._db.execute(
+            "SELECT record.item, title, kind, name, time, owner, audience, position, dated FROM "
+            f"{self._from_clause}"
+            f" AND folder = ? AND position {operator} ? ORDER BY position, item_state.item LIMIT ?",
+            (*self._parameters, folder_key(folder), AFTER_FRONT_PAGES, limit),
+        )
+        return [
+            FolderEntry._make(
+                (*row, rank == FRONT_PAGE_RANK or position.startswith(FRONT_PAGE_PREFIX), rank or None, dated)
+            )
+            for *row, position, dated in rows
+            for rank in [position.partition(RANKED_PREFIX)[2].partition(" ")[0]]
+        ]
+
+    def _read_folders(self, folder: str) -> Iterator[Folder]:
+        settings = subfolder_settings(self._db, self.tree, folder)
+        for name in self.subfolder_names(folder):
+            path = folder_key(folder) + name
+            setting = settings.get(name)
+            yield Folder(path) if setting is None else Folder(path, setting.title, setting.rank)
+
+    def _with_front_page_title(self, folder: Folder) -> Folder:
+        """Give an untitled folder the title of its front page.
+
+        A generic title such as "Home" or "README" is not used.
+        """
+        front_page = None if folder.title else self.front_page(folder.path)
+        if front_page and front_page.title.casefold() not in (
+            *FRONT_PAGE_NAMES,
+            (front_page.name or "").casefold(),
+        ):
+            return folder._replace(title=front_page.title)
+        return folder
+
+
+def exclude_circles_clause(circles: Collection[str]) -> str:
+    """Return an SQL condition on `item_state` that excludes `circles`.
+
+    The caller must pass the circles as the query's parameters.
+    """
+    return f" AND coalesce(item_state.circle, '') NOT IN ({', '.join('?' * len(circles))})" if circles else ""
+
+
+def whole_tree_reader(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> TreeReader:
+    """Make an unfiltered reader of a circle's tree, or of the user's own tree if `tree` is `OWN_TREE`."""
+    if tree == OWN_TREE:
+        return TreeReader(db, ItemFilter(now=now), me)
+    return TreeReader(db, ItemFilter(audience=tree, now=now), None)
+
+
+def _pick_front_page(entries: Iterable[FolderEntry]) -> FolderEntry | None:
+    """Choose a folder's front page among `entries`.
+
+    An item whose rank marks it as the front page wins. Failing that, the first item with a name such as
+    "README" is chosen.
+    """
+    return min(
+        (entry for entry in entries if entry.is_front),
+        key=lambda entry: entry.rank != FRONT_PAGE_RANK,
+        default=None,
+    )
+
+
+def _sort_key(child: Child) -> tuple[str, bytes]:
+    if isinstance(child, Folder):
+        return position_of(child.rank, child.name), child.path.encode()
+    return FRONT_PAGE_PREFIX if child.is_front else position_of(child.rank, child.title), child.item
+
+
+def _key_range_end(key: str) -> str:
+    return key[:-1] + "0"  # "0" follows "/" in ASCII

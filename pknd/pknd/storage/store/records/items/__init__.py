@@ -1,0 +1,1 @@
+"""Items as their records define them: state, versions, owner, names and links."""

@@ -1,0 +1,1 @@
+"""The disk space that other people's records may take, and eviction."""

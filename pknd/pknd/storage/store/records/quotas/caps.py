@@ -1,0 +1,129 @@
+"""Size caps on the records that are never evicted to meet a quota (SPEC, Trust, Caps).
+
+A quota evicts an author's oldest records, by raising the author's floor. Some records are exempt, since
+deleting one could undo a removal. So the stored records stay, and new records beyond a cap are refused.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+from functools import cache
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Retraction, Vouch
+from pkn_protocol.trust.quotas import Caps
+from pknd.storage.store.records.admission.removed_devices import removed_at
+
+_RETRACTION_CAP_MULTIPLIER = 2
+"""Multiple of a cap up to which retractions, and withdrawals of vouches, are still stored."""
+_BYTES_CHARGED_PER_KEY = 4096
+"""The bytes that one key of a circle counts for against a cap.
+
+A key is small on disk, but costs a proof on every connection.
+"""
+_MIN_ALLOWED_CIRCLE_KEYS = 128
+"""Number of an author's circle keys that are stored however small the author's cap is."""
+
+_SUM_BYTES_OF_KIND_SQL = (
+    "SELECT total(length(block)) FROM record WHERE kind = :kind AND author = :author AND wire"
+)
+_BYTES_BY_CAP_CLASS = {
+    "removal": "SELECT total(length(block)) FROM device_retraction AS said JOIN device USING (author, device)"
+    " JOIN record ON record.rowid = said.record WHERE said.author = :author",
+    "other removal": "SELECT total(length(block)) FROM record WHERE author = :author AND kind = 'retraction'"
+    " AND (NOT understood OR rowid IN (SELECT record FROM device_retraction))",
+    "work": "SELECT total(bytes) FROM period_sum WHERE author = :author AND period <> 0",
+}
+
+
+class CapCheck:
+    """Checker of new records against their authors' size caps, within one transaction."""
+
+    def __init__(self, db: sqlite3.Connection, caps_of: Callable[[AuthorId], Caps | None]) -> None:
+        self.exceeding_authors: set[AuthorId] = set()
+        """The authors of the records that were refused for exceeding a cap."""
+        self._db = db
+        self._get_author_caps = cache(caps_of)
+        self._stored_bytes: dict[tuple[AuthorId, str], int] = {}
+        self._used_cap_exemptions: set[tuple[AuthorId, bytes | None]] = set()
+
+    def try_admit(self, record: Record, inner: Record | None = None) -> bool:
+        """Tell whether a record may be stored. If so, count the record's size against its author's cap."""
+        caps = self._get_author_caps(record.author)
+        if caps is None:
+            return True
+        cap_class = self._cap_class(record)
+        cap = caps.work if cap_class == "work" else caps.each_kind
+        if cap is None or self._row_exists("record WHERE id = ?", record.id):
+            return True
+        key = (record.author, cap_class)
+        if key not in self._stored_bytes:
+            cursor = self._db.execute(
+                _BYTES_BY_CAP_CLASS.get(cap_class, _SUM_BYTES_OF_KIND_SQL),
+                {"author": record.author, "kind": cap_class},
+            )
+            self._stored_bytes[key] = int(cursor.fetchone()[0])
+        total = self._stored_bytes[key] + len(record.block)
+        if total > cap and not self._is_exempt_from_cap(
+            inner or record, cap_class, in_reserve=total <= _RETRACTION_CAP_MULTIPLIER * cap
+        ):
+            self.exceeding_authors.add(record.author)
+            return False
+        self._stored_bytes[key] = total
+        return True
+
+    def can_store_keys(self, author: AuthorId) -> bool:
+        """Tell whether more epoch keys of an author may be stored."""
+        caps = self._get_author_caps(author)
+        key_count: int = self._db.execute(
+            "SELECT count(*) FROM epoch WHERE author = ?", (author,)
+        ).fetchone()[0]
+        return caps is None or key_count < max(
+            _MIN_ALLOWED_CIRCLE_KEYS, caps.each_kind // _BYTES_CHARGED_PER_KEY
+        )
+
+    def _cap_class(self, record: Record) -> str:
+        """Return the name of the cap that a record counts against.
+
+        The caps are separate, so that a flood of records from a stolen device cannot block the record that
+        removes the device.
+        """
+        if isinstance(record.body, DeviceRetraction):
+            is_known = self._row_exists(
+                "device WHERE device = ? AND author = ?", record.body.device, record.author
+            )
+            return "removal" if is_known and record.understood else "other removal"
+        return record.kind if record.is_standing or isinstance(record.body, Grant) else "work"
+
+    def _is_exempt_from_cap(self, record: Record, kind: str, *, in_reserve: bool) -> bool:
+        """Tell whether a record may exceed its cap because it retracts or withdraws something stored."""
+        body = record.body
+        author = record.author
+        if not record.understood:
+            return False
+        if isinstance(body, DeviceRetraction):
+            is_first_removal = removed_at(self._db, author, body.device) is None
+            return kind == "removal" and is_first_removal and self._claim_cap_exemption(author, body.device)
+        if isinstance(body, Retraction) and (in_reserve or kind == "work"):
+            deletes_stored_record = self._row_exists(
+                "record WHERE (item = ?1 OR id = ?1)"
+                " AND +author = ?2 AND kind <> 'retraction'"
+                " AND NOT EXISTS (SELECT 1 FROM retracted WHERE item = ?1 AND author = ?2)",
+                record.item,
+                author,
+            )
+            return deletes_stored_record and self._claim_cap_exemption(author, record.item)
+        return in_reserve and isinstance(body, Vouch) and not body.vouched
+
+    def _claim_cap_exemption(self, author: AuthorId, target: bytes | None) -> bool:
+        """Tell whether an author may still exceed a cap to retract `target`, and use up that right.
+
+        The right applies once for each author and target. `target` is an item or a device.
+        """
+        is_new = (author, target) not in self._used_cap_exemptions
+        self._used_cap_exemptions.add((author, target))
+        return is_new
+
+    def _row_exists(self, from_where: str, *values: object) -> bool:
+        return self._db.execute(f"SELECT 1 FROM {from_where} LIMIT 1", values).fetchone() is not None  # noqa: S608

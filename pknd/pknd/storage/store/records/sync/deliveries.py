@@ -1,0 +1,286 @@
+"""Tracking of the user's sealed records and deletions that no other person is known to have yet.
+
+See SPEC, Keeping, Receipts. A receipt is the evidence that another person has a record.
+
+A row of table `undelivered` is written together with its record, and is deleted when the first receipt
+arrives. So the table is mostly empty.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+from enum import IntEnum
+from typing import NamedTuple
+
+from pkn_protocol.records.copies import KIND as COPIES
+from pkn_protocol.records.copies import read_copies
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import ITEM_KINDS, Record
+from pkn_protocol.records.recognised import is_recognised_part
+from pkn_protocol.records.referrals import status_of
+from pknd.storage.store.records.items.places import IS_BLANK_FRONT
+from pknd.storage.store.settings import DEVICE, OWNER
+
+_MAX_PAYLOAD_IN_PACK_BYTES = 1024 * 1024
+"""Largest payload that travels inside a mailbox's pack (a file with a batch of records).
+
+A larger payload is stored separately, so the receipt for a pack does not cover that payload.
+"""
+PUBLIC_AUDIENCE = "public"
+DELETION_KINDS = ("retraction", "drop")
+"""The only public records that wait for a receipt."""
+_NON_VERSION_RECORD_KINDS = ("comment", *DELETION_KINDS, "departure")
+"""The tracked kinds of records that are no versions of an item, and so are never marked as `head`."""
+_IS_CURRENT = f"(record.head OR record.kind IN {_NON_VERSION_RECORD_KINDS})"
+_UNDELIVERED = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
+_MATCHES_SEALED_ID_SQL = "record = (SELECT coalesce(inner, rowid) FROM record WHERE id = ? AND wire)"
+
+
+class DeliveryStage(IntEnum):
+    """How far a record is known to have travelled, while no other person has confirmed having it."""
+
+    UNKNOWN = 0
+    """Another device of the user wrote the record, and has not reported how far the record got.
+
+    No front end shows this stage.
+    """
+    LOCAL = 1
+    OWN_DEVICES = 2
+    MAILBOX = 3
+
+
+class PendingDelivery(NamedTuple):
+    """A record that waits for a receipt. `is_content` marks a current version or a comment."""
+
+    sealed_id: Cid
+    row: int
+    stage: int
+    is_content: bool
+
+
+class UndeliveredCounts(NamedTuple):
+    """The numbers of undelivered records of one audience at one stage, by kind."""
+
+    audience: str
+    stage: int
+    pages: int
+    files: int
+    comments: int
+    deletions: int = 0
+    member_changes: int = 0
+
+
+def track_new_records(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
+    """Start tracking the delivery of the new records that the user wrote for other people.
+
+    `records` has (rowid, record) pairs. All other records among them are ignored.
+    """
+    db.executemany(
+        "INSERT OR IGNORE INTO undelivered SELECT ?, ? IS (SELECT value FROM setting WHERE key = ?)"
+        " FROM setting WHERE key = ? AND value = ?",
+        [
+            (row, record.by, DEVICE.key, OWNER.key, record.author)
+            for row, record in records
+            if record.audience not in (None, "private")
+            and (record.is_item or record.kind in _NON_VERSION_RECORD_KINDS)
+            if not is_recognised_part(record) and status_of(record) is None
+        ],
+    )
+
+
+def track_public_deletion(db: sqlite3.Connection, row: int, record: Record) -> None:
+    """Start tracking the delivery of a record by which this device deletes a public item or comment.
+
+    Call this before the deletion takes effect. Other retractions are ignored, since pknd also retracts its
+    internal records.
+    """
+    if record.by == DEVICE.get(db):
+        kinds = db.execute(
+            "SELECT DISTINCT kind FROM record WHERE id = ?1 OR item = ?1", (record.item,)
+        ).fetchall()
+        if any(kind in ITEM_KINDS or kind == "comment" for (kind,) in kinds):
+            db.execute("INSERT OR IGNORE INTO undelivered VALUES (?, ?)", (row, DeliveryStage.LOCAL))
+
+
+def record_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
+    """Record that another person has these records with their contents. Also stop tracking old versions."""
+    db.executemany(f"DELETE FROM undelivered WHERE {_MATCHES_SEALED_ID_SQL}", [(cid,) for cid in sealed_ids])  # noqa: S608
+    db.execute(
+        f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_UNDELIVERED} WHERE NOT {_IS_CURRENT})"  # noqa: S608
+    )
+
+
+def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
+    """Record that another person has taken these records from the mailbox.
+
+    A large file stays undelivered until a member's `copies` record says that the member stores the file.
+    """
+    large_file_query = (
+        f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_MATCHES_SEALED_ID_SQL}"  # noqa: S608
+    )
+    large_file_query += " AND kind = 'file' AND size > ?"
+    record_receipts(
+        db,
+        [
+            cid
+            for cid in sealed_ids
+            if not db.execute(large_file_query, (cid, _MAX_PAYLOAD_IN_PACK_BYTES)).fetchone()
+        ],
+    )
+
+
+def record_copies_receipt(db: sqlite3.Connection, record: Record) -> None:
+    """Mark as delivered the files that another member stores, according to that member's `copies` record."""
+    if record.kind == COPIES and record.understood:
+        db.executemany(
+            "DELETE FROM undelivered"
+            " WHERE record = (SELECT rowid FROM record WHERE id = ? AND audience = ? AND author <> ?)",
+            [
+                (cid, record.audience, record.author)
+                for cid, has_copy in read_copies(record).items()
+                if has_copy
+            ],
+        )
+
+
+def mark_on_own_devices(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> None:
+    _change_stage(db, sealed_ids, (DeliveryStage.UNKNOWN, DeliveryStage.LOCAL), DeliveryStage.OWN_DEVICES)
+
+
+def mark_in_mailbox(db: sqlite3.Connection, sealed_ids: Iterable[Cid], *, is_posted: bool = True) -> None:
+    """Record that these records are in the mailbox with their contents, or that they no longer are."""
+    if is_posted:
+        _change_stage(db, sealed_ids, (DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES), DeliveryStage.MAILBOX)
+    else:
+        _change_stage(db, sealed_ids, (DeliveryStage.MAILBOX, DeliveryStage.MAILBOX), DeliveryStage.LOCAL)
+
+
+def _change_stage(
+    db: sqlite3.Connection,
+    sealed_ids: Iterable[Cid],
+    old_range: tuple[DeliveryStage, DeliveryStage],
+    new_stage: DeliveryStage,
+) -> None:
+    db.executemany(
+        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND {_MATCHES_SEALED_ID_SQL}",  # noqa: S608
+        [(new_stage, *old_range, cid) for cid in sealed_ids],
+    )
+
+
+def pending_deliveries(db: sqlite3.Connection, audiences: Collection[str]) -> list[PendingDelivery]:
+    """List the records that wait for a receipt, newest first."""
+    rows = db.execute(
+        f"SELECT sealed.id, record.rowid, stage, record.head OR record.kind = 'comment' FROM {_UNDELIVERED}"  # noqa: S608
+        f" CROSS JOIN record AS sealed ON sealed.inner = record.rowid WHERE {_IS_CURRENT}"
+        f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC",
+        tuple(audiences),
+    )
+    return [PendingDelivery(*row) for row in rows]
+
+
+def pending_public_deletions(db: sqlite3.Connection) -> list[PendingDelivery]:
+    rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_UNDELIVERED} WHERE wire")  # noqa: S608
+    return [PendingDelivery(*row) for row in rows]
+
+
+def undelivered_ids(db: sqlite3.Connection, circle: str) -> set[Cid]:
+    return {delivery.sealed_id for delivery in pending_deliveries(db, [circle])}
+
+
+def pending_audiences(db: sqlite3.Connection) -> list[str]:
+    rows = db.execute(f"SELECT DISTINCT audience FROM {_UNDELIVERED}")  # noqa: S608
+    return [audience or PUBLIC_AUDIENCE for (audience,) in rows]
+
+
+def count_undelivered(db: sqlite3.Connection) -> list[UndeliveredCounts]:
+    is_text = f"kind NOT IN {('file', *_NON_VERSION_RECORD_KINDS)}"
+    is_blank = (
+        f"EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND {IS_BLANK_FRONT})"  # noqa: S608
+    )
+    # An empty folder is no page, but it must not pass for delivered when it waits alone.
+    rows = db.execute(
+        f"SELECT audience, stage, max(sum({is_text} AND NOT {is_blank}), min({is_text})),"  # noqa: S608
+        " sum(kind = 'file'), sum(kind = 'comment'),"
+        " count(DISTINCT coalesce(item, id)) FILTER (WHERE kind IN ('retraction', 'drop')),"
+        " count(DISTINCT time) FILTER (WHERE kind = 'departure')"
+        f" FROM {_UNDELIVERED} WHERE stage AND {_IS_CURRENT} GROUP BY 1, 2"
+    )
+    return [
+        UndeliveredCounts(audience or PUBLIC_AUDIENCE, *stage_and_counts)
+        for audience, *stage_and_counts in rows
+    ]
+
+
+def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> DeliveryStage | None:
+    """Return one stage that sums up the undelivered records of `audiences`, or None if there are none.
+
+    The stages are tried in the order LOCAL, OWN_DEVICES, UNKNOWN, MAILBOX. So the result is MAILBOX only if
+    all the records are in the mailbox.
+    """
+    query = (
+        f"SELECT stage FROM {_UNDELIVERED} WHERE stage = ? AND {_IS_CURRENT}"  # noqa: S608
+        f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC LIMIT 1"
+    )
+    stages = (DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES, DeliveryStage.UNKNOWN, DeliveryStage.MAILBOX)
+    return next((stage for stage in stages if db.execute(query, (stage, *audiences)).fetchone()), None)
+
+
+def delivery_stages(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:
+    """List (id, kind, audience, stage) for those of the versions and comments that wait for a receipt."""
+    query = "SELECT id, kind, audience, stage FROM record JOIN undelivered ON record = record.rowid"
+    return [row for cid in ids for row in db.execute(f"{query} WHERE id = ? AND stage", (cid,))]
+
+
+def comment_stages(db: sqlite3.Connection, times: Collection[int]) -> list[tuple[int, str, int]]:
+    """List (time, audience, stage) for the user's comments of the given times that wait for a receipt."""
+    return db.execute(
+        "SELECT time, audience, stage FROM record INDEXED BY record_kind"  # noqa: S608
+        " CROSS JOIN undelivered ON record = record.rowid WHERE stage AND kind = 'comment'"
+        f" AND author = (SELECT value FROM setting WHERE key = ?) AND time IN ({','.join('?' * len(times))})",
+        (OWNER.key, *times),
+    ).fetchall()
+
+
+def linked_files(db: sqlite3.Connection, version: Cid) -> list[Cid]:
+    """List the current versions of the files that a version links to."""
+    rows = db.execute(
+        "SELECT id FROM link CROSS JOIN record INDEXED BY record_item ON item = target"
+        " WHERE link.record = (SELECT rowid FROM record WHERE id = ?) AND head AND kind = 'file'",
+        (version,),
+    )
+    return [cid for (cid,) in rows]
+
+
+def last_blocks(db: sqlite3.Connection, row: int, limit: int) -> list[Cid]:
+    """List up to `limit` blocks of a record's payload, choosing those that a download gets last."""
+    rows = db.execute(
+        "SELECT cid FROM block_use JOIN block USING (cid) WHERE record = ? ORDER BY block.rowid DESC LIMIT ?",
+        (row, limit),
+    ).fetchall()
+    return [cid for (cid,) in rows or db.execute("SELECT cid FROM payload WHERE record = ?", (row,))]
+
+
+class ReceiptState(NamedTuple):
+    """The facts about a sealed record that are needed to answer a peer's request for a receipt.
+
+    Only a record that is stored with its content has such a state.
+    """
+
+    scope: bytes
+    """The tag of the circle key with which the record is sealed."""
+    is_current: bool
+    stage: int | None
+    """The record's `DeliveryStage`, or None unless the record itself waits for a receipt."""
+
+
+def receipt_state_of(db: sqlite3.Connection, sealed_id: Cid, author: bytes) -> ReceiptState | None:
+    """Return the state of an author's sealed record, or None unless it is stored with its content."""
+    row = db.execute(
+        f"SELECT sealed.scope, {_IS_CURRENT}, stage FROM record AS sealed"  # noqa: S608
+        " JOIN record ON record.rowid = sealed.inner LEFT JOIN payload ON payload.record = record.rowid"
+        " LEFT JOIN undelivered ON undelivered.record = record.rowid"
+        " WHERE sealed.id = ? AND sealed.author = ? AND complete IS NOT 0",
+        (sealed_id, author),
+    ).fetchone()
+    return None if row is None else ReceiptState(*row)

@@ -1,0 +1,62 @@
+"""Shared files that pkn keeps private since 0.9, although the user has changed nothing.
+
+The user may have meant to share such a file, so imports name it only once.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping, Sequence
+
+from pkn_protocol.control.work import LeftItem
+from pkn_protocol.records.ids import cid_text
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.library.publishing.attachments import is_note_name
+from pknd.storage.store.settings import IGNORED_ITEM, NAMED_ONCE
+from pknd.transfer.importing.scan import ImportScan, ScannedFile
+from pknd.transfer.importing.structure.outside_notes import links_in_left_out_notes
+
+
+def skip_named_archives(db: sqlite3.Connection, scan: ImportScan) -> list[str]:
+    """Drop the notice on each shared archive or list that the user knows of. Return the others' item ids."""
+    unnamed = []
+    for file in scan.files.values():
+        if file.is_shared_archive and file.source is not None:
+            item = cid_text(file.source.item)
+            if IGNORED_ITEM.of(item).exists(db):
+                file.is_shared_archive = False
+            else:
+                unnamed.append(item)
+    return unnamed
+
+
+def find_earlier_drawings(
+    scan: ImportScan, left_items: Mapping[int, LeftItem], left_out: Sequence[FoundFile]
+) -> list[str]:
+    """List the ids of the old items that unchanged drawings and their pictures leave behind. Blocking."""
+    # If the user has changed a file or its readers, the drawings are reported as long as that file is.
+    if not left_items or not all(_is_unchanged_attachment(scan.files[number]) for number in left_items):
+        return []
+    drawn_files: set[object] = set()
+    for file in scan.files.values():
+        if file.is_drawing:
+            drawn_files.update((file.number, *file.links, *file.shown))
+    for path, href in links_in_left_out_notes(left_out, (), []):
+        if not is_note_name(path.name):
+            drawn_files.add(scan.name_index.find(href, str(path)))
+    return [left_item.id for number, left_item in left_items.items() if number in drawn_files]
+
+
+def _is_unchanged_attachment(file: ScannedFile) -> bool:
+    is_unchanged = file.source is not None and file.source.digest == file.file.digest
+    return is_unchanged and bool(file.rules.embedding_audiences)
+
+
+def mark_newly_private(
+    db: sqlite3.Connection, named_archives: Sequence[str], drawings: Sequence[str]
+) -> None:
+    """Record that the user knows of these archives, and is to be told only once of these drawings."""
+    for item in named_archives:
+        IGNORED_ITEM.of(item).put(db, b"")
+    for item in drawings:
+        NAMED_ONCE.of(item).put(db, b"")

@@ -1,0 +1,1 @@
+"""Matching of files and entries to the items that exist already."""

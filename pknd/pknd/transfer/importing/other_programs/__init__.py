@@ -1,0 +1,1 @@
+"""Exports, sites and documents of other programs."""

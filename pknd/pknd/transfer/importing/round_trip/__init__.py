@@ -1,0 +1,1 @@
+"""Exports that are imported again, above all pkn's own."""

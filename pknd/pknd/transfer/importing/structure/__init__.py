@@ -1,0 +1,1 @@
+"""Folders, order and links of imported pages."""
