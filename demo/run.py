@@ -52,7 +52,7 @@ def main(arguments: Sequence[str]) -> int:
 
 def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
     ada, bruno, chiara = people
-    title("Three people start their daemons; this machine's loopback is their network")
+    title("Three people start their daemons; this computer's loopback is their network")
     for person in people:
         person.start()
     title("Each imports a garden of twenty notes; some are for trusted people only")
@@ -69,7 +69,7 @@ def tour(people: Sequence[Person], bea: Person, extra: Path | None) -> None:
     title("A stranger's public notes can be found at once, marked as a stranger's")
     wait_for("the summaries to arrive", lambda: held_authors(chiara) >= 3)
     chiara.pkn("query", "dandelion parachute", "--limit", "1")
-    title("Only its summary is here: the text is read from its author's machine, and verified")
+    title("Only its summary is here: the text is read from its author's computer, and verified")
     dandelion = hits(chiara, "dandelion parachute")[0]
     if dandelion["have_payload"]:
         raise DemoFailed("the text was there before it was asked for")

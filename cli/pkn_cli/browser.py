@@ -18,7 +18,7 @@ def open_page(address: str, *, help_command: str) -> None:
         click.echo(f"If no browser opens, go to {address}", err=True)
         return
     port = urlsplit(address).port
-    click.echo("No browser was found on this machine. This address opens pkn once:", err=True)
+    click.echo("No browser was found on this computer. This address opens pkn once:", err=True)
     click.echo(address)
     tunnel = shell_command("ssh -L {} HOST", f"{port}:127.0.0.1:{port}")
     click.echo(f"From another computer, first open a tunnel: {tunnel}", err=True)

@@ -27,7 +27,7 @@ def _section_entries(section: str, *rows: tuple[str, str]) -> dict[str, CommandE
 COMMANDS: dict[str, CommandEntry] = {
     **_section_entries(
         "Your daemon",
-        ("demo", "See a small network at work, on this machine alone."),
+        ("demo", "See a small network at work, on this computer alone."),
         ("up", "Start your daemon in the background."),
         ("down", "Stop your daemon."),
         ("restart", "Stop your daemon, and start it again."),
@@ -96,7 +96,7 @@ COMMANDS: dict[str, CommandEntry] = {
     **_section_entries(
         "Manage",
         ("config", "Show and change settings."),
-        ("device", "Use pkn on several machines of your own."),
+        ("device", "Use pkn on several computers of your own."),
         ("doctor", "Find out what is wrong, and what to do."),
         ("service", "Start your daemon whenever you log in."),
         ("completion", "Complete commands, items and names in your shell."),

@@ -61,7 +61,7 @@ def fetch_editable_item(app: App, item: str, command_name: str) -> ItemDetail:
         problem = f": {detail.content_problem}" if detail.content_problem else ", and no online peer has it"
         reason = {
             TextState.CUT: "the text is too long for an editor",
-            TextState.UNREACHABLE: f"the text is not on this machine{problem}",
+            TextState.UNREACHABLE: f"the text is not on this computer{problem}",
         }.get(detail.text_state, "the content is not a text")
         raise Failure(
             "no-text",

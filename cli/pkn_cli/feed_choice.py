@@ -17,7 +17,7 @@ def feed_choice_options(function: Callable[..., None]) -> Callable[..., None]:
     for option in reversed(
         (
             options.filters(default_limit=DEFAULT_ITEMS, maximum=MAX_ITEMS),
-            click.option("--query", metavar="WORDS", help="Only matches of WORDS, or of a saved question."),
+            click.option("--query", metavar="WORDS", help="Only matches of WORDS, or of a saved search."),
             click.option("--all", "everybody", is_flag=True, help="Include items by other people."),
             options.to(
                 "audience",

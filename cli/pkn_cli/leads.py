@@ -1,4 +1,4 @@
-"""Messages about leads: friends of friends, whose public summaries pkn keeps for searches.
+"""Messages about leads: friends' friends, whose public summaries pkn keeps for searches.
 
 For leads to work, pkn tells the user's friends and colleagues who the user's friends are. A new user gets a
 notice of this. A user who has upgraded is asked first.
@@ -15,7 +15,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.alerts import claim_hint
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.terminal import can_ask, is_terminal
+from pkn_cli.output.terminal import can_ask, is_terminal, wording
 from pkn_protocol.control.status import (
     GIVE_LEADS,
     GIVE_LEADS_WARNING,
@@ -64,4 +64,9 @@ def leads_line(leads: LeadsState | None) -> str:
     if leads is None or not leads.summaries:
         return ""
     summaries = count(leads.summaries, "summary", "summaries")
-    return f"{summaries} by {count(leads.people, 'friend of a friend', 'friends of friends')}, for queries"
+    people = count(leads.people, "friend's friend", "friends' friends")
+    return wording(
+        f"{count(leads.summaries, 'public item')} by {people}",
+        piped=f"{summaries} by {count(leads.people, 'friend of a friend', 'friends of friends')}, "
+        "for queries",
+    )

@@ -49,7 +49,7 @@ def _run_pknd_module(
         process = subprocess.run(command_line, capture_output=True, cwd="/", timeout=timeout_s, check=False)
     except subprocess.TimeoutExpired:
         problem = f"{subject} could not be read within {timeout_s:.0f} seconds"
-        raise Failure("timed-out", problem, "the disk or the machine may be very slow; try again") from None
+        raise Failure("timed-out", problem, "the disk or the computer may be very slow; try again") from None
     try:
         reply = json.loads(process.stdout)
     except ValueError:

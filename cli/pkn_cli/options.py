@@ -162,5 +162,5 @@ addresses = click.option(
     "addresses",
     multiple=True,
     metavar="HOST[:PORT]",
-    help="A further address of this machine, such as that of your router; repeatable.",
+    help="A further address of this computer, such as that of your router; repeatable.",
 )

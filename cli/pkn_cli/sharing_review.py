@@ -22,7 +22,7 @@ from pkn_protocol.control.status import STATUS
 _SECTIONS_BY_KIND = {
     "person": ("People you trust", "untrust PERSON"),
     "circle": ("Teams", "team remove TEAM PERSON"),
-    "device": ("Your other machines, which get private items too", "device remove DEVICE"),
+    "device": ("Your other computers, which get private items too", "device remove DEVICE"),
     "folder": ("Followed folders, and the files that would be published", "unfollow FOLDER"),
     "feed": ("Served feeds", "feed serve --stop NUMBER"),
     "invitation": ("Open invitations", "invite remove NUMBER"),

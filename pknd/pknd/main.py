@@ -235,7 +235,7 @@ def argument_parser() -> argparse.ArgumentParser:
     setup_options.add_argument(
         "--join",
         action="store_true",
-        help="read an invitation of your other machine from standard input first",
+        help="read an invitation of your other computer from standard input first",
     )
     setup_options.add_argument(
         "--recover", action="store_true", help="read your 24 recovery words from standard input first"

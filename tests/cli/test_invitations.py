@@ -51,7 +51,7 @@ def test_a_script_gets_the_text_alone(daemon: FakeDaemon, run: Run) -> None:
     daemon.on("POST", "/v1/invitations", INVITATION, 201)
     assert run("invite").stdout == f"{TEXT}\n"
     daemon.on("POST", "/v1/invitations", replace(INVITATION, local=True), 201)
-    assert "on this machine" in run("invite").stderr
+    assert "on this computer" in run("invite").stderr
     assert run("invite", "--expires", "soon").exit_code == 2
 
 

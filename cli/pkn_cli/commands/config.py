@@ -104,7 +104,7 @@ def unset_setting(app: App, key: str) -> None:
     examples=["pkn config recognise-again", "pkn config recognise-again letter.pdf"],
 )
 @click.argument("item", required=False)
-@click.option("--all", "everything", is_flag=True, help="All files that this machine recognises.")
+@click.option("--all", "everything", is_flag=True, help="All files that this computer recognises.")
 @click.option("--decline", is_flag=True, help="Keep the words as they are, and end the offer in pkn status.")
 @options.yes("Also files older than an erasure of words in their team, and scans without a language pack.")
 def recognise_again(app: App, item: str | None, everything: bool, decline: bool, yes: bool) -> None:

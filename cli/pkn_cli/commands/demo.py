@@ -28,9 +28,9 @@ from pkn_cli.output.terminal import can_ask, is_terminal
 )
 @click.option("--web", is_flag=True, help="Also open Ada's pkn in the browser, and stay until Ctrl-C.")
 def demo(app: App, web: bool) -> None:
-    """See a small network at work, on this machine alone.
+    """See a small network at work, on this computer alone.
 
-    Three real daemons with sample notes start in a temporary folder. They listen on this machine only,
+    Three real daemons with sample notes start in a temporary folder. They listen on this computer only,
     announce nothing, and ask no router. Your own home and daemon are not touched.
 
     On a terminal the demo then stays, and you can type commands as each person. At its end it stops the

@@ -1,4 +1,4 @@
-"""The command `pkn device`, which manages the user's own machines."""
+"""The command `pkn device`, which manages the user's own computers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask
+from pkn_cli.output.terminal import can_ask, this_computer
 from pkn_cli.recovery_words import call_with_recovery_words
 from pkn_cli.work import run_with_progress
 from pkn_protocol.control.device_removal import (
@@ -45,7 +45,7 @@ from pkn_protocol.control.invitations import Invitation
 
 @click.group("device", cls=DefaultGroup, default="list")
 def device() -> None:
-    """Use pkn on several machines of your own."""
+    """Use pkn on several computers of your own."""
 
 
 @device.command(
@@ -60,13 +60,13 @@ def device() -> None:
 )
 @options.addresses
 def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
-    """Make an invitation for another machine of yours.
+    """Make an invitation for another computer of yours.
 
-    On that machine, type pkn up --join with it while your daemon runs here. It then has your items, private
-    ones too, your people, teams, saved questions and settings. Both machines stay in step.
+    On that computer, type pkn up --join with it while your daemon runs here. It then has your items, private
+    ones too, your people, teams, saved searches and settings. Both computers stay in step.
 
-    The invitation works once. The machine that uses it acts as you, so give it to nobody else. If the secret
-    of your identity is off this machine, the command asks for your 24 recovery words, or reads them from
+    The invitation works once. The computer that uses it acts as you, so give it to nobody else. If the secret
+    of your identity is off this computer, the command asks for your 24 recovery words, or reads them from
     standard input. Undo: pkn invite remove.
     """
     reply = call_with_recovery_words(
@@ -76,10 +76,10 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
 
 
 @device.command(
-    "list", prints="a table of your machines: id, name, state and age.", examples=["pkn device list"]
+    "list", prints="a table of your computers: id, name, state and age.", examples=["pkn device list"]
 )
 def list_devices(app: App) -> None:
-    """List your machines."""
+    """List your computers."""
     machines = app.call_for_result(DEVICES).devices
     rows = [
         [machine.id[:8], sanitized(machine.name), _describe_state(machine), ago(machine.added)]
@@ -92,7 +92,7 @@ def _describe_state(machine: OwnDevice) -> str:
     if machine.removed is not None:
         return f"removed {ago(machine.removed)}"
     if machine.this:
-        return "this machine"
+        return this_computer()
     if machine.connected:
         return "connected"
     return "not met yet" if machine.last_seen is None else f"seen {ago(machine.last_seen)}"
@@ -106,9 +106,9 @@ def _describe_state(machine: OwnDevice) -> str:
 @click.argument("ref", metavar="DEVICE")
 @click.argument("name")
 def rename(app: App, ref: str, name: str) -> None:
-    """Rename one of your machines.
+    """Rename one of your computers.
 
-    DEVICE is its name, the beginning of its id, or the word this. Only your own machines learn the name.
+    DEVICE is its name, the beginning of its id, or the word this. Only your own computers learn the name.
     """
     renamed_device = app.call_for_result(RENAME_DEVICE.of(ref), RenameDeviceRequest(name))
     app.say(f"{renamed_device.id[:8]} is now called {sanitized(renamed_device.name)}")
@@ -116,21 +116,21 @@ def rename(app: App, ref: str, name: str) -> None:
 
 @device.command(
     "duplicates",
-    prints="a table of the files that are two items, and what becomes of this machine's copy.",
+    prints="a table of the files that are two items, and what becomes of this computer's copy.",
     examples=["pkn device duplicates", "pkn device duplicates --retract"],
 )
 @click.option("--retract", is_flag=True, help="Retract the spare copies for good.")
 def duplicates(app: App, retract: bool) -> None:
-    """Find files that two of your machines have both imported.
+    """Find files that two of your computers have both imported.
 
-    Run it on the machine that imported later, after the two have met. With --retract its files continue the
-    items of the other machine. A copy with edits, remarks or links to it stays.
+    Run it on the computer that imported later, after the two have met. With --retract its files continue the
+    items of the other computer. A copy with edits, remarks or links to it stays.
     """
     reply = run_with_progress(app, DUPLICATES, DuplicatesRequest(retract), "comparing")
     duplicate_files = app.read_result(Duplicates, reply).duplicates
     outcome = "retracted" if retract else "spare"
     if not duplicate_files:
-        app.note("no file of this machine is two items")
+        app.note("no file of this computer is two items")
         return
     rows = [
         [
@@ -161,7 +161,7 @@ def duplicates(app: App, retract: bool) -> None:
 def remove(
     app: App, ref: str, since: int | None, by_date: bool, dry_run: bool, force: bool, yes: bool
 ) -> None:
-    """Shut out a machine that was stolen or given away.
+    """Shut out a computer that was stolen or given away.
 
     Its records that are here stay valid. Everybody refuses all its other records, and its connections. Your
     teams and those of your friends get new keys. This cannot be undone.

@@ -97,7 +97,7 @@ def edit(
     beside FILE, or else in the current folder.
 
     You can edit your own items and other people's pages, and an admin can edit anything in their team.
-    For any other text use --suggest. Your edit of a friend's page for trusted shows once their machine has
+    For any other text use --suggest. Your edit of a friend's page for trusted shows once their computer has
     taken it in. Your version of a public page is shown to people who have you within their horizon of trust.
 
     A title that you gave stays, and one that pkn made of the text follows the text. The file name

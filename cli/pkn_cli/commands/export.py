@@ -134,13 +134,13 @@ def export_bundle(
     kind: str | None,
     since: int | None,
 ) -> None:
-    """Export items to one file for a machine that yours never meets.
+    """Export items to one file for a computer that yours never meets.
 
-    Carry the file on a stick, or send it. pkn import FILE adds its items there as if your machines had met:
+    Carry the file on a stick, or send it. pkn import FILE adds its items there as if your computers had met:
     the signatures are checked, and your items stay yours. --since leaves out older versions and comments.
 
     Without --to the file has public items alone. Items for trusted people stay sealed, and open only on
-    machines of theirs that yours knows of. So import a bundle of theirs first, and trust them.
+    computers of theirs that yours knows of. So import a bundle of theirs first, and trust them.
     """
     request = BundleRequest(
         output_path_for_daemon(path),
@@ -187,7 +187,7 @@ def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
     --podcast writes your recordings as RSS 2.0, which Apple's player needs, and requires --base. Apple's
     directory also wants --description, --lang, --cover and --category.
 
-    pkn feed serve gives a program on this machine a feed that is always up to date.
+    pkn feed serve gives a program on this computer a feed that is always up to date.
     """
     path = output_path_for_daemon(file)
     base = f"{base.rstrip('/')}/" if base else ""
@@ -202,7 +202,7 @@ def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
     app.say(f"{count(summary.entries, 'entry', 'entries')} in {sanitized(file)}{media}")
     _report_kept_old_export(app, summary.earlier)
     for title in summary.missing:
-        app.note(f"the content of '{title}' is missing: no connected machine has it")
+        app.note(f"the content of '{title}' is missing: no connected computer has it")
 
 
 @command(
@@ -222,7 +222,7 @@ def export_signatures(app: App, item: str, file: str, request: str | None) -> No
     A FILE that ends in .csv is a table for a spreadsheet, with those who have not signed too.
 
     Any other FILE has one version's text and its signatures: the latest version that was signed, or ITEM@3.
-    pkn verify FILE checks it on any machine, with no daemon and no key of the team.
+    pkn verify FILE checks it on any computer, with no daemon and no key of the team.
     """
     is_csv_file = file.lower().endswith(".csv")
     if request and not is_csv_file:
@@ -296,7 +296,7 @@ def _finish_export(app: App, left_out: Sequence[FileNote]) -> None:
 
 def _report_kept_old_export(app: App, path: str | None) -> None:
     if path is not None:
-        app.note(f"the earlier file may have what this machine lacks, so it is kept as {path}")
+        app.note(f"the earlier file may have what this computer lacks, so it is kept as {path}")
 
 
 def _print_file_notes(app: App, files: Sequence[FileNote]) -> None:

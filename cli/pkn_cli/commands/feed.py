@@ -307,10 +307,10 @@ def export(app: App, file: str | None) -> None:
 @click.option("--list", "listing", is_flag=True, help="List the feeds that are served.")
 @click.option("--stop", type=int, metavar="N", help="Stop serving feed N of that list, for good.")
 def serve(app: App, listing: bool, stop: int | None, **selection: Any) -> None:
-    """Serve your items as a feed to programs on this machine.
+    """Serve your items as a feed to programs on this computer.
 
     A reader of feeds or a podcast player follows the address. It works whenever your daemon runs, on this
-    machine alone. It holds a secret: other programs and users of the machine who know the address can read
+    computer alone. It holds a secret: other programs and users of the computer who know the address can read
     the feed. It is Atom, or with --podcast RSS 2.0, which Apple's player needs.
     """
     if listing:

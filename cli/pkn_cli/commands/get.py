@@ -57,7 +57,7 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
 
     A note has no front matter here: that became the item's title, tags and dates.
 
-    If the content is not on this machine, your daemon fetches it from peers and verifies it. If the transfer
+    If the content is not on this computer, your daemon fetches it from peers and verifies it. If the transfer
     breaks off, run the same command again: it continues.
     """
     if output == "-":

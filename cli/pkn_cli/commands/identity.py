@@ -43,9 +43,9 @@ def recovery_words(app: App, confirmed: bool) -> None:
     """Show your 24 recovery words.
 
     The 24 words are the secret of your identity. Write them on paper. Then the secret can leave this disk,
-    and a thief of this machine gets only this device's key.
+    and a thief of this computer gets only this device's key.
 
-    After the loss of this machine the words restore your identity (pkn up --recover) and open your backups.
+    After the loss of this computer the words restore your identity (pkn up --recover) and open your backups.
     If you lose both the disk and the words, your identity is lost.
 
     On a terminal the command asks whether it may remove the secret. Elsewhere use --confirm.
@@ -75,5 +75,5 @@ def _remove_secret(app: App) -> None:
     app.call_for_result(RECOVERY_WORDS, RecoveryWordsRequest(confirm=True))
     app.say_wrapped(
         "The secret of your identity is no longer on this disk. Keep the words: they restore it after "
-        "the loss of this machine, and open your backups."
+        "the loss of this computer, and open your backups."
     )

@@ -99,7 +99,7 @@ def new(
     in the team, earlier items too. With --reader they only read, comment and suggest. It makes nobody trust
     anybody. A former member needs an admin to add them.
 
-    It has the addresses of this machine, and of up to two friends who can pass the guest on from the
+    It has the addresses of this computer, and of up to two friends who can pass the guest on from the
     internet. Undo: pkn invite remove.
     """
     if circle is None:
@@ -118,7 +118,7 @@ def _output_invitation(app: App, reply: JsonObject, *, message: bool, file: Path
         return
     invitation = read(Invitation, reply)
     if invitation.state is not InvitationState.OPEN or invitation.kind == "device":
-        reason = "is for a machine of your own" if invitation.kind == "device" else "no longer works"
+        reason = "is for a computer of your own" if invitation.kind == "device" else "no longer works"
         raise Failure(
             ErrorCode.CONFLICT, f"invitation {invitation.number} {reason}", f"to make one: {typed('invite')}"
         )

@@ -73,7 +73,7 @@ def news(
     person share a line, and so do the ratings of an item. Retracted items and replaced versions are left out.
 
     In a team, it is news too when somebody trashes, restores or erases an item. If they erase your words,
-    the news names the private copy that your machine has kept.
+    the news names the private copy that your computer has kept.
 
     Your daemon asks no peer for this, so nobody learns what you have seen.
     """
@@ -153,7 +153,7 @@ def _print_news_reply(app: App, latest_news: News, *, following: bool) -> None:
         app.say_wrapped(
             sanitized(
                 f"{removal.remover} tried to remove {', '.join(removal.people)} from {removal.circle};"
-                f" this machine refused that, because {removal.remover} had been removed or demoted"
+                f" this computer refused that, because {removal.remover} had been removed or demoted"
             )
         )
     for truster in latest_news.trusting:

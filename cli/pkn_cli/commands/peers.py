@@ -64,7 +64,7 @@ def _print_peers(app: App, listing: Peers) -> None:
             else _TEXT_BY_ANNOUNCEMENT_STATE[listing.announcement]
         )
         app.say("No peers yet.")
-        hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's machine"
+        hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's computer"
         # An alert has the cause, and other advice would mislead.
         print_fields(
             [

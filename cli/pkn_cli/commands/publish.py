@@ -90,8 +90,8 @@ def publish(
     Publish a changed file or the same URL again to make a new version. It keeps its readers unless you give
     --to; more readers need your yes. An unchanged file is left alone.
 
-    The page of a bookmark is fetched, and its text stays on your machines. Your readers get address, title, a
-    short excerpt and your note, and find the bookmark by the page's words. An address in a private network,
+    The page of a bookmark is fetched, and its text stays on your computers. Your readers get address, title,
+    a short excerpt and your note, and find the bookmark by the page's words. An address in a private network,
     or with a password or token in it, stays private unless you give --to.
 
     A file with keys or passwords is shared only after you confirm. Other people get pictures and films

@@ -28,11 +28,11 @@ from pkn_protocol.control.discovering import DEFAULT_RELATED, MAX_RELATED, RELAT
 def related(app: App, item: str, limit: int) -> None:
     """List similar items.
 
-    Your daemon compares the most distinctive words of the summaries on this machine. It asks no peer.
+    Your daemon compares the most distinctive words of the summaries on this computer. It asks no peer.
     """
     listing = app.call_for_result(RELATED.of(item), RelatedFilter(limit=limit))
     if listing.items:
         ids = [listed_id(summary) for summary in listing.items]
         print_items(listing.items, numbered=remember_items(app.home, ids))
     else:
-        app.note("no similar items on this machine")
+        app.note("no similar items on this computer")

@@ -42,7 +42,7 @@ def restore(app: App, file: str, yes: bool) -> None:
     passphrase, or reads them from standard input. It needs neither if the secret of your identity is in the
     home. Earlier data in the home moves to a folder there.
 
-    If the machine of the backup still runs, stop its daemon. Otherwise both have the same device key, and
+    If the computer of the backup still runs, stop its daemon. Otherwise both have the same device key, and
     each peer connects to only one of them. Nothing is lost by that.
     """
     if not os.path.lexists(file):

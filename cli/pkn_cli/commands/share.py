@@ -35,7 +35,7 @@ def share(app: App, item: str, audience: str, note: str, onward: bool) -> None:
     its author chose the readers. Undo: pkn retract with the printed reference.
 
     A question can be passed on to a friend, a colleague or a team, if its asker has allowed that.
-    They get its words and the asker's name. If they agree, this machine copies their answer to the question,
+    They get its words and the asker's name. If they agree, this computer copies their answer to the question,
     under their name. The asker sees that you passed it on, but not to whom.
     For a sealed question --onward is implied.
 

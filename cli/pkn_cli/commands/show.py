@@ -64,7 +64,7 @@ _BUILT_IN_AUDIENCES = ("public", "trusted", "private")
 def show(app: App, item: str, every: bool, page: int | None, local: bool, timeout: float) -> None:
     """Show an item and its text.
 
-    If the text is not on this machine, your daemon fetches it from a peer. A terminal shows rendered
+    If the text is not on this computer, your daemon fetches it from a peer. A terminal shows rendered
     Markdown, with long texts in your pager. A pipe or a file gets the text as it was written.
 
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
@@ -148,7 +148,7 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
         if detail.earlier_text is not None:
             app.note(f"this is the text from before an edit; the new one is not on this computer{reason}")
         else:
-            app.note(f"the text is not on this machine{reason}")
+            app.note(f"the text is not on this computer{reason}")
             if detail.through and detail.kind != "file" and detail.id in detail.heads and not local:
                 app.note(f"it comes by itself when it can be had, and {typed('news')} tells you")
     elif detail.document_text or detail.missing_text:

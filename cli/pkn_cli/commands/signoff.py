@@ -135,7 +135,7 @@ def _get_versions_to_sign(app: App, item: str) -> tuple[str, ...]:
     earlier = text_to_sign.earlier
     next_step = f"read it, and try again: {typed('show {}', ref)}"
     if earlier is None or not earlier.numbers:
-        raise Failure("conflict", f"you have not read {text_to_sign.text.words} on this machine", next_step)
+        raise Failure("conflict", f"you have not read {text_to_sign.text.words} on this computer", next_step)
     if len(earlier.numbers) == len(text_to_sign.text.numbers) == 1:
         next_step = f"read the changes, and try again: {typed('diff {} {}', ref, earlier.numbers[0])}"
     raise Failure(

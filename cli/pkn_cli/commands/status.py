@@ -114,7 +114,7 @@ def status(app: App, review: bool, yes: bool) -> None:
 
 
 def _describe_device_removal() -> str:
-    return f"this machine is no longer one of your devices; {typed('doctor')} says what to do"
+    return f"this computer is no longer one of your devices; {typed('doctor')} says what to do"
 
 
 def _describe_startup(app: App) -> str:
@@ -153,7 +153,7 @@ def _describe_backup(backup: NightlyBackup | None) -> str:
 
 
 def _describe_clock_offset(state: Status) -> str:
-    """Describe how far this machine's clock differs from the clocks of its peers.
+    """Describe how far this computer's clock differs from the clocks of its peers.
 
     Return an empty text if the daemon has a clock alert, which also names the computer. An older daemon has
     no such alert.
@@ -164,7 +164,7 @@ def _describe_clock_offset(state: Status) -> str:
     direction = "ahead of" if offset_s > 0 else "behind"
     return (
         f"{format_duration(abs(offset_s))} {direction} the clocks of your peers; set the date "
-        "and time of this machine"
+        "and time of this computer"
     )
 
 

@@ -138,7 +138,7 @@ def list_circles(app: App) -> None:
 def show(app: App, name: str) -> None:
     """Show who is in a team.
 
-    It also lists what exists on one machine only, and withheld changes by former members or readers.
+    It also lists what exists on one computer only, and withheld changes by former members or readers.
     """
     circle = app.call_for_result(CIRCLE.of(name))
     _print_circle(app, circle)
@@ -199,7 +199,7 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | 
 )
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
-@click.option("--strict", is_flag=True, help="Keep only their work that is on this machine now.")
+@click.option("--strict", is_flag=True, help="Keep only their work that is on this computer now.")
 @_YES_OPTION
 def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool) -> None:
     """Remove people from your team.
@@ -207,7 +207,7 @@ def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool
     They get nothing that is published from now on. They keep what they have. What they wrote until now
     stays, also if it arrives later.
 
-    Use --strict if they might date new changes back. All that this machine lacks is then hidden until an
+    Use --strict if they might date new changes back. All that this computer lacks is then hidden until an
     admin accepts it. You cannot choose that after the removal.
     """
     if not yes and can_ask():
@@ -284,7 +284,7 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
 @click.option("--hint", metavar="TEXT", help="As an admin, tell the members where the place is.")
 @click.option("--admit", metavar="GUEST", help="As an admin, let in a guest whose link has expired.")
 @click.option("--decline", metavar="GUEST", help="As an admin, refuse such a guest.")
-@click.option("--off", is_flag=True, help="Stop using it on this machine.")
+@click.option("--off", is_flag=True, help="Stop using it on this computer.")
 @click.option("--end", is_flag=True, help="As an admin, end it for all members.")
 @_YES_OPTION
 def mailbox(
@@ -300,7 +300,7 @@ def mailbox(
 ) -> None:
     """Keep in step through a shared folder.
 
-    Members then need not be online together. Each machine leaves encrypted files in PLACE. An admin names it
+    Members then need not be online together. Each computer leaves encrypted files in PLACE. An admin names it
     first, then each member. Without PLACE the command shows the state.
     An admin's new PLACE with a new --hint moves the mailbox for all.
 
@@ -386,7 +386,7 @@ def accept(app: App, name: str, people: tuple[str, ...]) -> None:
 def delete(app: App, name: str, yes: bool) -> None:
     """Delete your team.
 
-    Its members get nothing new, and keep what they have. Your items stay on this machine. On a terminal, the
+    Its members get nothing new, and keep what they have. Your items stay on this computer. On a terminal, the
     command asks first.
     """
     if not yes and can_ask() and (circle := app.client.call(CIRCLE.of(name))).admin:
@@ -545,7 +545,8 @@ def _print_circle(app: App, circle: Circle) -> None:
     if circle.admin and circle.voided:
         add_command = typed("team add {} {} --past", circle.name, [member.id for member in circle.voided])
         app.note(
-            f"out, since a removed admin or machine added them: {', '.join(map(_member_name, circle.voided))}"
+            "out, since a removed admin or computer added them: "
+            f"{', '.join(map(_member_name, circle.voided))}"
         )
         app.note(f"to add them again: {add_command}")
 

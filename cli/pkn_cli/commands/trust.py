@@ -38,7 +38,7 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
     their items and ranks them first. Trusting a blocked person unblocks them.
 
     On a terminal you see the six words of their fingerprint. Compare them with the words that pkn id shows on
-    their machine. PERSON may then also be the name that they gave themselves, if only one person uses it.
+    their computer. PERSON may then also be the name that they gave themselves, if only one person uses it.
     Without a terminal, and with --yes, give the beginning of their key: the column person or device
     of pkn peers.
 

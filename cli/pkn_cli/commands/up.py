@@ -44,7 +44,7 @@ from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STA
     "--join",
     "invitation",
     metavar="INVITATION",
-    help="Become a further machine of yours; - reads standard input.",
+    help="Become a further computer of yours; - reads standard input.",
 )
 @click.option("--web", is_flag=True, help="Open pkn in the browser; the first visit asks your name.")
 def up(
@@ -62,17 +62,17 @@ def up(
     The command returns when the daemon answers. A running one takes only a missing name. --listen and
     --no-mdns apply until it stops; pkn config set listen and pkn config set mdns keep them.
 
-    --join is for a second machine. pkn device invite on the first one prints the invitation. Your name,
+    --join is for a second computer. pkn device invite on the first one prints the invitation. Your name,
     items, people and settings then come from there. A copy of your home gets a key of its own by it.
 
-    --recover is for a new machine, after the loss of the old one. It asks for your 24 recovery words, or
+    --recover is for a new computer, after the loss of the old one. It asks for your 24 recovery words, or
     reads them from standard input. Then connect to a friend. Your name, the people you trust, and your items
     for everybody and for trusted people come back from there. Private items come back only from another
-    machine of yours, or from a backup: pkn restore.
+    computer of yours, or from a backup: pkn restore.
     """
     if invitation is not None and (recover or new_key or name is not None):
         raise click.UsageError(
-            "--join takes your identity from the other machine: leave out --name, --recover and --new-key"
+            "--join takes your identity from the other computer: leave out --name, --recover and --new-key"
         )
     options = _build_daemon_options(name, listen, no_mdns)
     has_no_identity_options = name is None and invitation is None and not (recover or new_key)
@@ -95,8 +95,8 @@ def _start(
 ) -> None:
     """Start the daemon. If it already runs, print its status.
 
-    With `recover` or `new_key`, the daemon recovers the user's identity. With `invitation`, this machine
-    joins the user's other machines.
+    With `recover` or `new_key`, the daemon recovers the user's identity. With `invitation`, this computer
+    joins the user's other computers.
     """
     if new_key:
         recover = True
@@ -161,17 +161,17 @@ def _set_name(app: App, name: str) -> JsonObject:
 
 def _start_and_join(app: App, options: list[str], invitation: str) -> None:
     status, _ = start_daemon(
-        app, [*options, "--join"], recovery_words=invitation, status_text="joining your other machine"
+        app, [*options, "--join"], recovery_words=invitation, status_text="joining your other computer"
     )
     _print_status(app, status, started=True, joined=True)
-    app.note("this machine has joined; your items, people and settings are on their way")
+    app.note("this computer has joined; your items, people and settings are on their way")
 
 
 def _cannot_join_failure(app: App, invitation: str) -> Failure:
-    """Return the failure that explains why a running daemon cannot join another machine."""
+    """Return the failure that explains why a running daemon cannot join another computer."""
     own_invitations = app.client.call(INVITATIONS).invitations
     if any(own_invitation.invitation in invitation.upper() for own_invitation in own_invitations):
-        return Failure("conflict", "this machine made this invitation", "use it on the new machine")
+        return Failure("conflict", "this computer made this invitation", "use it on the new computer")
     return Failure(
         "conflict",
         f"pknd is already running in {app.home}",
@@ -236,7 +236,7 @@ def _print_status(app: App, status: JsonObject, *, started: bool, joined: bool =
     state_text = "listens" if started else "is already running and listens"
     app.say(f"pknd {state_text} on {sanitized(', '.join(state.listen)) or 'no address'}")
     if joined:
-        app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your machines")
+        app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your computers")
     elif not state.name and state.recovered is None:
         app.say(f"Next: choose your name in the browser, or with {typed('up --name NAME')}")
     elif state.items == 0:

@@ -30,7 +30,7 @@ from pkn_protocol.control.status import CLOSE_BROWSER, OPEN_BROWSER
 def web(app: App, off: str | None, no_browser: bool, phone: bool, paired: bool, unpair: int | None) -> None:
     """Open pkn in the browser.
 
-    Your daemon remembers the browser, so a bookmark keeps working. Only this machine can open it,
+    Your daemon remembers the browser, so a bookmark keeps working. Only this computer can open it,
     until you pair a phone in the same network. A phone searches, reads and writes, but cannot reach your
     settings, keys, invitations or files.
 
@@ -67,11 +67,11 @@ def _print_pairing(app: App, pairing: Pairing) -> None:
     app.note("that browser will read all your notes and write as you, so show it to nobody else")
     if pairing.proxy_to:
         app.note(f"a reverse proxy has to pass requests on to {pairing.proxy_to}")
-    app.note(f"if the phone warns of this machine's own certificate, its SHA-256 is {pairing.fingerprint}")
+    app.note(f"if the phone warns of this computer's own certificate, its SHA-256 is {pairing.fingerprint}")
     for url in pairing.other_urls:
-        app.note(f"in another network of this machine: {url}")
+        app.note(f"in another network of this computer: {url}")
     if pairing.url.startswith("https://127."):
-        app.note("no phone can reach it, because the setting listen keeps pknd on this machine")
+        app.note("no phone can reach it, because the setting listen keeps pknd on this computer")
     code = qr_code(pairing.url, reserved_lines=2)
     if not code:
         app.note("a larger terminal shows a QR code, and so does Settings in the browser")

@@ -41,7 +41,7 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
     """Find people who know about a subject.
 
     The order depends on how well their items match, and how near they are to you. Your daemon uses the
-    summaries on this machine and asks no peer, so nobody learns your question.
+    summaries on this computer and asks no peer, so nobody learns your question.
     """
     result = app.call_for_result(WHO, WhoRequest(" ".join(words), limit))
     people = result.nearer_people
@@ -60,7 +60,7 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
         app.note(describe_correction(correction))
     is_empty = not (people or result.friends_friends)
     if is_empty:
-        app.note(f"no item on this machine is about {result.query!r}")
+        app.note(f"no item on this computer is about {result.query!r}")
     if is_empty or is_terminal(sys.stdout):
         app.note(f"no other computer was asked; {typed('query')} asks them")
     if result.meaning_problem:

@@ -37,7 +37,7 @@ def check_state(status: Status) -> Iterator[Finding]:
         yield Finding(
             "clock",
             f"it is {format_duration(abs(status.clock_off_s))} {direction} the clocks of your peers",
-            "set the date and time of this machine",
+            "set the date and time of this computer",
         )
     for problem in () if status.damaged else status.problems:
         yield Finding("problem", problem, f"{typed('log')} says more")
@@ -47,7 +47,7 @@ def explain_removal() -> Finding:
     """Return the finding that peers refuse this machine because it was removed from the user's devices."""
     return Finding(
         "device",
-        "this machine was removed from your devices, so peers refuse it",
+        "this computer was removed from your devices, so peers refuse it",
         f"if somebody else has used it, wipe it and join anew; otherwise: {typed('down')}; "
         f"{typed('up --new-key')}; {typed('device remove OLD-DEVICE')}",
     )
@@ -61,7 +61,7 @@ def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding
     if not reachable_hosts:
         yield Finding(
             "network",
-            "your daemon listens for this machine alone, or no network is connected",
+            "your daemon listens for this computer alone, or no network is connected",
             hint=f"connect to a network; {typed('config get listen')} shows the setting",
         )
     else:
@@ -80,7 +80,8 @@ def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding
         )
     else:
         yield Finding(
-            "mDNS", f"your daemon announces itself on this {'network' if reachable_hosts else 'machine only'}"
+            "mDNS",
+            f"your daemon announces itself on this {'network' if reachable_hosts else 'computer only'}",
         )
     # An inbound connection shows that the firewall lets peers in.
     has_inbound_peer = any(peer.found is Found.INBOUND for peer in listing.peers)

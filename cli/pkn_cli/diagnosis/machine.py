@@ -74,7 +74,7 @@ def check_keys(home: Path) -> Finding:
     exposed_keys = [path for path in sorted(folder.glob("*.key")) if not system.is_private(path)]
     if exposed_keys:
         fix_command = mark_unbreakable("; ".join(map(system.privacy_command, exposed_keys)))
-        return Finding("keys", "other users of this machine can read your keys", fix_command)
+        return Finding("keys", "other users of this computer can read your keys", fix_command)
     return Finding("keys", "only you can read them")
 
 
@@ -87,7 +87,7 @@ def check_clock(home: Path) -> Finding:
         return Finding(
             "clock",
             f"it says {now_text}, but your daemon already wrote something at {last_write_text}",
-            "set the date and time of this machine",
+            "set the date and time of this computer",
         )
     return Finding("clock", format_time(int(now * 1000)))
 

@@ -12,13 +12,13 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import claimed_name, item_ref
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import clip, prose_width
+from pkn_cli.output.terminal import clip, prose_width, this_computer, wording
 from pkn_protocol.control.circle_work import CircleWork
 
 
 def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
     for heading, contributions, total in (
-        ("On one machine only", work.single, work.single_total),
+        (wording("On one computer only", piped="On one machine only"), work.single, work.single_total),
         ("No member is known to have", work.lost, work.lost_total),
         ("Late changes by former members or readers, without effect", work.withheld, work.withheld_total),
     ):
@@ -37,6 +37,6 @@ def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
         yield "These changes may have erased words, so their own titles are hidden."
         yield "If you accept them, erase the words again."
     if work.missing_texts:
-        yield f"Not on this machine yet: {count(work.missing_texts, 'text')}"
+        yield f"Not on {this_computer()} yet: {count(work.missing_texts, 'text')}"
     if work.cut:
         yield "Older items are missing here, because the team does not fit into max_disk"

@@ -34,7 +34,7 @@ from pkn_cli.output.referrals import (
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sign_offs import sign_off_lines
 from pkn_cli.output.tables import field_lines
-from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
+from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width, this_computer
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.amounts import format_duration
@@ -64,7 +64,7 @@ def detail_lines(
     all_links: bool = False,
     notes: Mapping[str, str] | None = None,
 ) -> Iterator[str]:
-    """Yield the lines that show an item. If its text is not on this machine, show its excerpt.
+    """Yield the lines that show an item. If its text is not on this computer, show its excerpt.
 
     `show_all` adds the parts that are otherwise collapsed, and all fields of the item's record.
 
@@ -292,11 +292,11 @@ def _record_fields(item: ItemDetail) -> Iterator[Field]:
 
 
 def _describe_content_location(item: ItemDetail) -> str:
-    """Say whether the content is on this machine, or how many peers have it."""
+    """Say whether the content is on this computer, or how many peers have it."""
     if item.have_payload:
-        return "on this machine"
+        return f"on {this_computer()}"
     holding_peers_text = count(len(item.sources), "peer") if item.sources else "no known peer"
-    return f"not on this machine, held by {holding_peers_text}"
+    return f"not on {this_computer()}, held by {holding_peers_text}"
 
 
 def _format_ratings(item: ItemDetail, show_all: bool) -> str:

@@ -13,7 +13,16 @@ from pkn_cli.output.amounts import size
 from pkn_cli.output.items import age_of, describe_verdict, ref_of, title_of, writers_of
 from pkn_cli.output.references import author_name, relationship_labels
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import accent, bold, can_use_colour, clip, dim, prose_width, terminal_width
+from pkn_cli.output.terminal import (
+    accent,
+    bold,
+    can_use_colour,
+    clip,
+    dim,
+    prose_width,
+    terminal_width,
+    this_computer,
+)
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
 from pkn_protocol.control.query import MAX_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
 
@@ -101,7 +110,7 @@ def _list_hit_details(hit: Hit) -> list[str]:
     elif hit.folder != "/":
         parts.append(sanitized(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
-        parts.append(f"{size(hit.size)}, not on this machine")
+        parts.append(f"{size(hit.size)}, not on {this_computer()}")
     parts.extend(f"#{sanitized(tag)}" for tag in hit.tags)
     return parts
 

@@ -59,10 +59,10 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
     if invitation.kind == "device":
         join_command = shell_command("pkn up --join TEXT")
         app.note(
-            f"on your new machine type: {join_command}; it works once, until "
+            f"on your new computer type: {join_command}; it works once, until "
             f"{format_time(invitation.expires)}"
         )
-        app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
+        app.note("give it to nobody else: the computer that uses it reads all your items and acts as you")
     elif invitation.circle is not None:
         join_command = shell_command(
             "pkn join LINK --mailbox PLACE" if invitation.mailbox else "pkn join LINK"
@@ -85,7 +85,7 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
     if invitation.open_port:
         app.note(invitation.open_port)
     if invitation.local and not invitation.mailbox:
-        app.note("only people on this machine can use it: your daemon listens on no other address")
+        app.note("only people on this computer can use it: your daemon listens on no other address")
     elif warning := range_warning(invitation):
         app.note(warning)
         for way in ways_to_guest(invitation):

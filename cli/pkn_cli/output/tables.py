@@ -11,7 +11,7 @@ import click
 
 from pkn_cli.line_numbers import MAX_LINES
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
+from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width, wording
 from pkn_cli.output.wrapping import wrap
 
 _COLUMN_GAP = 2
@@ -24,11 +24,7 @@ _PROSE_INDENT = "    "
 
 
 def team_column_header() -> str:
-    """Return the header of the team column: "team" on a terminal, and "circle" elsewhere.
-
-    Scripts may rely on "circle", which earlier releases printed.
-    """
-    return "circle" if terminal_width() is None else "team"
+    return wording("team", piped="circle")
 
 
 def print_table(

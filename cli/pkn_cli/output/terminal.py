@@ -23,6 +23,16 @@ def is_terminal(stream: TextIO) -> bool:
     return system.is_terminal(stream)
 
 
+def wording(text: str, *, piped: str) -> str:
+    """Return `text` if stdout is a terminal. Otherwise return `piped`, the released words for scripts."""
+    return text if is_terminal(sys.stdout) else piped
+
+
+def this_computer() -> str:
+    """Name this computer in a column or a field."""
+    return wording("this computer", piped="this machine")
+
+
 def can_ask() -> bool:
     """Tell whether the user can answer a question, which is written to stderr and read from stdin."""
     return is_terminal(sys.stdin) and is_terminal(sys.stderr)

@@ -16,7 +16,7 @@ class ExtractionProblem(StrEnum):
     ENCRYPTED = "it is encrypted"
     DAMAGED = "it is damaged"
     TOO_LARGE = "it exceeds the limits of size or time for reading"
-    BUSY = "the machine was too busy to read it in time"
+    BUSY = "the computer was too busy to read it in time"
     FORMAT = "pkn has no reader for its format"
     READER = "the reader failed on it"
 

@@ -70,7 +70,7 @@ class Circle:
     """The number of open invitation links, including those of other admins."""
     continuations: tuple[Continuation, ...] = ()
     older: tuple[CircleMember, ...] = ()
-    """Members with a device that ran a release before 0.4 when this machine last met it."""
+    """Members with a device that ran a release before 0.4 when this computer last met it."""
     reader: bool = False
     """The user has the reader role in this circle, and so cannot edit."""
     returning: tuple[CircleMember, ...] = ()

@@ -68,5 +68,5 @@ class RemovedDevice:
 
 
 REMOVE_DEVICE = Route(
-    "POST /v1/devices/{device}/remove", RemoveDeviceRequest, RemovedDevice, "Remove a machine", slow=True
+    "POST /v1/devices/{device}/remove", RemoveDeviceRequest, RemovedDevice, "Remove a computer", slow=True
 )

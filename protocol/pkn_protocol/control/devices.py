@@ -79,9 +79,9 @@ class Duplicates:
     retracted: int
 
 
-DEVICES = Route("GET /v1/devices", NOTHING, OwnDevices, "List the user's machines")
+DEVICES = Route("GET /v1/devices", NOTHING, OwnDevices, "List the user's computers")
 INVITE_DEVICE = Route(
-    "POST /v1/devices/invitations", InviteDeviceRequest, Invitation, "Invite a machine", status=201
+    "POST /v1/devices/invitations", InviteDeviceRequest, Invitation, "Invite a computer", status=201
 )
 DUPLICATES = Work("POST /v1/devices/duplicates", DuplicatesRequest, Duplicates, "Find files imported twice")
-RENAME_DEVICE = Route("PUT /v1/devices/{device}/name", RenameDeviceRequest, OwnDevice, "Rename a machine")
+RENAME_DEVICE = Route("PUT /v1/devices/{device}/name", RenameDeviceRequest, OwnDevice, "Rename a computer")

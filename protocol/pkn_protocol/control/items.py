@@ -437,7 +437,7 @@ class ItemDetail:
     missing_links: tuple[str, ...] = ()
     """The wiki links in the text whose target pages do not exist."""
     link: str = ""
-    """The address that opens the item on each reader's machine."""
+    """The address that opens the item on each reader's computer."""
     editing: str | None = None
     """How the user can change the item: `direct`, `through-author`, `suggest` or `none`.
 

@@ -128,7 +128,9 @@ USE_MAILBOX = Route(
     Mailbox,
     "Name the mailbox's place; an unknown circle is restored from there",
 )
-STOP_MAILBOX = Route("DELETE /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Stop using it on this machine")
+STOP_MAILBOX = Route(
+    "DELETE /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Stop using it on this computer"
+)
 END_MAILBOX = Route("POST /v1/circles/{circle}/mailbox/end", NOTHING, Mailbox, "End it for all members")
 DECIDE_GUEST = Route(
     "POST /v1/circles/{circle}/mailbox/guests", GuestDecision, Mailbox, "Answer a late request to join"

@@ -405,7 +405,7 @@ class WatchRequest:
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """A saved search, also called a saved question: a query whose new matches become news.
+    """A saved search: a query whose new matches become news.
 
     `query` is as the user typed it. `tags`, `author`, `kind` and `since` are the filters, taken from the
     query's words and from the options. `made` is the time at which the search was saved. `new` counts the
@@ -509,9 +509,9 @@ WATCH = Stream[WatchRequest, WatchMatch, WatchMatch | int | None](
     "Wait for items that match",
     {StreamEvent.WATCHING: NOTHING, StreamEvent.MATCH: WatchMatch, StreamEvent.MISSED: int},
 )
-WATCHES = Route("GET /v1/watches", NOTHING, Watches, "List saved questions, and watched pages and folders")
-SAVE_WATCH = Route("PUT /v1/watches/{name}", WatchRequest, Watch, "Save a question", status=201)
-REMOVE_WATCH = Route("DELETE /v1/watches/{name}", NOTHING, Watch, "Remove a saved question")
+WATCHES = Route("GET /v1/watches", NOTHING, Watches, "List saved searches, and watched pages and folders")
+SAVE_WATCH = Route("PUT /v1/watches/{name}", WatchRequest, Watch, "Save a search", status=201)
+REMOVE_WATCH = Route("DELETE /v1/watches/{name}", NOTHING, Watch, "Remove a saved search")
 BEGIN_WATCHING = Route("POST /v1/watched", WatchedRequest, Watched, "Watch a page or folder")
 END_WATCHING = Route("POST /v1/watched/remove", WatchedRequest, Watched, "Stop watching a page or folder")
 

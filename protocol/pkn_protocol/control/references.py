@@ -22,7 +22,7 @@ _VERSIONED_REFERENCE = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re
 
 
 def item_link(item: str) -> str:
-    """Return the address that opens an item on each reader's own machine."""
+    """Return the address that opens an item on each reader's own computer."""
     return f"http://127.0.0.1:{PAGE_PORT}/items/{item}"
 
 

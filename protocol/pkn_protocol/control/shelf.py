@@ -67,6 +67,6 @@ FROM_TEMPLATE = Route(
     "Publish a page from a template",
     status=201,
 )
-FAVOURITES = Route("GET /v1/favourites", NOTHING, ShelvedItems, "List the favourites on this machine")
+FAVOURITES = Route("GET /v1/favourites", NOTHING, ShelvedItems, "List the favourites on this computer")
 SET_FAVOURITE = Route("PUT /v1/items/{item}/favourite", NOTHING, Marks, "Add a favourite")
 UNSET_FAVOURITE = Route("DELETE /v1/items/{item}/favourite", NOTHING, Marks, "Remove a favourite")

@@ -20,14 +20,14 @@ SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
 """The values of `Signer.state`. A member who cannot open the request or the text is shut out."""
 SIGNATURES_TYPE = "application/vnd.pkn.signatures"
 """Media type of a file of signatures."""
-CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own machine."
+CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own computer."
 """The notice that the times of signatures come from the signers' own clocks."""
 TABLE_REVEALS = "The table shows the title, and each asked member's name and key, and when they signed."
 """The notice on what an exported table of signers discloses."""
 FILE_REVEALS = (
     "The file shows this version's text, title, tags, folder, file name and writers, and hashes of its "
     "earlier titles; the team's name and its founder's key; each request with its note and the people in it; "
-    "each signature with its time; and the name, key and machine name of each signer, asker, the author and "
+    "each signature with its time; and the name, key and computer name of each signer, asker, the author and "
     "you. It has no key of the team, no other version or page, and no picture or file that the text embeds."
 )
 """The notice on what an exported file of signatures discloses."""
@@ -49,7 +49,7 @@ def tally(signatures: int, approvals: int) -> str:
 class SignedText:
     """The text that a sign-off is about: one version, or several that were read as one merged text.
 
-    `numbers` are the version numbers. `numbers` is empty if one of the `versions` is missing on this machine.
+    `numbers` are the version numbers. `numbers` is empty if this computer lacks one of the `versions`.
 
     `is_current` says that this is the text which the reply shows. If the reply shows no text, the item's
     present text counts.
@@ -72,7 +72,7 @@ class Signature:
     """A person's sign-off on a text.
 
     `mark` is `read`, `approved` or `still-true`. `received` is the time at which the signature reached this
-    machine.
+    computer.
     """
 
     id: str

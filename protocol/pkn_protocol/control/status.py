@@ -35,8 +35,8 @@ class Fetching:
 class Recovered:
     """The state of recovering the user's list of trusted people from friends.
 
-    `written` is the time at which the user's lost machine wrote the recovered list. `written` is None until a
-    list has arrived. Until `newer_until`, a newer list may replace the recovered list. Both times are in ms
+    `written` is the time at which the user's lost computer wrote the recovered list. `written` is None until
+    a list has arrived. Until `newer_until`, a newer list may replace the recovered list. Both times are in ms
     since 1970.
     """
 
@@ -60,7 +60,7 @@ class NightlyBackup:
 CLOCK = "clock"
 """Code of the alert that names a computer whose clock disagrees."""
 NEWER_RELEASE = "newer-release"
-"""The code of the alert that a colleague, or another of the user's machines, runs a newer pkn."""
+"""The code of the alert that a colleague, or another of the user's computers, runs a newer pkn."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,12 +106,12 @@ GIVE_LEADS_WARNING = (
 
 @dataclass(frozen=True, slots=True)
 class LeadsState:
-    """Statistics of leads: friends of friends or of colleagues, whose public summaries this computer keeps.
+    """Statistics of friends' friends and colleagues' friends, whose public summaries this computer keeps.
 
-    `summaries` counts the kept summaries, and `people` counts the leads. These counts are not part of
+    `summaries` counts the kept summaries, and `people` counts these people. These counts are not part of
     `items`, `records` and `authors` in `Status`.
 
-    `gives` says that the user's own friends are named as leads to other people. `gives` is null until the
+    `gives` says that the user's own friends are named to other people. `gives` is null until the
     user has answered. `is_default` says that the user has not chosen the value of `gives`.
     """
 
@@ -132,19 +132,19 @@ class Status:
 
     `id` is the user's did:key, and `fingerprint` is six words that identify this key. `device` is 64
     hexadecimal digits. `listen` has addresses as HOST:PORT. `author_secret_on_disk` says that the identity's
-    secret key is still on this machine. `pkn identity recovery-words` removes the key.
+    secret key is still on this computer. `pkn identity recovery-words` removes the key.
 
-    `fetching` is the progress with records that peers have and this machine lacks. `fetching` is None if no
+    `fetching` is the progress with records that peers have and this computer lacks. `fetching` is None if no
     records are missing. `news` counts the items that are news. `meaning` is the state of search by meaning.
 
     `held_bytes` is the size of what is stored for other people, with all indexes. `max_disk_bytes` is the
     limit of `held_bytes`.
 
-    `clock_off_s` says by how many seconds this machine's clock is ahead of the clocks of connected devices. A
-    negative value means behind. The value is None while the clocks agree, or while no device is connected.
+    `clock_off_s` says by how many seconds this computer's clock is ahead of the clocks of connected devices.
+    A negative value means behind. The value is None while the clocks agree, or while no device is connected.
 
     `problems` are sentences that every command prints. `damaged` says that the database is damaged, and that
-    nothing is written any more. `removed` says that this machine has learnt of its removal from the user's
+    nothing is written any more. `removed` says that this computer has learnt of its removal from the user's
     devices.
 
     `recovered` is set while the user's list of trusted people is being recovered from friends, and for a day

@@ -39,7 +39,7 @@ class Contributor:
 
 @dataclass(frozen=True, slots=True)
 class ItemSummary:
-    """One item as lists show it: the fields of its current record, and its state on this machine.
+    """One item as lists show it: the fields of its current record, and its state on this computer.
 
     `author_name` is the user's petname for the author. Without a petname it is the name that the author
     claims, and `author_claimed` is true. `begun_by` is the item's first writer, if `author` is a later

@@ -183,7 +183,7 @@ class ImportedBundle:
     the refused records by reason.
 
     `contents` counts the items' contents that are now complete. `left_out` counts other people's contents for
-    which this machine has no room.
+    which this computer has no room.
 
     `damage` says where the file is damaged. Everything before the damage is stored.
     """
@@ -283,7 +283,7 @@ class ImportSummary:
     The `note` of each file names the person who brought that path into the circle.
     """
     continued: tuple[FileNote, ...] = ()
-    """The files that are new to this machine, and become new versions of a circle's existing items.
+    """The files that are new to this computer, and become new versions of a circle's existing items.
 
     The `note` of each file names the item's owner.
     """
@@ -365,7 +365,7 @@ class FormerReader:
 class RetractedItem:
     """The result of retracting one item.
 
-    `id` is the item's id. `versions` counts the versions that were deleted on this machine. `retraction` is
+    `id` is the item's id. `versions` counts the versions that were deleted on this computer. `retraction` is
     the id of the record that announces the retraction, and is empty in a dry run.
     """
 
@@ -447,7 +447,7 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class VerifyRequest:
-    """A request to verify one item, or without `item` everything that this machine stores."""
+    """A request to verify one item, or without `item` everything that this computer stores."""
 
     item: str | None = None
 

@@ -40,7 +40,7 @@ _DIGEST_BYTES = 32
 _LINE_DESCRIPTIONS = {
     "format": "the heading",
     "version": "the text or its version",
-    "device": "the key of a machine",
+    "device": "the key of a computer",
 }
 _ALLOWED_LINE_FIELD_SETS = (
     {"version"},
@@ -121,9 +121,9 @@ def check_proof(data: bytes) -> CheckedProof:
     }
     for number, record in records.items():
         if not isinstance(record.body, Device) and (record.author, record.by) not in known_devices:
-            raise BadProof(number, "no line ties the machine that signed to its person")
+            raise BadProof(number, "no line ties the computer that signed to its person")
     if (seal.exporter, seal.device_key) not in known_devices:
-        raise BadProof(len(lines) - 1, "no line ties the exporter's machine to its person")
+        raise BadProof(len(lines) - 1, "no line ties the exporter's computer to its person")
     versions = {number: record for number, record in records.items() if "version" in body[number - 1]}
     if not 1 <= len(versions) <= limits.REPLACES:
         raise BadProof(2, "a version is expected here")

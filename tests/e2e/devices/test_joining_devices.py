@@ -34,7 +34,7 @@ def test_a_machine_joins_by_the_words_and_one_command(tmp_path: Path) -> None:
         assert "24 recovery words" in desk.run("device", "invite").stderr
         invitation = desk.pkn("device", "invite", text=words)["invitation"]
         assert len(invitation) <= 150
-        assert "this machine made this invitation" in desk.run("up", "--join", invitation).stderr
+        assert "this computer made this invitation" in desk.run("up", "--join", invitation).stderr
         try:
             assert laptop.pkn("up", "--join", invitation, *HERE)["name"] == "Anna"
             wait_for("the film", lambda: laptop.asked_of_disk("SELECT complete FROM payload") == [(1,)])
@@ -42,7 +42,7 @@ def test_a_machine_joins_by_the_words_and_one_command(tmp_path: Path) -> None:
             assert [(one["this"], one["connected"]) for one in listed] == [(True, False), (False, True)]
             assert listed[1]["name"] == listed[0]["name"] + "-2"
             again = other.run("up", "--join", invitation, *HERE)
-            assert again.returncode == 1 and "another machine has used this invitation" in again.stderr
+            assert again.returncode == 1 and "another computer has used this invitation" in again.stderr
             assert again.stderr.count("\n") == 1 and not list(other.home.glob("keys/*"))
             desk.stop()
             assert laptop.run("get", item, "-o", str(tmp_path / "back")).returncode == 0

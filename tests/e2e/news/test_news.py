@@ -224,7 +224,7 @@ def test_saved_questions_stay_and_their_matches_are_news(tmp_path: Path) -> None
         assert ann.run("watch", "remove", "boats").returncode == 0
         assert peek(ann) == []
         gone = ann.run("watch", "remove", "boats")
-        assert gone.returncode == 1 and "no saved question 'boats'" in gone.stderr
+        assert gone.returncode == 1 and "no saved search 'boats'" in gone.stderr
 
 
 def test_news_are_followed_and_the_text_of_others_is_made_harmless(tmp_path: Path) -> None:

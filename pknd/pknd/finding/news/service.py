@@ -263,13 +263,13 @@ class NewsFeed:
             if find_watch(db, clean_name) is not None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    f"there is already a saved question {clean_name!r}",
+                    f"there is already a saved search {clean_name!r}",
                     Notice("choose another name", NextStep(Step.REMOVE_WATCH, {"name": clean_name})),
                 )
             if len(saved_watches(db)) >= MAX_WATCHES:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
-                    f"you already have {MAX_WATCHES} saved questions, the maximum",
+                    f"you already have {MAX_WATCHES} saved searches, the maximum",
                     Notice("remove one of them", NextStep(Step.LIST_WATCHES)),
                 )
             save_watch(db, replace(question, name=clean_name))
@@ -294,7 +294,7 @@ class NewsFeed:
             if watch is None:
                 raise DomainError(
                     ErrorCode.NO_SUCH_WATCH,
-                    f"there is no saved question {name!r}",
+                    f"there is no saved search {name!r}",
                     NextStep(Step.LIST_WATCHES),
                 )
             unread_count = sum(watch.name in entry.piece.watches for entry in unseen_news(db, now=now))
@@ -571,7 +571,7 @@ def _validate_name(name: str) -> str:
     if not clean or not clean.isprintable() or len(clean) > WATCH_NAME_CHARS or clean.startswith("-"):
         raise DomainError(
             ErrorCode.BAD_REQUEST,
-            f"{name[:WATCH_NAME_CHARS]!r} cannot be the name of a saved question",
+            f"{name[:WATCH_NAME_CHARS]!r} cannot be the name of a saved search",
             f"choose one line of 1 to {WATCH_NAME_CHARS} characters that does not begin with a hyphen",
         )
     return clean

@@ -55,7 +55,7 @@ class NetworkGuard:
         """
         self.is_private |= place is not NetworkScope.INTERNET
         if place > self._most_private_allowed_scope:
-            scope_description = "this machine" if place is NetworkScope.THIS_MACHINE else "a private network"
+            scope_description = "this computer" if place is NetworkScope.THIS_MACHINE else "a private network"
             hint = f"if it is a server of your own, add {self._host} to the setting intranet"
             raise FetchError(
                 PRIVATE_ADDRESS_CODE,

@@ -78,7 +78,7 @@ def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people
     if is_automatic(finder.deletion_of(lost_record)):
         return "> You wrote this on something that was withdrawn. This copy is private."
     if eraser == people.me:
-        return "> You deleted this on another machine, which did not have your last edit."
+        return "> You deleted this on another computer, which did not have your last edit."
     name, circle = (
         re.sub(r"[^\w .-]", "", label)
         for label in (people.name(eraser)[0], audience_label(people, lost_record.audience or PUBLIC))

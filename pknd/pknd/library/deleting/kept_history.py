@@ -56,7 +56,7 @@ def history_drafts(
     for version in all_versions:
         if version.shown and not is_move_notice(version.record):
             parsed = parse_stored_text(db, files, version.record)
-            text = "(no text on this machine)" if parsed is None else parsed.text or ""
+            text = "(no text on this computer)" if parsed is None else parsed.text or ""
             sections.append(
                 _format_section(
                     f"Version {numbers_by_version[version.record.id]}",

@@ -63,7 +63,7 @@ def build_signature_file(
     devices = []
     for author, device in dict.fromkeys([*signers, (own_keys.author, own_keys.device)]):
         if (device_proof := device_record(db, author, device)) is None:
-            message = f"this machine lacks the record of a machine of {view.name(author)[0]}"
+            message = f"this computer lacks the record of a computer of {view.name(author)[0]}"
             raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and try again")
         devices.append(device_proof)
     names = {mark.author: public_name(view, circle, mark.author) for mark in sign_off_records}
@@ -80,4 +80,4 @@ def _read_content(db: sqlite3.Connection, env: Environment, version: Record) -> 
     try:
         return read_payload(db, env.store.files, payload)
     except (LookupError, OriginalChanged, BadManifest, BadChunk):
-        raise DomainError(ErrorCode.NO_PAYLOAD, "the signed content is not on this machine") from None
+        raise DomainError(ErrorCode.NO_PAYLOAD, "the signed content is not on this computer") from None

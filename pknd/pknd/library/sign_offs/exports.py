@@ -139,7 +139,7 @@ def choose_signed_versions(ledger: SignOffLedger, version_ids: set[str]) -> list
     if len(versions) < len(base) or not all(version.record.is_item for version in versions):
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
-            "the signed version was erased, or is not on this machine",
+            "the signed version was erased, or is not on this computer",
             "export the table",
         )
     check_content_size(version.record for version in versions)

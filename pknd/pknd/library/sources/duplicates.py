@@ -155,7 +155,7 @@ def _reason_to_keep(db: sqlite3.Connection, pair: _DuplicatePair) -> str | None:
         return "the other copy has not arrived whole"
     # Both machines choose the same copy, even while they are not connected.
     if (local_first.record.time, local_first.record.id) < (other_first.record.time, other_first.record.id):
-        return "the spare one is on the other machine"
+        return "the spare one is on the other computer"
     rows = db.execute(
         "SELECT block FROM record WHERE item = ? AND id <> ? AND kind <> 'hidden'",
         (local_first.record.id, pair.local.id),

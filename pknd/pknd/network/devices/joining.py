@@ -52,9 +52,9 @@ from pknd.storage.store.social.recovery import begin_recovery, mark_state_restor
 from pknd.storage.store.store import Store
 
 _REFUSAL_MESSAGES = {
-    m.JoinState.UNKNOWN: "the other machine no longer has this invitation",
+    m.JoinState.UNKNOWN: "the other computer no longer has this invitation",
     m.JoinState.EXPIRED: EXPIRED_MESSAGE,
-    m.JoinState.USED: "another machine has used this invitation",
+    m.JoinState.USED: "another computer has used this invitation",
 }
 
 
@@ -68,7 +68,7 @@ def read_device_invitation(text: str, *, now: int) -> Invitation:
     if invitation.kind is not Kind.DEVICE:
         raise DomainError(
             ErrorCode.BAD_INVITATION,
-            "this invitation is for another person, not for a further machine",
+            "this invitation is for another person, not for a further computer",
             NextStep(Step.INVITE_DEVICE),
         )
     if invitation.expires + CLOCK_TOLERANCE_MS < now:
@@ -159,7 +159,7 @@ class DeviceJoin:
             problems = "; ".join(f"{unreached.address}: {unreached.problem}" for unreached in error.problems)
             raise DomainError(
                 ErrorCode.UNREACHABLE,
-                f"the other machine was not reached ({problems})",
+                f"the other computer was not reached ({problems})",
                 "check that pkn runs there, and try again",
             ) from None
         except (ConnectionClosed, TimeoutError):
@@ -186,7 +186,7 @@ class DeviceJoin:
         except ValueError:
             raise DomainError(
                 ErrorCode.UNREACHABLE,
-                "the other machine could not admit this one",
+                "the other computer could not admit this one",
                 "check the clocks of both, and the log there",
             ) from None
 

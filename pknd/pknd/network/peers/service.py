@@ -504,7 +504,7 @@ class PeerDirectory:
             if addresses and all(is_loopback(parse_address(address)[0]) for address in addresses):
                 local_connect_step = NextStep(Step.CONNECT, {"port": "PORT"})
                 return Notice(
-                    "mDNS is off, and by the setting listen only this machine can reach you",
+                    "mDNS is off, and by the setting listen only this computer can reach you",
                     local_connect_step,
                 )
             return Notice("mDNS is off", NextStep(Step.CONNECT_FROM_THERE, {"port": port}))

@@ -148,7 +148,7 @@ class RouterRequester(UpnpRequester):
     async def async_http_request(self, http_request: HttpRequest) -> HttpResponse:
         url = URL(http_request.url)
         if url.scheme != "http" or url.host != self._router:
-            raise NoAnswer("it names another machine")
+            raise NoAnswer("it names another computer")
         async with aiohttp.request(
             http_request.method,
             url,

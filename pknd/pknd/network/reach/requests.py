@@ -24,7 +24,7 @@ HOP_TIMEOUT_SECONDS = 4.0
 """Timeout of a request per hop. A request that a friend forwards has two hops."""
 _MAX_TOKEN_BUCKETS = 4096
 _DECLINE_MESSAGES = {
-    m.ReachState.UNAVAILABLE: "the other machine is not connected there, or declines",
+    m.ReachState.UNAVAILABLE: "the other computer is not connected there, or declines",
     m.ReachState.BUSY: "too many connections at the moment",
     m.ReachState.EXHAUSTED: "today's limit for relayed traffic is used up",
 }

@@ -154,4 +154,4 @@ def is_device_name(name: str) -> bool:
 def host_name() -> str:
     """Return the name that this machine has until the user chooses one."""
     name = socket.gethostname().partition(".")[0]
-    return name if is_device_name(name) else "machine"
+    return name if is_device_name(name) else "computer"

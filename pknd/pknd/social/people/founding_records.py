@@ -82,7 +82,7 @@ def _sign_device_record(env: Environment, now: int) -> Record:
     if keys.author_key is None:
         raise DomainError(
             ErrorCode.CONFLICT,
-            "this device does not belong to its author yet, and the author's secret is not on this machine",
+            "this device does not belong to its author yet, and the author's secret is not on this computer",
             NextStep(Step.RECOVER),
         )
     return Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key)

@@ -103,6 +103,6 @@ class Identity:
 def _secret_removed_error() -> DomainError:
     return DomainError(
         ErrorCode.CONFLICT,
-        "the author's secret is no longer on this machine",
+        "the author's secret is no longer on this computer",
         "the 24 words on your paper are the only copy",
     )

@@ -319,8 +319,8 @@ SETTINGS: dict[str, SettingRule] = {
         "none",
         "HOST or HOST:PORT; PORT is 443 or above 1023",
         'public_address = "pkn.example.org:7867"',
-        "Address at which others reach this machine from anywhere. It goes into invitations, and friends and "
-        "colleagues keep it. Without a port it means the one that pknd listens on.",
+        "Address at which others reach this computer from anywhere. It goes into invitations, and friends "
+        "and colleagues keep it. Without a port it means the one that pknd listens on.",
         has_computed_default=True,
     ),
     "mdns": SettingRule(
@@ -336,7 +336,7 @@ SETTINGS: dict[str, SettingRule] = {
         "false",
         "true or false",
         "hidden = true",
-        "Do not announce this machine, and answer only people whom you know or have invited.",
+        "Do not announce this computer, and answer only people whom you know or have invited.",
     ),
     "open_port": SettingRule(
         _parse_bool,
@@ -345,7 +345,7 @@ SETTINGS: dict[str, SettingRule] = {
         "open_port = false",
         "Ask the router to open this daemon's port to the internet, by PCP, NAT-PMP or UPnP. "
         "Left at its default, pkn asks only while you have an open invitation, a trusted person, a team or "
-        "another machine. Set to true, it asks at once. It asks only while reach is direct.",
+        "another computer. Set to true, it asks at once. It asks only while reach is direct.",
     ),
     "reach": SettingRule(
         _choice_parser("direct", "relayed", "off"),
@@ -353,7 +353,7 @@ SETTINGS: dict[str, SettingRule] = {
         "one of direct, relayed, off",
         'reach = "relayed"',
         "Meet friends beyond the local network through common friends. With relayed, all bytes go through "
-        "the common friend, who does not pass your address on. With off, this machine is not introduced "
+        "the common friend, who does not pass your address on. With off, this computer is not introduced "
         "and introduces nobody.",
     ),
     "tor": SettingRule(
@@ -387,7 +387,7 @@ SETTINGS: dict[str, SettingRule] = {
         "false",
         "true or false",
         "helper = true",
-        "This machine is always on. It relays more for the people you trust, and holds their files for "
+        "This computer is always on. It relays more for the people you trust, and holds their files for "
         "the time when they are offline.",
     ),
     "relay_per_second": SettingRule(
@@ -395,7 +395,7 @@ SETTINGS: dict[str, SettingRule] = {
         "1 MiB, on a helper 8 MiB",
         "a size of at least 32 KiB",
         'relay_per_second = "4 MiB"',
-        "Most bytes a second that this machine relays for one person.",
+        "Most bytes a second that this computer relays for one person.",
         has_computed_default=True,
     ),
     "relay_per_day": SettingRule(
@@ -403,7 +403,7 @@ SETTINGS: dict[str, SettingRule] = {
         "1 GiB, on a helper 20 GiB",
         "a size",
         'relay_per_day = "5 GiB"',
-        "Most bytes a day that this machine relays; one person gets half. With 0 it only introduces.",
+        "Most bytes a day that this computer relays; one person gets half. With 0 it only introduces.",
         has_computed_default=True,
     ),
     "default_audience": SettingRule(
@@ -459,7 +459,7 @@ SETTINGS: dict[str, SettingRule] = {
         "7868, or any free one if that is taken",
         "a port above 1023, or any",
         'web_port = "9000"',
-        "Port of the web interface on this machine. Links that others copy for you expect the usual one.",
+        "Port of the web interface on this computer. Links that others copy for you expect the usual one.",
         needs_restart=True,
         has_computed_default=True,
     ),
@@ -501,7 +501,7 @@ SETTINGS: dict[str, SettingRule] = {
         OFF,
         "off, english, multilingual, or the full path of a folder with a model",
         'meaning = "english"',
-        "Model for search by meaning, which runs on this machine. The daemon downloads english (91 MB) or "
+        "Model for search by meaning, which runs on this computer. The daemon downloads english (91 MB) or "
         "multilingual (480 MB) from Hugging Face.",
     ),
     "recognise": SettingRule(
@@ -509,7 +509,7 @@ SETTINGS: dict[str, SettingRule] = {
         recognition.OFF,
         "one of off, mine, team",
         'recognise = "mine"',
-        "Recognise the words in recordings, scans and screenshots: those that you add on this machine, or "
+        "Recognise the words in recordings, scans and screenshots: those that you add on this computer, or "
         f"also all those of your teams. Then {recognition.READERS}.",
     ),
     "scan_languages": SettingRule(
@@ -525,7 +525,7 @@ SETTINGS: dict[str, SettingRule] = {
         "base",
         "tiny, base, small, or the full path of a folder with a Whisper model",
         'speech_model = "small"',
-        "Model that recognises speech on this machine. For the first recording, the daemon downloads "
+        "Model that recognises speech on this computer. For the first recording, the daemon downloads "
         "tiny (154 MB), base (293 MB) or small (969 MB) from Hugging Face.",
     ),
     "proxy": SettingRule(

@@ -23,7 +23,7 @@ def load_author_key(folder: Path, author: AuthorId, words: str | None) -> Ed2551
     if seed is None:
         raise DomainError(
             ErrorCode.WORDS_NEEDED,
-            "the secret of your identity is not on this machine",
+            "the secret of your identity is not on this computer",
             "give your 24 recovery words",
         )
     key = Ed25519Key.from_seed(seed)

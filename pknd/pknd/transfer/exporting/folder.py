@@ -47,7 +47,7 @@ _READ_BYTES = 1 << 20
 _FOREIGN_FILE_MESSAGE = "no export wrote this file, so it stays; move it away, and export again"
 _CHANGED_FILE_MESSAGE = "it was changed since the last export, so it stays; import it, or move it away"
 _CHANGED_ORPHAN_MESSAGE = "it is no longer in pkn, but the file was changed, so it stays"
-_LAST_COPY_MESSAGE = "it stays, since this machine lacks what it has; import it, or delete it"
+_LAST_COPY_MESSAGE = "it stays, since this computer lacks what it has; import it, or delete it"
 _SYMLINK_MESSAGE = "a link leads out of the folder here; move it away, and export again"
 
 

@@ -192,7 +192,7 @@ class ScriptedServices:
 
     async def remove_question(self, name: str) -> Watch:
         self._script.asked.append(name)
-        raise DomainError("no-such-watch", f"there is no saved question {name}", "pkn watch list")
+        raise DomainError("no-such-watch", f"there is no saved search {name}", "pkn watch list")
 
     async def connect(self, request: ConnectRequest) -> Peer:
         await self._script.pause()

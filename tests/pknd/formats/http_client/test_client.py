@@ -155,10 +155,10 @@ async def test_the_internet_never_leads_into_a_private_network(site: Site) -> No
     error = await failure(CLIENT, site.url("/page", "site.example"))
     assert (
         error.code == "private-address"
-        and "site.example leads to an address of this machine" in error.message
+        and "site.example leads to an address of this computer" in error.message
     )
     # By an address that was found in a public page.
-    with pytest.raises(FetchError, match="this machine"):
+    with pytest.raises(FetchError, match="this computer"):
         await CLIENT.fetch(site.url("/page"), found_in=NetworkScope.INTERNET)
     assert len(site.requests) == 2
     # The user's own server may send them on to itself.

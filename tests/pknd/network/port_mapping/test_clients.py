@@ -95,7 +95,7 @@ async def test_descriptions_are_bounded_and_come_from_the_router_alone() -> None
             request = HttpRequest("GET", str(server.make_url(path)), {}, None)
             return (await RouterRequester(router).async_http_request(request)).status_code
 
-        with pytest.raises(NoAnswer, match="another machine"):
+        with pytest.raises(NoAnswer, match="another computer"):
             await get("127.0.0.2", "/foreign")
         with pytest.raises(NoAnswer, match="too long"):
             await get("127.0.0.1", "/long")

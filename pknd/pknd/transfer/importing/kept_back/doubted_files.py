@@ -17,7 +17,7 @@ from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.sources.source_files import SourceFile, is_maybe_retracted, source_paths_below
 from pknd.transfer.importing.scan import ImportScan
 
-DOUBTED_REASON = "it may have been deleted or private before (this machine cannot tell)"
+DOUBTED_REASON = "it may have been deleted or private before (this computer cannot tell)"
 _END_OF_TIME = 2**63 - 1
 
 
