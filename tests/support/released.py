@@ -26,15 +26,14 @@ RELEASES = {
     "0.7.0": "853e7614937e2845733e980467e8f8a2a73f9455",
     "0.8.0": "436f11191a458c5937acadb01a186057cf0993b5",
 }
+NEWEST_RELEASE = list(RELEASES)[-1]
 _REPOSITORY = Path(__file__).parents[2]
 
 
 class ReleasedNode(Node):
     """A person who runs a release. Unless started, it is the old `pkn` for another node of the same name."""
 
-    def __init__(
-        self, name: str, folder: Path, version: str = "0.3.0", *, listen: str = "127.0.0.1:0"
-    ) -> None:
+    def __init__(self, name: str, folder: Path, version: str, *, listen: str = "127.0.0.1:0") -> None:
         require("release")
         super().__init__(name, folder, listen=listen)
         self.python = str(_path(_installed(version), "scripts") / "python")

@@ -53,7 +53,7 @@ def test_nothing_is_missed_after_the_first_line(tmp_path):
 @pytest.mark.slow
 @pytest.mark.needs("release")
 def test_a_released_daemon_serves_it_too(tmp_path):
-    anna, bruno = ReleasedNode("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = ReleasedNode("Anna", tmp_path, "0.3.0"), Node("Bruno", tmp_path)
     with running(anna, bruno):
         check_followers(anna, bruno)
 

@@ -353,8 +353,8 @@ async def test_news_count_the_versions_only_of_a_conflict(office: Office) -> Non
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_words_are_kept_when_an_owner_on_the_last_release_erases(tmp_path: Path) -> None:
-    anna, bruno = ReleasedNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+def test_words_are_kept_when_an_owner_on_release_0_3_erases(tmp_path: Path) -> None:
+    anna, bruno = ReleasedNode("Anna", tmp_path, "0.3.0"), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         anna.pkn("circle", "new", "aero")
         bruno.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])

@@ -116,7 +116,7 @@ def test_hidden_parts_are_told_before_and_a_page_stands_for_its_original(tmp_pat
 @pytest.mark.needs("release")
 def test_the_hidden_text_that_a_release_indexed_is_found_no_more(tmp_path: Path) -> None:
     (tmp_path / "rules.docx").write_bytes(handbook("End", b""))
-    old = ReleasedNode("Anna", tmp_path)
+    old = ReleasedNode("Anna", tmp_path, "0.3.0")
     with running(old):
         item = old.pkn("publish", str(tmp_path / "rules.docx"))["id"]
         assert old.titles("qqstyle", "--local")

@@ -231,9 +231,12 @@ def test_the_terminal_watches(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_the_last_release_reads_the_news_and_watches_after_its_upgrade(tmp_path: Path) -> None:
+def test_release_0_3_reads_the_news_and_watches_after_its_upgrade(tmp_path: Path) -> None:
     anna, desk, laptop = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Laptop"))
-    old_command, old_laptop = ReleasedNode("Bruno", tmp_path), ReleasedNode("Laptop", tmp_path)
+    old_command, old_laptop = (
+        ReleasedNode("Bruno", tmp_path, "0.3.0"),
+        ReleasedNode("Laptop", tmp_path, "0.3.0"),
+    )
     with running(anna, desk):
         anna.pkn("circle", "new", CIRCLE)
         desk.pkn("join", anna.pkn("invite", "--circle", CIRCLE)["invitation"], "--yes")

@@ -161,8 +161,8 @@ async def test_threads_stand_beside_their_passages_for_all_who_read(tmp_path: Pa
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_the_last_release_sees_a_comment_that_quotes(tmp_path: Path) -> None:
-    with running(ann := InsideNode("Ann", tmp_path), old := ReleasedNode("Ben", tmp_path)):
+def test_release_0_3_sees_a_comment_that_quotes(tmp_path: Path) -> None:
+    with running(ann := InsideNode("Ann", tmp_path), old := ReleasedNode("Ben", tmp_path, "0.3.0")):
         ann.pkn("circle", "new", CIRCLE)
         item = ann.publish(TEXT, "--to", CIRCLE, "--kind", "page")
         old.pkn("join", ann.pkn("invite", "--circle", CIRCLE)["invitation"])

@@ -298,8 +298,8 @@ def test_a_signature_is_for_the_page_and_text_that_a_click_showed(team: Team, ch
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_the_last_release_sees_plain_comments_and_upgrades(tmp_path: Path) -> None:
-    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path)
+def test_release_0_3_sees_plain_comments_and_upgrades(tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, "0.3.0")
     with running(anna):
         with running(bruno):
             befriend(anna, bruno)
@@ -312,7 +312,7 @@ def test_the_last_release_sees_plain_comments_and_upgrades(tmp_path: Path) -> No
             )
             texts = [one["text"] for one in bruno.pkn("show", item)["comments"]]
             assert texts == [f"Please read this by {DAY}.", "Approved."]
-            old_command = ReleasedNode("Anna", tmp_path)
+            old_command = ReleasedNode("Anna", tmp_path, "0.3.0")
             assert [old_command.run(*words).returncode for words in (("show", item), ("news",))] == [0, 0]
         with running(upgraded := InsideNode("Bruno", tmp_path)):
             assert waiting(upgraded) == ["Safety rules"] and upgraded.pkn("show", item)["comments"] == []

@@ -71,7 +71,7 @@ def replies(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Connection, m.Changes
 
 
 @pytest.mark.parametrize("has_dario_heard", [True, False])
-def test_an_admin_on_the_last_release_strikes_back_and_does_not_keep_the_team(
+def test_an_admin_on_release_0_3_strikes_back_and_does_not_keep_the_team(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     replies: list[tuple[Connection, m.Changes]],
@@ -79,7 +79,7 @@ def test_an_admin_on_the_last_release_strikes_back_and_does_not_keep_the_team(
 ) -> None:
     comparisons = Comparisons(monkeypatch)
     anna, chiara, elena = (InsideNode(name, tmp_path) for name in ("Anna", "Chiara", "Elena"))
-    bruno, dario = ReleasedNode("Bruno", tmp_path), ReleasedNode("Dario", tmp_path)
+    bruno, dario = ReleasedNode("Bruno", tmp_path, "0.3.0"), ReleasedNode("Dario", tmp_path, "0.3.0")
     with running(anna, bruno, chiara, dario, elena):
         found_aero(anna, bruno, chiara, dario, elena)
         anna.pkn("circle", "admin", "aero", "Bruno")
@@ -132,18 +132,18 @@ def test_an_admin_on_the_last_release_strikes_back_and_does_not_keep_the_team(
         assert kept.ended is None and refusing.ended is None
         assert not bruno.events("sync.bad_change") and not dario.events("sync.bad_change")
 
-        old_command = ReleasedNode("Elena", tmp_path)
+        old_command = ReleasedNode("Elena", tmp_path, "0.3.0")
         for words in (("status",), ("news",), ("circle", "show", "aero")):
             done = old_command.run(*words)
             assert done.returncode == 0, done.stderr
 
 
-def test_a_member_on_the_last_release_leaves_for_good_and_follows_a_continuation(
+def test_a_member_on_release_0_3_leaves_for_good_and_follows_a_continuation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     comparisons = Comparisons(monkeypatch)
     anna, chiara, elena = (InsideNode(name, tmp_path) for name in ("Anna", "Chiara", "Elena"))
-    bruno, dario = ReleasedNode("Bruno", tmp_path), ReleasedNode("Dario", tmp_path)
+    bruno, dario = ReleasedNode("Bruno", tmp_path, "0.3.0"), ReleasedNode("Dario", tmp_path, "0.3.0")
     with running(anna, bruno, chiara, dario, elena):
         found_aero(anna, bruno, chiara, dario, elena)
         kept = connection_to(bruno, anna)
@@ -177,7 +177,7 @@ def test_a_member_on_the_last_release_leaves_for_good_and_follows_a_continuation
         agree([bruno, chiara], bruno, chiara, elena)
 
         # The released command has no --yes here, so the full name is its user's answer.
-        old_command = ReleasedNode("Elena", tmp_path)
+        old_command = ReleasedNode("Elena", tmp_path, "0.3.0")
         assert old_command.run("circle", "join", "aero").returncode != 0 and "Anna" in roster(elena)
         old_command.pkn("circle", "join", "Chiara/aero")
         agree([elena], bruno, chiara, elena)
@@ -188,7 +188,7 @@ def test_the_released_command_manages_a_team_with_roles_a_section_and_a_dispute(
     anna, bruno, chiara, dario, elena = people
 
     def old(node: AnyNode, *words: str) -> str:
-        done = ReleasedNode(node.name, tmp_path).run(*words)
+        done = ReleasedNode(node.name, tmp_path, "0.3.0").run(*words)
         assert done.returncode == 0 and "Traceback" not in done.stderr, done.stderr
         return done.stdout
 

@@ -17,7 +17,7 @@ __all__ = ["chromium"]
 pytestmark = [pytest.mark.long, pytest.mark.needs("release")]
 
 
-def test_the_last_release_follows_a_folder(chromium: Browser, tmp_path: Path) -> None:
+def test_release_0_4_follows_a_folder(chromium: Browser, tmp_path: Path) -> None:
     with running(anna := InsideNode("Anna", tmp_path), bruno := ReleasedNode("Bruno", tmp_path, "0.4.0")):
         anna.pkn("team", "new", "aero")
         bruno.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])

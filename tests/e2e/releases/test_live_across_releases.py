@@ -19,7 +19,7 @@ def test_an_old_release_ignores_the_draft_and_shows_its_version(tmp_path: Path) 
     anna, chiara, bruno = (
         InsideNode("Anna", tmp_path),
         InsideNode("Chiara", tmp_path),
-        ReleasedNode("Bruno", tmp_path),
+        ReleasedNode("Bruno", tmp_path, "0.3.0"),
     )
     with running(anna, bruno, chiara):
         anna.pkn("circle", "new", "aero")

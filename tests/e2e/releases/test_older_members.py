@@ -28,13 +28,13 @@ def write(node: AnyNode, item: str, new: str, *readers: AnyNode) -> None:
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_a_member_on_the_last_release_stays_in_step_and_upgrades(
+def test_a_member_on_release_0_3_stays_in_step_and_upgrades(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(older_members, "REFUSAL_WARNING_THRESHOLD", 2)
     comparisons = Comparisons(monkeypatch)
     anna, nadia = InsideNode("Anna", tmp_path), InsideNode("Nadia", tmp_path)
-    bruno = ReleasedNode("Bruno", tmp_path)
+    bruno = ReleasedNode("Bruno", tmp_path, "0.3.0")
     as_page = ("--to", "aero", "--kind", "page")
 
     def act(*words: str, text: str | None = None) -> None:

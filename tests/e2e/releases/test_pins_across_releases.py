@@ -17,8 +17,8 @@ __all__ = ["chromium"]
 pytestmark = [pytest.mark.long, pytest.mark.needs("release")]
 
 
-def test_the_last_release_keeps_in_step_with_a_team_that_pins(chromium: Browser, tmp_path: Path) -> None:
-    with running(anna := InsideNode("Anna", tmp_path), bruno := ReleasedNode("Bruno", tmp_path)):
+def test_release_0_3_keeps_in_step_with_a_team_that_pins(chromium: Browser, tmp_path: Path) -> None:
+    with running(anna := InsideNode("Anna", tmp_path), bruno := ReleasedNode("Bruno", tmp_path, "0.3.0")):
         anna.pkn("circle", "new", "aero")
         rota = anna.publish("# Rota\n\nMonday.\n", "--to", "aero", "--kind", "page")
         bruno.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])

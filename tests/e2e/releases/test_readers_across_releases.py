@@ -1,4 +1,4 @@
-"""Changes of readers with the command and the daemon of the last release."""
+"""Changes of readers with the command and the daemon of release 0.3."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from tests.support.released import ReleasedNode
 @pytest.mark.long
 @pytest.mark.needs("release")
 def test_a_move_and_remarks_with_an_older_release(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), ReleasedNode("Ben", tmp_path)
-    new_for_ben, old_for_ann = Node("Ben", tmp_path), ReleasedNode("Ann", tmp_path)
+    ann, ben = Node("Ann", tmp_path), ReleasedNode("Ben", tmp_path, "0.3.0")
+    new_for_ben, old_for_ann = Node("Ben", tmp_path), ReleasedNode("Ann", tmp_path, "0.3.0")
     with running(ann, ben):
         ann.trust(ben)
         ben.trust(ann)

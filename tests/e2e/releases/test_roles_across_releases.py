@@ -21,9 +21,9 @@ def names(node: AnyNode) -> set[str]:
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_the_last_release_edits_as_a_reader_and_admits_nobody_by_a_link_for_readers(tmp_path: Path) -> None:
+def test_release_0_3_edits_as_a_reader_and_admits_nobody_by_a_link_for_readers(tmp_path: Path) -> None:
     anna, nadia = InsideNode("Anna", tmp_path), InsideNode("Nadia", tmp_path)
-    bruno, dario = ReleasedNode("Bruno", tmp_path), ReleasedNode("Dario", tmp_path)
+    bruno, dario = ReleasedNode("Bruno", tmp_path, "0.3.0"), ReleasedNode("Dario", tmp_path, "0.3.0")
     with running(nadia, bruno, dario):
         with running(anna):
             anna.pkn("circle", "new", "aero")

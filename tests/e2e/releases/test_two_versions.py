@@ -22,7 +22,7 @@ from pknd.network.channel.network import Network
 from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside, until
-from tests.support.released import ReleasedNode
+from tests.support.released import NEWEST_RELEASE, ReleasedNode
 from tests.support.titles import found_titles
 
 pytestmark = pytest.mark.slow
@@ -30,7 +30,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.needs("release")
 def test_a_release_runs_its_own_code_even_in_a_child_without_an_environment(tmp_path: Path) -> None:
-    old = ReleasedNode("Old", tmp_path)
+    old = ReleasedNode("Old", tmp_path, "0.3.0")
     assert old.run("--version").stdout == "pkn 0.3.0\n"
     for package in ("pknd", "pkn_cli", "pkn_client", "pkn_protocol", "pkn_system"):
         program = f"import {package}; print({package}.__file__)"
@@ -39,15 +39,16 @@ def test_a_release_runs_its_own_code_even_in_a_child_without_an_environment(tmp_
 
 
 @pytest.mark.needs("release")
-def test_the_last_release_and_this_program_edit_the_pages_of_one_team(tmp_path: Path) -> None:
-    anna, bruno = ReleasedNode("Anna", tmp_path), Node("Bruno", tmp_path)
-    old_command = ReleasedNode("Bruno", tmp_path)
+@pytest.mark.parametrize("release", ["0.3.0", NEWEST_RELEASE])
+def test_a_release_and_this_program_edit_the_pages_of_one_team(tmp_path: Path, release: str) -> None:
+    anna, bruno = ReleasedNode("Anna", tmp_path, release), Node("Bruno", tmp_path)
+    old_command = ReleasedNode("Bruno", tmp_path, release)
 
     def reads(node: Node, page: str, words: str) -> None:
         wait_for(f"{node.name} to read {words!r}", lambda: words in (node.pkn("show", page)["text"] or ""))
 
     with running(anna, bruno):
-        assert anna.pkn("status")["version"] == "0.3.0"
+        assert anna.pkn("status")["version"] == release
         anna.pkn("circle", "new", "aero")
         bruno.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])
         for writer, editor in ((anna, bruno), (bruno, anna)):

@@ -252,9 +252,9 @@ def test_one_removal_ends_the_sections_and_names_the_other_circles(tmp_path: Pat
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_a_writer_on_the_last_release_writes_for_a_leaver_until_the_removal_arrives(tmp_path: Path) -> None:
+def test_a_writer_on_release_0_3_writes_for_a_leaver_until_the_removal_arrives(tmp_path: Path) -> None:
     anna, bruno, dario = (InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Dario"))
-    old = ReleasedNode("Chiara", tmp_path)
+    old = ReleasedNode("Chiara", tmp_path, "0.3.0")
 
     def people(node: AnyNode, circle: str) -> int:
         found = [one for one in node.pkn("circle", "list")["circles"] if one["name"] == circle]

@@ -98,7 +98,7 @@ class Team:
     def __init__(self, folder: Path, seed: int, *, with_release: bool) -> None:
         self.folder, self.chance, self.step = folder, random.Random(seed), 0
         self.members = [Node(name, folder) for name in ("Ann", "Ben", "Cy")]
-        self.members += [ReleasedNode("Old", folder)] * with_release
+        self.members += [ReleasedNode("Old", folder, "0.3.0")] * with_release
         self.admin, self.everybody = self.members[0], list(self.members)
         self.pages: list[Page] = []
         self.secrets: dict[str, Secret] = {}

@@ -112,8 +112,8 @@ async def test_two_joins_of_one_conflict_come_to_rest(
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-def test_a_newcomer_with_the_last_release_reads_a_join(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), ReleasedNode("Ben", tmp_path)
+def test_a_newcomer_with_release_0_3_reads_a_join(tmp_path: Path) -> None:
+    ann, ben = Node("Ann", tmp_path), ReleasedNode("Ben", tmp_path, "0.3.0")
     with running(ann, ben):
         ann.trust(ben)
         ben.trust(ann)
