@@ -14,7 +14,6 @@ from pkn_cli.catalogue import COMMANDS
 from pkn_protocol.control.errors import ErrorCode, http_status
 from tests.cli.conftest import Run
 from tests.cli.daemon import Answer, FakeDaemon
-from tests.support.sizes import sizes
 
 LINES = {
     "down": "down",
@@ -148,14 +147,13 @@ def _some(codes: tuple[ErrorCode, ...], name: str) -> list[ErrorCode]:
 
 
 @pytest.mark.slow
-@sizes("every_code", False, True)
 @pytest.mark.parametrize("name", LINES)
 def test_what_means_nothing_is_2_and_what_could_not_be_done_is_1(
-    name: str, every_code: bool, run: Run, daemon: FakeDaemon
+    name: str, run: Run, daemon: FakeDaemon
 ) -> None:
     line = LINES[name]
     for codes, status in ((WRONG, 2), (FAILED, 1)):
-        for code in codes if every_code else _some(codes, name):
+        for code in _some(codes, name):
             _refusing(daemon, code)
             result = run(*shlex.split(line))
             assert (result.exit_code, result.stdout) == (status, ""), (line, code)

@@ -1,6 +1,6 @@
 """`python -m tests.sim`: run the protocol's machines in virtual time, print JSON, draw plots.
 
-The report and the plots are also written to bench/results. Figures with their limits go to standard error.
+The report and the plots are also written to build/simulation. Figures with their limits go to standard error.
 
 Exit status 0 when every node ends with exactly what it should hold, 1 when one does not, 2 for wrong usage.
 """
@@ -16,7 +16,7 @@ from pathlib import Path
 
 from tests.sim.settings import Partition, Settings
 
-_RESULTS = Path(__file__).resolve().parents[2] / "bench" / "results"
+_RESULTS = Path(__file__).resolve().parents[2] / "build" / "simulation"
 _HELP = {
     "nodes": "how many nodes, one person each",
     "seed": "decides everything that is random; the same seed and options give the same run",

@@ -1,1 +1,1 @@
-"""Tools for the names in the Python source: a check of the rules, and a proof for commits that rename."""
+"""The check of the names in the Python source."""

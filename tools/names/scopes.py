@@ -53,7 +53,7 @@ class Mention:
 
 
 def find_mentions(tree: ast.Module) -> list[Mention]:
-    """List all mentions of variables. Trees of the same shape give them in the same order."""
+    """List all mentions of variables."""
     collector = _Collector()
     collector.visit_all(tree.body, Scope(tree, None))
     return collector.mentions

@@ -1,4 +1,4 @@
-"""A Python file of the repository, as it is or as it was."""
+"""A Python file of the repository."""
 
 from __future__ import annotations
 

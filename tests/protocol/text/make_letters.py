@@ -48,7 +48,7 @@ def main(folder: Path) -> None:
         for triple in sorted(best[:KEPT])
     ]
     print("LATIN_LANGUAGES = (" + ", ".join(f'"{lang}"' for lang in found) + ")")
-    print("_TRIPLES = (")
+    print("_TRIGRAM_TABLE = (")
     for at in range(0, len(entries), A_LINE):
         print(f'    "{" ".join(entries[at : at + A_LINE])} "')
     print(")")

@@ -104,9 +104,6 @@ class LiveEditing:
         trees = (room.session.tree for room in list(self._rooms.values()) if room.end_reason is None)
         return any(tab in tree.authors for tree in trees if tree is not None for tab in clock)
 
-    def find_tab(self, name: str) -> Tab | None:
-        return self._tabs.get(name)
-
     @asynccontextmanager
     async def open_tab(self, ref: str, name: str, *, is_reconnecting: bool = False) -> AsyncIterator[Tab]:
         """Connect a browser tab to an item's shared draft, for the duration of an `async with` block.

@@ -144,10 +144,6 @@ class LocalDiscovery(RecordUpdateListener):
         """The name under which this daemon announces itself now."""
         return self._instance_name
 
-    @property
-    def known_instances(self) -> tuple[FoundInstance, ...]:
-        return tuple(self._instances.values())
-
     def probe_denial(self) -> bool:
         """Send an empty multicast query, and return whether the system denied it.
 

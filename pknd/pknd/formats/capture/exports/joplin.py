@@ -10,6 +10,7 @@ import tarfile
 from collections import defaultdict
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass, field
+from enum import StrEnum
 from pathlib import Path, PurePosixPath
 
 from pknd.formats.capture.exports.conversion import (
@@ -24,17 +25,20 @@ from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, parsed_html
 from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
-_TYPE_NOTE = "1"
-_TYPE_NOTEBOOK = "2"
-_TYPE_RESOURCE = "4"
-_TYPE_TAG = "5"
-_TYPE_NOTE_TAG = "6"
 _ENTRY_ID_PATTERN = re.compile(r"[0-9a-f]{32}")
 _INTERNAL_LINK_PATTERN = re.compile(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
 _MAX_TEXT_BYTES = 64 * 1024 * 1024
 _COPY_CHUNK_BYTES = 1024 * 1024
 _MAX_NOTEBOOK_DEPTH = 32
 _MARKUP_HTML = "2"
+
+
+class _EntryType(StrEnum):
+    NOTE = "1"
+    NOTEBOOK = "2"
+    RESOURCE = "4"
+    TAG = "5"
+    NOTE_TAG = "6"
 
 
 @dataclass(slots=True)
@@ -132,15 +136,15 @@ def _index_entry(text: str, index: _ArchiveIndex) -> None:
     entry_id = fields.get("id", "")
     parent = fields.get("parent_id", "")
     match fields.get("type_"):
-        case "1" if not _is_trash(fields):
+        case _EntryType.NOTE if not _is_trash(fields):
             index.notes[entry_id] = title or "Untitled", parent
-        case "2":
+        case _EntryType.NOTEBOOK:
             index.notebooks[entry_id] = title, parent
-        case "4":
+        case _EntryType.RESOURCE:
             index.resources[entry_id] = title or fields.get("filename", "")
-        case "5":
+        case _EntryType.TAG:
             index.tags[entry_id] = title
-        case "6":
+        case _EntryType.NOTE_TAG:
             index.note_tags[fields.get("note_id", "")].append(fields.get("tag_id", ""))
 
 
@@ -152,9 +156,9 @@ def _write_note(text: str, index: _ArchiveIndex, out: ConversionOutput) -> None:
     title, body, fields = _split_entry(text)
     note_id = fields.get("id", "")
     path = index.paths.get(note_id)
-    if fields.get("type_") == _TYPE_NOTE and _is_trash(fields):
+    if fields.get("type_") == _EntryType.NOTE and _is_trash(fields):
         out.omissions.add(TRASHED_ENTRIES, title)
-    if fields.get("type_") != _TYPE_NOTE or path is None or path in out.keys or _is_trash(fields):
+    if fields.get("type_") != _EntryType.NOTE or path is None or path in out.keys or _is_trash(fields):
         return
     if fields.get("encryption_applied") == "1":
         out.report_failure(path, "it is encrypted; let Joplin decrypt it and export again")
