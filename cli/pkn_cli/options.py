@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import wraps
 from typing import Any
 
 import click
@@ -37,6 +38,20 @@ def _parse_time(context: click.Context, parameter: click.Parameter, text: str | 
 def filters(*, default_limit: int, maximum: int) -> _Decorator:
     """Add the filters of `query` and `list`: --tag, --author, --kind, --since, --limit."""
     return combined(item_filters(), limit(default_limit, maximum))
+
+
+def pass_filters(function: Callable[..., None]) -> Callable[..., None]:
+    """Give a command all its filter options as the one parameter `filters`."""
+    from pkn_protocol.control.filters import FILTER_NAMES, Filters
+
+    @wraps(function)
+    def call_with_filters(*arguments: Any, **parameters: Any) -> None:
+        values = {name: parameters.pop(name) for name in FILTER_NAMES if name in parameters}
+        if values.get("kind") is not None:
+            values["kind"] = Kind(values["kind"])
+        function(*arguments, filters=Filters(**values), **parameters)
+
+    return call_with_filters
 
 
 def limit(default: int, maximum: int) -> _Decorator:

@@ -21,7 +21,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table, team_column_header
 from pkn_cli.trees import show_tree
 from pkn_protocol.control.collections import TreeRequest
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
 DEFAULT_LIMIT = 50
@@ -55,60 +55,45 @@ _PAGE_SIZE = 1_000
 @click.option("--drafts", is_flag=True, help="Show your unpublished texts, each with its changes.")
 @click.option("--tree", is_flag=True, help="Show the folders of a team, of an author, or your own.")
 @click.option("--folder", metavar="PATH", help="Show the tree below this folder.")
+@options.pass_filters
 def list_items(
     app: App,
-    tags: tuple[str, ...],
-    author: str | None,
-    kind: str | None,
-    since: int | None,
-    dated_from: str | None,
-    dated_until: str | None,
+    filters: Filters,
     limit: int,
     audience: str | None,
-    circle: str | None,
     mine: bool,
     unanswered: bool,
     unconfirmed: bool,
     trash: bool,
     drafts: bool,
     tree: bool,
-    folder: str | None,
 ) -> None:
     """List items, newest first.
 
     The table leaves out the pictures and files that belong to a note; --kind and --json include them.
     """
-    if circle is not None:
-        if audience is not None:
+    if audience is not None:
+        if filters.circle is not None:
             raise click.UsageError("--to and --team cannot be used together")
-        audience = circle
-    item_filter = ListFilter(
-        tags,
-        author,
-        Kind(kind) if kind else None,
-        since,
-        audience,
-        mine,
-        dated_from=dated_from,
-        dated_until=dated_until,
-        unanswered=unanswered,
-        unconfirmed=unconfirmed,
-    )
+        filters = replace(filters, circle=audience)
+    item_filter = filters.applied_to(ListFilter(mine=mine, unanswered=unanswered, unconfirmed=unconfirmed))
     if drafts:
-        if trash or tree or folder is not None or item_filter != ListFilter():
+        if trash or tree or item_filter != ListFilter():
             raise click.UsageError("--drafts goes with no other filter")
         show_drafts(app)
         return
     if trash:
-        if tree or folder is not None or item_filter != ListFilter(audience=audience):
+        if tree or item_filter != ListFilter(audience=filters.circle):
             raise click.UsageError("--trash goes only with --team and --limit")
-        show_trash(app, audience, limit)
+        show_trash(app, filters.circle, limit)
         return
-    if tree or folder is not None:
-        show_tree(app, _tree_request(item_filter, folder or "/", limit))
+    if tree or filters.folder is not None:
+        show_tree(app, _tree_request(item_filter, limit))
         return
     try:
-        reply = _fetch_pages(app, replace(item_filter, attachments=app.json or kind is not None), limit)
+        reply = _fetch_pages(
+            app, replace(item_filter, attachments=app.json or filters.kind is not None), limit
+        )
     except Failure as failure:
         if not failure.is_unknown_key("attachments"):
             raise
@@ -143,24 +128,15 @@ def show_trash(app: App, team: str | None, limit: int) -> None:
     app.note(f"{limit_hint}to bring one back: {typed('trash restore ITEM')}")
 
 
-def _tree_request(item_filter: ListFilter, folder: str, limit: int) -> TreeRequest:
+def _tree_request(item_filter: ListFilter, limit: int) -> TreeRequest:
     context = click.get_current_context()
     if item_filter.unanswered or item_filter.unconfirmed:
         flag = "--unanswered" if item_filter.unanswered else "--unconfirmed"
         raise click.UsageError(f"--tree and {flag} cannot be used together", context)
     has_default_limit = context.get_parameter_source("limit") is click.core.ParameterSource.DEFAULT
     author = item_filter.author or ("me" if item_filter.mine else None)
-    return TreeRequest(
-        item_filter.audience,
-        author,
-        folder,
-        limit=MAX_ITEMS if has_default_limit else limit,
-        tags=item_filter.tags,
-        kind=item_filter.kind,
-        since=item_filter.since,
-        dated_from=item_filter.dated_from,
-        dated_until=item_filter.dated_until,
-    )
+    filters = replace(Filters.of(item_filter), author=author, folder=item_filter.folder or None)
+    return filters.applied_to(TreeRequest(limit=MAX_ITEMS if has_default_limit else limit))
 
 
 def _fetch_pages(app: App, item_filter: ListFilter, limit: int) -> JsonObject:

@@ -22,7 +22,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.query_words import check_query_words
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.query import (
     DEFAULT_HITS,
     DEFAULT_TIMEOUT_MS,
@@ -59,17 +59,12 @@ from pkn_protocol.control.query import (
 @click.option("--words-only", is_flag=True, help="Leave out search by meaning, if it is on.")
 @click.option("--explain", is_flag=True, help="Show how each score was made.")
 @options.timeout("peers", DEFAULT_TIMEOUT_MS / 1000, MAX_TIMEOUT_MS / 1000)
+@options.pass_filters
 def query(
     app: App,
     words: tuple[str, ...],
-    tags: tuple[str, ...],
-    author: str | None,
-    kind: str | None,
-    since: int | None,
-    dated_from: str | None,
-    dated_until: str | None,
+    filters: Filters,
     limit: int,
-    circle: str | None,
     local: bool,
     everyone: bool,
     each: bool,
@@ -95,15 +90,8 @@ def query(
     scope = Scope.LOCAL if local else Scope.EVERYONE if everyone else Scope.HORIZON
     request = QueryRequest(
         query=" ".join(words),
-        tags=tags,
-        author=author,
-        kind=None if kind is None else Kind(kind),
-        since=since,
-        dated_from=dated_from,
-        dated_until=dated_until,
         limit=limit,
         scope=scope,
-        circle=circle,
         explain=explain,
         each=each,
         words_only=words_only,
@@ -112,9 +100,9 @@ def query(
         patient=timeout * 1000 == DEFAULT_TIMEOUT_MS
         and click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT,
     )
-    result = app.read_result(QueryResult, _wait_for_final_result(app, request))
+    result = app.read_result(QueryResult, _wait_for_final_result(app, filters.applied_to(request)))
     _print_result(app, result, local=local, timeout=timeout)
-    if scope is Scope.HORIZON and circle is None and not result.peers_asked:
+    if scope is Scope.HORIZON and filters.circle is None and not result.peers_asked:
         _print_advice_on_strangers(app)
     if result.meaning_problem:
         app.note(sanitized(result.meaning_problem))

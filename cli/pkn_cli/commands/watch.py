@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from dataclasses import replace
 from datetime import datetime
 
 import click
@@ -21,7 +22,7 @@ from pkn_cli.output.references import item_ref, person_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.query_words import check_query_words
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.news import (
     BEGIN_WATCHING,
     END_WATCHING,
@@ -36,6 +37,9 @@ from pkn_protocol.control.news import (
     WatchMatch,
     WatchRequest,
 )
+
+_TYPED_FILTERS = ("tag", "author", "kind", "since")
+"""The filters that may stand among the words, as in tag:physics."""
 
 
 class _WatchGroup(DefaultGroup):
@@ -85,19 +89,13 @@ _circle_option = options.team("The team that has the folder, or the matches.")
 @_folder_option
 @_circle_option
 @options.ready()
+@options.pass_filters
 def watch_for(
     app: App,
     words: tuple[str, ...],
-    tags: tuple[str, ...],
-    author: str | None,
-    kind: str | None,
-    since: int | None,
-    dated_from: str | None,
-    dated_until: str | None,
+    filters: Filters,
     name: str | None,
     item: str | None,
-    folder: str | None,
-    circle: str | None,
     ready: bool,
 ) -> None:
     """Show new items that match until Ctrl-C, or watch a page or folder.
@@ -115,24 +113,16 @@ def watch_for(
     folder.
     """
     check_query_words(app, words)
-    is_query = bool(words or tags or ready) or {kind, since, name, dated_from, dated_until} != {None}
-    if item is not None or (not is_query and (folder, circle) != (None, None)):
+    place = Filters(author=filters.author, circle=filters.circle, folder=filters.folder)
+    is_query = bool(words) or ready or name is not None or filters != place
+    if item is not None or (not is_query and (place.folder, place.circle) != (None, None)):
         if is_query:
             raise click.UsageError("--page takes no words, filters, --save or --ready")
-        watched = app.call_for_result(BEGIN_WATCHING, _build_watched_request(item, folder, circle, author))
+        target = _build_watched_request(item, place.folder, place.circle, place.author)
+        watched = app.call_for_result(BEGIN_WATCHING, target)
         app.say(f"watching {_describe_watched_target(watched)}; {typed('news')} shows its changes")
         return
-    request = WatchRequest(
-        query=" ".join(words),
-        tags=tags,
-        author=author,
-        kind=None if kind is None else Kind(kind),
-        since=since,
-        circle=circle,
-        folder=folder,
-        dated_from=dated_from,
-        dated_until=dated_until,
-    )
+    request = filters.applied_to(WatchRequest(" ".join(words)))
     if request == WatchRequest():
         raise click.UsageError("missing words to watch for")
     if name is not None and ready:
@@ -231,26 +221,20 @@ def list_watches(app: App) -> None:
 
 def _format_filters(saved: Watch) -> str:
     """Format the filters of a saved search, except those that are already written in its query."""
-    filters = [
-        *(("tag", tag) for tag in saved.tags),
-        *([("author", person_ref(saved.author, saved.author_name))] if saved.author else []),
-        *([("kind", saved.kind)] if saved.kind else []),
-        *([("since", _format_day(saved.since))] if saved.since is not None else []),
-    ]
+    filters = replace(Filters.of(saved), author=saved.author and person_ref(saved.author, saved.author_name))
+    since = None if saved.since is None else _format_day(saved.since)
     words = saved.query.split()
 
     def is_in_query(name: str, value: str) -> bool:
         prefix = f"tag:{value}" if name == "tag" else f"{name}:"
         return any(word.startswith(prefix) for word in words)
 
-    flags = {
-        "team": saved.circle,
-        "folder": saved.folder,
-        "from": saved.dated_from,
-        "until": saved.dated_until,
-    }
-    parts = [f"{name}:{value}" for name, value in filters if not is_in_query(name, value)]
-    parts += [f"--{name} {value}" for name, value in flags.items() if value]
+    parts = []
+    for name, value in filters.as_options(since=since):
+        if name not in _TYPED_FILTERS:
+            parts.append(f"--{name} {value}")
+        elif not is_in_query(name, value):
+            parts.append(f"{name}:{value}")
     return sanitized(" ".join(parts + ["(pages and notes)"] * saved.only_texts))
 
 

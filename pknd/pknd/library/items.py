@@ -12,6 +12,7 @@ from pathlib import Path
 
 from pkn_protocol.control.bookmarks import BookmarkFilter, Bookmarks
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.items import (
     THROUGH_AUTHOR,
     EditRequest,
@@ -44,7 +45,6 @@ from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
-from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import format_path as shown_path
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.library.contents.payloads import retains_location
@@ -78,7 +78,7 @@ from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
-from pknd.library.reading.periods import checked_period
+from pknd.library.reading.filters import resolve_filters
 from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.reading.recordings import Playable, find_playables, with_recordings
 from pknd.library.reading.renderings import RenderingCache
@@ -110,7 +110,7 @@ from pknd.library.versions.suggestion_views import with_edit_rights
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.trust.audiences import audience_label, find_audience, find_circle
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
-from pknd.social.trust.references import find_author, find_person
+from pknd.social.trust.references import find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -763,29 +763,20 @@ class Items:
 def _build_store_filter(
     db: sqlite3.Connection, list_filter: ListFilter, view: PeopleView, env: Environment
 ) -> ItemFilter:
-    author = None if list_filter.author is None else find_author(db, view, list_filter.author, {})
-    audience = list_filter.audience
-    if audience not in (None, _NON_PUBLIC_FILTER):
-        audience = find_audience(view, audience)
-    # Feed entries would crowd out the user's own items.
-    return ItemFilter(
-        clean_tags(list_filter.tags),
-        author,
-        list_filter.kind,
-        list_filter.since,
-        audience,
-        env.now(),
-        dated_from=checked_period(list_filter.dated_from, env.now()),
-        dated_until=checked_period(list_filter.dated_until, env.now()),
+    filters = Filters.of(list_filter)
+    is_non_public = filters.circle == _NON_PUBLIC_FILTER
+    if is_non_public:
+        filters = replace(filters, circle=None)
+    item_filter = resolve_filters(db, view, filters, env.now(), {})
+    return replace(
+        item_filter,
+        audience=_NON_PUBLIC_FILTER if is_non_public else item_filter.audience,
+        # Feed entries would crowd out the user's own items.
         feeds=not list_filter.mine,
         attachments=list_filter.attachments,
         in_transit=list_filter.attachments,
-        owner=view.me if list_filter.mine and author is None else None,
+        owner=view.me if list_filter.mine and filters.author is None else None,
         one_per_item=True,
-        folder=None if list_filter.folder is None else checked_folder(list_filter.folder).rstrip("/"),
-        sections=tuple(section.id for section in view.sections_of(audience))
-        if audience and list_filter.sections
-        else (),
     )
 
 

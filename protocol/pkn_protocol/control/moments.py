@@ -26,7 +26,7 @@ def moment_of(text: str, now: datetime) -> int:
         else:
             moment = datetime.fromisoformat(stripped_text)
             moment = moment if moment.tzinfo is not None else moment.replace(tzinfo=now.tzinfo)
-        return max(int(moment.timestamp() * 1000), 0)
+        return max(round(moment.timestamp() * 1000), 0)
     except (ValueError, OverflowError, OSError):
         raise ValueError(
             f"{text!r} is neither a date (2026-03-01) nor a time back in hours, days, weeks, months or years "

@@ -426,6 +426,7 @@ class Watch:
     dated_from: str | None = None
     dated_until: str | None = None
     only_texts: bool = False
+    sections: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -75,6 +75,8 @@ class QueryRequest:
     """
     leads: bool = True
     """Also search the summaries that this computer keeps of the public items of friends' friends."""
+    only_texts: bool = False
+    """Only pages and notes."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,7 +22,7 @@ class Step(StrEnum):
 
     # Items
     LIST_OWN_ITEMS = "list-own-items"  # see what the user has published
-    FILTER_ITEMS = "filter-items"  # list all items that filters match; any of tag, author, kind, since
+    FILTER_ITEMS = "filter-items"  # list all items that filters match; each fact is an option, such as tag
     SEARCH = "search"  # search for `words`
     SHOW_HISTORY = "show-history"  # see the versions of `item`
     RESTORE_VERSION = "restore-version"  # make an earlier version of `item` the current one

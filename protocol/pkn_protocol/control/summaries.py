@@ -151,6 +151,8 @@ class ListFilter:
 
     For both limits, an item that states no date counts by its record's time.
     """
+    only_texts: bool = False
+    """Only pages and notes."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,12 +8,12 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.kinds import TEXT_KINDS
+from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.news import WatchRequest
-from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId
@@ -26,6 +26,7 @@ from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.query_filters import build_filter
 from pknd.finding.search.matching.texts import TextLoader
+from pknd.library.reading.filters import with_sections
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.news.arrivals import QueuedArrival, last_arrival_seq
@@ -44,20 +45,9 @@ def build_saved_watch(
     Raises:
         DomainError: the query is invalid, or would match everything.
     """
-    query_request = QueryRequest(
-        request.query,
-        request.tags,
-        request.author,
-        request.kind,
-        request.since,
-        circle=request.circle,
-        folder=request.folder,
-        dated_from=request.dated_from,
-        dated_until=request.dated_until,
-    )
     try:
         words, typed_filters = split_filters(request.query)
-        item_filter = build_filter(db, view, query_request, typed_filters, now, names)
+        item_filter = build_filter(db, view, Filters.of(request), typed_filters, now, names)
         if words or item_filter == ItemFilter(now=now):
             parse_query(words, ())
     except EmptyQuery as error:
@@ -66,20 +56,12 @@ def build_saved_watch(
     except BadQuery as error:
         raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
     return SavedWatch(
-        "",
-        request.query,
-        item_filter.tags,
-        item_filter.author,
-        item_filter.kind,
-        item_filter.since,
-        now,
-        last_arrival_seq(db),
-        audience=item_filter.audience,
-        folder=item_filter.folder or None,
-        dated_from=item_filter.dated_from,
-        dated_until=item_filter.dated_until,
+        name="",
+        query=request.query,
+        filters=replace(item_filter, now=0, sections=(), folder=item_filter.folder or None),
+        made=now,
+        after=last_arrival_seq(db),
         sections=request.sections and item_filter.audience is not None,
-        only_texts=request.only_texts,
     )
 
 
@@ -131,8 +113,7 @@ class NewItems:
             if (
                 indexed.rowid in hits
                 and (awaited if awaited and arrival.is_text else arrival).seq > watch.after
-                and watch.author in (None, arrival.author)
-                and (arrival.kind in TEXT_KINDS or not watch.only_texts)
+                and watch.filters.author in (None, arrival.author)
             ):
                 self._matched_watches[arrival.rowid].append(watch.number)
                 if not (watch.number and awaited and watch.number in awaited.watches):
@@ -167,19 +148,10 @@ class NewItems:
 
         The flag is False if the search's quoted phrases could not be verified in the document's text.
         """
-        sections = self._view.sections_of(watch.audience) if watch.audience and watch.sections else ()
-        item_filter = ItemFilter(
-            watch.tags,
-            None,
-            watch.kind,
-            watch.since,
-            watch.audience,
-            now,
-            folder=watch.folder,
-            sections=tuple(section.id for section in sections),
-            dated_from=watch.dated_from,
-            dated_until=watch.dated_until,
-        )
+        # The author is that of the arrival, which `find_matches` checks. The index may have a later join.
+        item_filter = replace(watch.filters, author=None, now=now)
+        if watch.sections:
+            item_filter = with_sections(item_filter, self._view)
         if not (words := split_filters(watch.query)[0]):
             return dict.fromkeys(filter_documents(self._db, self._doc_rowids, item_filter), True)
         limit = len(self._doc_rowids) + 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import partial
 from itertools import groupby
 
@@ -46,9 +46,10 @@ from pknd.finding.news.remarks import NO_REMARK, describe_remark
 from pknd.finding.news.unread_list import UnreadNewsCache
 from pknd.finding.news.watching import list_watched
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
+from pknd.library.reading.filters import saved_filters
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.versions.item_text import read_merged_text
-from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -544,21 +545,14 @@ def _count_conflicting_versions(db: sqlite3.Connection, files: BlockFiles, state
 
 
 def _describe_watch(saved: SavedWatch, view: PeopleView, unread_count: int) -> Watch:
+    author = saved.filters.author
     return Watch(
         name=saved.name,
         query=saved.query,
-        tags=saved.tags,
-        author=None if saved.author is None else did_key(saved.author),
-        author_name=None if saved.author is None else view.name(saved.author)[0],
-        kind=saved.kind,
-        since=saved.since,
+        author_name=None if author is None else view.name(author)[0],
         made=saved.made,
         new=unread_count,
-        circle=saved.audience and audience_label(view, saved.audience),
-        folder=saved.folder,
-        dated_from=saved.dated_from,
-        dated_until=saved.dated_until,
-        only_texts=saved.only_texts,
+        **asdict(saved_filters(saved, view)),
     )
 
 

@@ -18,20 +18,20 @@ from pkn_protocol.control.collections import (
     TreeFolder,
     TreeRequest,
 )
+from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, trail
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.editing.filing import place_items, save_folder_settings
 from pknd.library.editing.moves import no_such_folder_error, plan_move
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
+from pknd.library.reading.filters import resolve_filters
 from pknd.library.reading.folders import Folders
 from pknd.library.reading.item_location import find_embedding_note
-from pknd.library.reading.periods import checked_period
 from pknd.library.reading.recent_changes import Changes, list_recent_changes
 from pknd.library.references import find_item
 from pknd.social.circles.members.read_only import has_reader_role
@@ -51,7 +51,6 @@ from pknd.storage.store.records.folders.trees import (
     sort_children,
 )
 from pknd.storage.store.records.items.places import name_sort_key, place_of
-from pknd.storage.store.records.lookup import ItemFilter
 
 _TREE_CHANGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
 _CACHE_LIFETIME_MS = 60_000
@@ -362,20 +361,13 @@ class Collections:
         self, db: sqlite3.Connection, request: TreeRequest, *, include_circles: bool = False
     ) -> TreeReader:
         view = self._publisher.people
-        audience = None if request.circle is None else find_audience(view, request.circle)
+        # The author and the folder choose the tree and the place in it.
+        filters = replace(Filters.of(request), author=None, folder=None)
+        record_filter = resolve_filters(db, view, filters, self._env.now(), {})
+        audience = record_filter.audience
         owner = None if audience in view.circles else view.me
         if request.author is not None:
             owner = find_person(db, view, request.author)
-        record_filter = ItemFilter(
-            clean_tags(request.tags),
-            None,
-            request.kind,
-            request.since,
-            audience,
-            now := self._env.now(),
-            dated_from=checked_period(request.dated_from, now),
-            dated_until=checked_period(request.dated_until, now),
-        )
         excluded_circles = (
             view.circles if owner == view.me and audience is None and not include_circles else ()
         )

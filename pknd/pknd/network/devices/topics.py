@@ -30,6 +30,7 @@ from pknd.storage.store.news.watched import (
     watched_rows,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
+from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
     LEADS_BY_DEFAULT,
@@ -255,20 +256,22 @@ def _write_address(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) 
 
 
 def _encode_watch(watch: SavedWatch) -> bytes:
+    """Encode a saved search. Its digest names it between devices, so an unset filter must add no bytes."""
+    filters = watch.filters
     fields: dict[str, Value | None] = {
         "name": watch.name,
         "query": watch.query,
-        "tags": list(watch.tags),
-        "author": watch.author,
-        "kind": watch.kind,
-        "since": watch.since,
+        "tags": list(filters.tags),
+        "author": filters.author,
+        "kind": filters.kind,
+        "since": filters.since,
         "made": watch.made,
-        "audience": watch.audience,
-        "folder": watch.folder,
-        "from": watch.dated_from,
-        "until": watch.dated_until,
+        "audience": filters.audience,
+        "folder": filters.folder,
+        "from": filters.dated_from,
+        "until": filters.dated_until,
         "sections": watch.sections or None,
-        "only_texts": watch.only_texts or None,
+        "only_texts": filters.only_texts or None,
     }
     return encode({name: value for name, value in fields.items() if value is not None})
 
@@ -294,22 +297,25 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
     fields = _decode_fields(value)
     author = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES)
     tags = fields.take("tags")
-    watch = SavedWatch(
-        fields.text("name", _MAX_TEXT_BYTES),
-        fields.text("query", _MAX_TEXT_BYTES, least=0),
-        tuple(
+    filters = ItemFilter(
+        tags=tuple(
             checked_text(tag, "tags", _MAX_TEXT_BYTES, 0) for tag in checked_list(tags, "tags", 0, len(value))
         ),
-        None if author is None else AuthorId(author),
-        fields.optional_text("kind", _MAX_TEXT_BYTES),
-        fields.optional_integer("since", -_MAX_TIME_MS, _MAX_TIME_MS),
-        fields.integer("made", 0, _MAX_TIME_MS),
+        author=None if author is None else AuthorId(author),
+        kind=fields.optional_text("kind", _MAX_TEXT_BYTES),
+        since=fields.optional_integer("since", -_MAX_TIME_MS, _MAX_TIME_MS),
         audience=fields.optional_text("audience", _MAX_TEXT_BYTES),
         folder=fields.optional_text("folder", _MAX_TEXT_BYTES),
         dated_from=fields.optional_text("from", _MAX_TEXT_BYTES),
         dated_until=fields.optional_text("until", _MAX_TEXT_BYTES),
-        sections=fields.take("sections") is True,
         only_texts=fields.take("only_texts") is True,
+    )
+    watch = SavedWatch(
+        name=fields.text("name", _MAX_TEXT_BYTES),
+        query=fields.text("query", _MAX_TEXT_BYTES, least=0),
+        filters=filters,
+        made=fields.integer("made", 0, _MAX_TIME_MS),
+        sections=fields.take("sections") is True,
     )
     if _watch_digest(watch) != name:
         raise ValueError("a question with unknown fields")

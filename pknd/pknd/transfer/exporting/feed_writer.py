@@ -12,8 +12,9 @@ from hashlib import blake2b
 from urllib.parse import urlencode
 
 from pkn_protocol.control.feeds import MAX_ITEMS, FeedChoice
+from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.items import ItemDetail
-from pkn_protocol.control.kinds import TEXT_KINDS, Kind
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MAX_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
@@ -25,6 +26,7 @@ from pknd.formats.html.conflict_frames import prepend_notice
 from pknd.formats.html.renderer import Renderer
 from pknd.library.contents.saved_files import record_saved_file
 from pknd.library.items import Items
+from pknd.library.reading.filters import saved_filters
 from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -157,14 +159,12 @@ class FeedWriter:
         found_items: list[ItemSummary] = []
         for audience in audiences:
             list_filter = ListFilter(
-                choice.tags,
-                choice.author,
-                choice.kind or (Kind.FILE if choice.podcast else None),
-                choice.since,
-                audience,
+                kind=Kind.FILE if choice.podcast else None,
+                audience=audience,
                 mine=choice.author is None and not choice.everybody,
                 limit=MAX_ITEMS if choice.podcast else choice.limit,
             )
+            list_filter = Filters.of(choice).applied_to(list_filter)
             # Newer pictures and documents must not hide a podcast's episodes.
             target_count = len(found_items) + choice.limit
             while len(found_items) < target_count:
@@ -182,19 +182,8 @@ class FeedWriter:
         """
         includes_other_authors = choice.everybody or choice.author is not None
         watch = await self._env.store.read(lambda db: find_watch(db, query))
-        if watch is not None:
-            choice = replace(
-                choice,
-                author=choice.author or (None if watch.author is None else did_key(watch.author)),
-                kind=choice.kind or (None if watch.kind is None else Kind(watch.kind)),
-                since=choice.since or watch.since,
-            )
         request = QueryRequest(
             query if watch is None else watch.query,
-            choice.tags if watch is None else tuple(dict.fromkeys((*watch.tags, *choice.tags))),
-            choice.author,
-            choice.kind,
-            choice.since,
             limit=MAX_HITS,
             scope=Scope.LOCAL,
             each=True,
@@ -203,14 +192,13 @@ class FeedWriter:
             leads=False,
         )
         if watch is not None:
-            circle = watch.audience and audience_label(self._people.view, watch.audience)
-            request = replace(request, circle=circle, sections=watch.sections, folder=watch.folder)
-            request = replace(request, dated_from=watch.dated_from, dated_until=watch.dated_until)
+            request = saved_filters(watch, self._people.view).applied_to(request)
+        tags = tuple(dict.fromkeys((*request.tags, *choice.tags)))
+        request = replace(Filters.of(choice), tags=tags).applied_to(request)
         hits = (await final_result(self._query_service.query(request))).hits
-        found = [hit for hit in hits if hit.kind in TEXT_KINDS or not (watch and watch.only_texts)]
         return [
             hit
-            for hit in found
+            for hit in hits
             if includes_other_authors or (hit.begun_by.own if hit.begun_by else hit.trust is Trust.SELF)
         ]
 

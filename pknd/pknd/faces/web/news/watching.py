@@ -14,6 +14,7 @@ from pkn_protocol.control.news import Watched, WatchedRequest
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeRoot
 from pknd.faces.web.face import FACE, Face, form_field, local_address
+from pknd.faces.web.search.addresses import saved_search_address
 
 
 class WatchButton(NamedTuple):
@@ -54,7 +55,8 @@ async def _show_watch_list(request: web.Request) -> web.StreamResponse:
     ]
     saved_searches = await face.finding.news.list_watches(with_pages=False)
     rows = list(zip(watched_targets, addresses, strict=True))
-    return face.render(request, "watched.html", watched=rows, watches=saved_searches.watches)
+    search_rows = [(watch, saved_search_address(watch)) for watch in saved_searches.watches]
+    return face.render(request, "watched.html", watched=rows, watches=search_rows)
 
 
 async def _change_watch(request: web.Request) -> web.StreamResponse:

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from urllib.parse import parse_qsl, urlencode
+from urllib.parse import urlencode
 
 from aiohttp import web
 
@@ -25,23 +24,20 @@ from pkn_protocol.control.query import (
     QueryRequest,
     QueryResult,
     Scope,
-    Suggestion,
 )
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP, trail, typed_path
 from pkn_protocol.text.normal import normal_form
-from pkn_protocol.values import value_class
 from pknd.faces.web.common.words import informative_tags
 from pknd.faces.web.face import FACE, IN_PLACE_HEADER, Face, form_field, query_number, redirect_to
+from pknd.faces.web.search.addresses import DEFAULT_HIT_LIMIT, SHOW_MORE_HIT_LIMIT, SearchParams, parse_params
 from pknd.faces.web.search.typing_help import may_end_mid_word
 from pknd.finding.search.far_reranking import RerankTiming
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.storage.store.records.folders.trees import Folder
 from pknd.storage.store.records.items.places import name_sort_key
 
-_DEFAULT_HIT_LIMIT = 20
-_SHOW_MORE_HIT_LIMIT = 100
 _LIVE_SEARCH_HIT_LIMIT = 8
 _MAX_PICTURES = 3
 """The most pictures that may take the place of other hits on the first page of results.
@@ -55,7 +51,6 @@ _PEOPLE_CACHE_MS = 60_000
 _MAX_COMMON_TAGS = 8
 _MAX_TAGS = 2_000
 _MAX_LISTED_ITEMS = 30
-_DAY_MS = 24 * 3600 * 1000
 
 
 def routes() -> list[web.RouteDef]:
@@ -69,107 +64,14 @@ def routes() -> list[web.RouteDef]:
     ]
 
 
-@value_class
-class _SearchParams:
-    """The parameters of a search, as read from its URL."""
-
-    words: str
-    author: str | None
-    tag: str | None
-    kind: str | None
-    since: str | None
-    local_only: bool
-    everyone: bool
-    unanswered: bool
-    limit: int
-    as_typed: bool
-    team: str | None
-    """The audience to search in: a circle together with its restricted sections, or any other audience."""
-    folder: str | None
-    explains: bool
-    """Whether the results explain the ranking of each hit."""
-    dated_from: str | None
-    dated_until: str | None
-
-    @property
-    def is_narrowed(self) -> bool:
-        times = (self.since, self.dated_from, self.dated_until)
-        return any((self.author, self.tag, self.kind, *times, self.team, self.folder, self.unanswered))
-
-    @property
-    def tags(self) -> tuple[str, ...]:
-        return () if self.tag is None else (self.tag,)
-
-    @property
-    def exact_kind(self) -> Kind | None:
-        return None if self.kind in (None, _ANY_TEXT_KIND) else Kind(self.kind)
-
-    def since_ms(self, now: int) -> int | None:
-        return None if self.since is None else now - _DAYS_BY_PERIOD_NAME[self.since] * _DAY_MS
-
-    def address(self, **changes: str | None) -> str:
-        """Return the URL of this search with some parameters changed. None removes a parameter."""
-        current = {
-            "q": self.words,
-            "team": self.team,
-            "folder": self.folder,
-            "by": self.author,
-            "tag": self.tag,
-            "kind": self.kind,
-            "since": self.since,
-            "from": self.dated_from,
-            "until": self.dated_until,
-            "only": "here" if self.local_only else None,
-            "scope": "everyone" if self.everyone else None,
-            "unanswered": "1" if self.unanswered else None,
-            "as_typed": "1" if self.as_typed else None,
-            "why": "1" if self.explains else None,
-        }
-        return "/search?" + urlencode(
-            {name: value for name, value in {**current, **changes}.items() if value}
-        )
-
-    def address_with(self, suggestion: Suggestion) -> str:
-        """Return the URL of this search with a word replaced by its suggested spelling."""
-        pattern = re.compile(rf"\b{re.escape(suggestion.word)}\b", re.IGNORECASE)
-        return self.address(q=pattern.sub(lambda _: suggestion.instead, self.words))
-
-
-_ANY_TEXT_KIND = "text"
-_DAYS_BY_PERIOD_NAME = {"week": 7, "month": 31, "year": 366}
-
-
-def _parse_params(query: Mapping[str, str]) -> _SearchParams:
-    kind = query.get("kind")
-    since = query.get("since")
-    return _SearchParams(
-        query.get("q", "").strip(),
-        query.get("by") or None,
-        query.get("tag") or None,
-        kind if kind in {*Kind, _ANY_TEXT_KIND} else None,
-        since if since in _DAYS_BY_PERIOD_NAME else None,
-        query.get("only") == "here",
-        query.get("scope") == "everyone",
-        bool(query.get("unanswered")),
-        _SHOW_MORE_HIT_LIMIT if query.get("more") else _DEFAULT_HIT_LIMIT,
-        bool(query.get("as_typed")),
-        query.get("team") or None,
-        query.get("folder") or None,
-        bool(query.get("why")),
-        query.get("from") or None,
-        query.get("until") or None,
-    )
-
-
 async def _show_results(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    params = _parse_params(request.query)
+    params = parse_params(request.rel_url.raw_query_string, face.now())
+    filters = params.filters
     is_live = request.query.get("part") == "list"
     if link := ITEM_LINK.fullmatch(params.words.strip("<>")):
         address = f"/items/{without_address(link[0])}{link[3] or ''}"
         return face.render(request, "pasted_link.html", address=address) if is_live else redirect_to(address)
-    kind = params.exact_kind
-    since = params.since_ms(face.now())
     known_people = await face.known_people(max_age_ms=_PEOPLE_CACHE_MS if is_live else 0)
     result = None
     listing = None
@@ -179,7 +81,9 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     peer_names = (
         ()
         if is_local
-        else face.finding.queries.choose_recipients(scope, params.team).likely_recipient_names(params.words)
+        else face.finding.queries.choose_recipients(scope, filters.circle).likely_recipient_names(
+            params.words
+        )
     )
     wait_ms = min(1000 * query_number(request.query, "wait"), MAX_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
@@ -188,12 +92,6 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     if params.words:
         query_request = QueryRequest(
             params.words,
-            tags=params.tags,
-            author=params.author,
-            kind=kind,
-            since=since,
-            dated_from=params.dated_from,
-            dated_until=params.dated_until,
             limit=_LIVE_SEARCH_HIT_LIMIT if is_live else params.limit,
             scope=Scope.LOCAL if is_live or asks_peers_later else scope,
             explain=params.explains,
@@ -201,42 +99,29 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             leads=not is_live,
             timeout_ms=wait_ms,
             as_typed=params.as_typed,
-            circle=params.team,
-            folder=params.folder,
-            sections=True,
         )
+        query_request = filters.applied_to(query_request)
         run_query = partial(_run_query, face, _choose_ordering(request, is_browser=is_browser))
         search = partial(_search_with_prefix, face, run_query, typed=request.query["q"], is_live=is_live)
         result = await (
             _search_text_kinds(search, query_request)
-            if params.kind == _ANY_TEXT_KIND
+            if filters.only_texts and filters.kind is None
             else search(query_request)
         )
-        if params.kind is None and params.limit == _DEFAULT_HIT_LIMIT:
+        if params.kind_choice is None and params.limit == DEFAULT_HIT_LIMIT:
             result, has_more = await _limit_pictures(search, query_request, result)
         has_more = has_more or len(result.hits) == params.limit
     else:
-        listing = await face.library.items.list_items(
-            ListFilter(
-                tags=params.tags,
-                author=params.author,
-                kind=kind,
-                since=since,
-                dated_from=params.dated_from,
-                dated_until=params.dated_until,
-                limit=_MAX_LISTED_ITEMS,
-                cursor=request.query.get("after") or None,
-                unanswered=params.unanswered,
-                attachments=kind is Kind.FILE,
-                audience=params.team,
-                folder=params.folder,
-                sections=True,
-            )
+        list_filter = ListFilter(
+            limit=_MAX_LISTED_ITEMS,
+            cursor=request.query.get("after") or None,
+            unanswered=params.unanswered,
+            attachments=filters.kind == Kind.FILE,
         )
+        listing = await face.library.items.list_items(filters.applied_to(list_filter))
     items: Sequence[ItemSummary] = (
         result.hits if result is not None else () if listing is None else listing.items
     )
-    items = [item for item in items if params.kind != _ANY_TEXT_KIND or item.kind in TEXT_KINDS]
     items = _drop_duplicate_podcast_files(items)
     hit_folders = {(hit.audience, hit.folder) for hit in result.hits} if result else set()
     return face.render(
@@ -261,7 +146,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         about=_most_common_tags(
             tag for item in items for tag in informative_tags(item.tags, getattr(item, "folder", ""))
         ),
-        by=known_people.me if params.author == "me" else known_people[params.author or ""],
+        by=known_people.me if filters.author == "me" else known_people[filters.author or ""],
     )
 
 
@@ -269,43 +154,24 @@ async def _save_search(request: web.Request) -> web.StreamResponse:
     """Save a search, so that matching items count as news from now on."""
     face = request.app[FACE]
     fields = await face.read_form(request)
-    params = _parse_params(
-        {**dict(parse_qsl(form_field(fields, "search"))), "q": " ".join(form_field(fields, "q").split())}
-    )
-    watch = WatchRequest(
-        params.words,
-        params.tags,
-        params.author,
-        params.exact_kind,
-        params.since_ms(face.now()),
-        params.team,
-        params.folder,
-        params.dated_from,
-        params.dated_until,
-        only_texts=params.kind == _ANY_TEXT_KIND,
-        sections=True,
-    )
-    # The same words may be saved with other filters.
+    params = parse_params(form_field(fields, "search"), face.now())
+    words = " ".join(form_field(fields, "q").split())
+    filters = params.filters
     known_people = await face.known_people()
-    author_name = (
-        known_people.display_name(person) if (person := known_people[params.author or ""]) else params.author
+    author = known_people[filters.author or ""]
+    # The same words may be saved with other filters, so the name has them too, with the place first.
+    other_filters = replace(
+        filters,
+        author=known_people.display_name(author) if author else filters.author,
+        kind=params.kind_choice,
+        circle=None,
+        folder=None,
     )
-    folder = (params.folder or "").rpartition("/")[2]
-    filters = filter(
-        None,
-        (
-            params.team,
-            folder,
-            author_name,
-            params.tag,
-            params.kind,
-            params.since,
-            params.dated_from,
-            params.dated_until,
-        ),
-    )
-    suffix = "".join(f", {part}" for part in filters)[: WATCH_NAME_CHARS // 2]
-    await face.finding.news.save_question(params.words[: WATCH_NAME_CHARS - len(suffix)] + suffix, watch)
+    labels = [filters.circle, (filters.folder or "").rpartition("/")[2]]
+    labels += [value for _, value in other_filters.as_options(since=params.since)]
+    suffix = "".join(f", {label}" for label in labels if label)[: WATCH_NAME_CHARS // 2]
+    name = words[: WATCH_NAME_CHARS - len(suffix)] + suffix
+    await face.finding.news.save_question(name, filters.applied_to(WatchRequest(words)))
     return redirect_to("/watched#searches")
 
 
@@ -320,7 +186,7 @@ async def _set_team_searches(request: web.Request) -> web.StreamResponse:
         form_field(fields, "name"), SearchesRequest(form_field(fields, "on") == "yes")
     )
     if search := form_field(fields, "search"):
-        return redirect_to(_parse_params(dict(parse_qsl(search))).address())
+        return redirect_to(parse_params(search, face.now()).address())
     return redirect_to(f"/circle/people?{urlencode({'name': team.name})}#searches")
 
 
@@ -376,6 +242,7 @@ async def _search_with_prefix(
 
 
 async def _search_text_kinds(search: _SearchFunction, query_request: QueryRequest) -> QueryResult:
+    """Search pages and notes apart, since a query to a peer can name only one kind."""
     results = await asyncio.gather(*(search(replace(query_request, kind=kind)) for kind in TEXT_KINDS))
     best_result = max(results, key=lambda result: (bool(result.hits), not result.corrected))
     hits = [hit for result in results if result.corrected == best_result.corrected for hit in result.hits]
@@ -397,7 +264,7 @@ async def _limit_pictures(
         return result, False
     hits = result.hits
     if len(hits) == query_request.limit:
-        wider_request = replace(query_request, limit=_SHOW_MORE_HIT_LIMIT, scope=Scope.LOCAL)
+        wider_request = replace(query_request, limit=SHOW_MORE_HIT_LIMIT, scope=Scope.LOCAL)
         more_hits = (await search(wider_request)).hits
         hits = tuple({hit.item: hit for hit in (*hits, *more_hits)}.values())
     texts = [hit for hit in hits if not _is_picture(hit)]
@@ -428,15 +295,17 @@ def _is_picture(hit: Hit) -> bool:
     return (hit.media_type or "").startswith("image/")
 
 
-async def _folder_choices(face: Face, params: _SearchParams) -> list[tuple[str, str]]:
+async def _folder_choices(face: Face, params: SearchParams) -> list[tuple[str, str]]:
     """List the folders that the search's folder filter offers, as paths and labels.
 
     These are the top-level folders, and the subfolders of the chosen folder and of each folder above it.
     """
     collections = face.library.collections
     labels = dict[str, str]()
-    teams: list[str | None] = [name for name in collections.circle_names() if params.team in (None, name)]
-    paths = trail(typed_path(params.folder or TOP))[:MAX_FOLDER_DEPTH]
+    teams: list[str | None] = [
+        name for name in collections.circle_names() if params.filters.circle in (None, name)
+    ]
+    paths = trail(typed_path(params.filters.folder or TOP))[:MAX_FOLDER_DEPTH]
     tree_requests = [
         TreeRequest(team, folder=path, limit=_MAX_FOLDERS) for team in teams or [None] for path in paths
     ]

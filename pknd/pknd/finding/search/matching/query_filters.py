@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from unicodedata import category
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.moments import moment_of
+from pkn_protocol.control.filters import Filters
+from pkn_protocol.control.kinds import TEXT_KINDS
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
@@ -24,10 +25,8 @@ from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.matcher import Matcher
 from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.formats.capture.fields.tags import clean_tags
-from pknd.library.publishing.typed_folders import checked_folder
-from pknd.library.reading.periods import checked_period
-from pknd.social.trust.audiences import find_audience
+from pknd.library.reading.filters import resolve_filters
+from pknd.library.reading.periods import checked_moment, format_moment
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_author
 from pknd.social.trust.view import PeopleView
@@ -39,30 +38,38 @@ def parse_request(
     matcher: Matcher, view: PeopleView, request: QueryRequest, now: int, names: Mapping[AuthorId, str]
 ) -> tuple[ParsedQuery, ItemFilter]:
     """Read the words and the filters of the user's query. Raises DomainError."""
-    typed_filters = TypedFilters()
+    chosen = Filters.of(request)
+    typed = TypedFilters()
     try:
-        query_text, typed_filters = split_filters(request.query)
-        filters = build_filter(matcher.db, view, request, typed_filters, now, names)
+        query_text, typed = split_filters(request.query)
+        filters = build_filter(matcher.db, view, chosen, typed, now, names)
         return matcher.parse_query(query_text, filters, request.limit, as_typed=request.as_typed), filters
     except BadQuery as error:
-        if isinstance(error, EmptyQuery) and (filter_values := _filters_as_typed(request, typed_filters)):
+        if isinstance(error, EmptyQuery) and (options := _list_options(chosen, typed, now)):
             message = "there are filters but no words to search for"
-            list_items_step = Step.FILTER_ITEMS
-            raise DomainError(
-                ErrorCode.BAD_QUERY, message, NextStep(list_items_step, filter_values)
-            ) from error
+            raise DomainError(ErrorCode.BAD_QUERY, message, NextStep(Step.FILTER_ITEMS, options)) from error
         raise DomainError(ErrorCode.BAD_QUERY, str(error)) from error
 
 
-def _filters_as_typed(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:
-    """Return a query's filters by name, as typed. Several tags are joined with spaces."""
-    filters = {
-        "tag": " ".join("-".join(tag.split()) for tag in (*typed.tags, *request.tags)),
-        "author": request.author or typed.author,
-        "kind": request.kind or typed.kind,
-        "since": typed.since,
-    }
-    return {name: str(value) for name, value in filters.items() if value}
+def _list_options(chosen: Filters, typed: TypedFilters, now: int) -> dict[str, str]:
+    """Return the options that list the items which pass a query's filters. Tags are joined with spaces."""
+    filters = _merge_filters(chosen, typed, now)
+    since = format_moment(filters.since) if filters.since == chosen.since else typed.since
+    options = dict(filters.as_options(since=since))
+    if filters.tags:
+        options["tag"] = " ".join("-".join(tag.split()) for tag in (*typed.tags, *chosen.tags))
+    return options
+
+
+def _merge_filters(chosen: Filters, typed: TypedFilters, now: int) -> Filters:
+    times = [time for time in (chosen.since, checked_moment(typed.since, now)) if time is not None]
+    return replace(
+        chosen,
+        tags=(*chosen.tags, *typed.tags),
+        author=typed.author if chosen.author is None else chosen.author,
+        kind=chosen.kind or typed.kind,
+        since=max(times, default=None),
+    )
 
 
 def may_find_leads(
@@ -78,7 +85,7 @@ def may_find_leads(
         query_text, typed = split_filters(request.query)
     except BadQuery:
         return False
-    filters = build_filter(db, view, request, typed, now, names)
+    filters = build_filter(db, view, Filters.of(request), typed, now, names)
     is_any_author = filters.author is None or filters.author in view.leads
     return is_any_author and filters.audience in (None, PUBLIC) and not has_phrase(query_text)
 
@@ -86,12 +93,12 @@ def may_find_leads(
 def build_filter(
     db: sqlite3.Connection,
     view: PeopleView,
-    request: QueryRequest,
+    chosen: Filters,
     typed: TypedFilters,
     now: int,
     names: Mapping[AuthorId, str],
 ) -> ItemFilter:
-    """Combine a request's filter options with the filters that were `typed` in its query text.
+    """Combine the filters that were `chosen` by options with those that were `typed` among the words.
 
     `now` is in ms. `names` has the names of the authors of recent results, so that a filter can name these
     authors.
@@ -99,7 +106,7 @@ def build_filter(
     Raises:
         DomainError: a filter has an unknown or invalid value, or two filters contradict each other.
     """
-    for typed_text in (request.author, typed.author, *request.tags, *typed.tags):
+    for typed_text in (chosen.author, typed.author, *chosen.tags, *typed.tags):
         if typed_text is not None and not _is_valid_filter_text(typed_text):
             raise DomainError(
                 ErrorCode.BAD_QUERY,
@@ -107,33 +114,14 @@ def build_filter(
                 "leave that filter out, or write it as in tag:physics",
             )
     authors = {
-        find_author(db, view, name, names) for name in (request.author, typed.author) if name is not None
+        find_author(db, view, name, names) for name in (chosen.author, typed.author) if name is not None
     }
-    kinds = {str(kind) for kind in (request.kind, typed.kind) if kind is not None}
-    times = [time for time in (request.since, _parse_since(typed.since, now)) if time is not None]
+    kinds = {str(kind) for kind in (chosen.kind, typed.kind) if kind is not None}
     if len(authors) > 1 or len(kinds) > 1:
         raise DomainError(
             ErrorCode.BAD_QUERY, "a result has only one author and one kind", "leave out all but one"
         )
-    if kinds - set(Kind):
-        raise DomainError(
-            ErrorCode.BAD_QUERY, f"there is no kind {min(kinds)!r}", f"kinds are {', '.join(Kind)}"
-        )
-    audience = None if request.circle is None else find_audience(view, request.circle)
-    return ItemFilter(
-        clean_tags((*request.tags, *typed.tags)),
-        next(iter(authors), None),
-        next(iter(kinds), None),
-        max(times, default=None),
-        audience,
-        now,
-        dated_from=checked_period(request.dated_from, now),
-        dated_until=checked_period(request.dated_until, now),
-        folder=None if request.folder is None else checked_folder(request.folder).rstrip("/"),
-        sections=tuple(section.id for section in view.sections_of(audience))
-        if audience and request.sections
-        else (),
-    )
+    return resolve_filters(db, view, _merge_filters(chosen, typed, now), now, names)
 
 
 def passes_filter(filters: ItemFilter, record: Record) -> bool:
@@ -147,6 +135,7 @@ def passes_filter(filters: ItemFilter, record: Record) -> bool:
         and (filters.audience is None or (record.audience or PUBLIC) in (filters.audience, *filters.sections))
         and (filters.folder is None or f"{item.path or ''}/".startswith(filters.folder + "/"))
         and (filters.kind is None or record.kind == filters.kind)
+        and (not filters.only_texts or record.kind in TEXT_KINDS)
         and (filters.since is None or record.time >= filters.since)
         and (filters.dated_from is None or _record_date(record) >= filters.dated_from)
         and (
@@ -190,15 +179,6 @@ def find_obsolete_ids(db: sqlite3.Connection, records: Iterable[Record]) -> set[
 def _is_valid_filter_text(text: str) -> bool:
     """Tell whether the value of a filter is text: no control characters, no halves of a surrogate pair."""
     return all(category(char) not in ("Cc", "Cs") for char in text)
-
-
-def _parse_since(text: str | None, now: int) -> int | None:
-    if text is None:
-        return None
-    try:
-        return moment_of(text, datetime.fromtimestamp(now / 1000).astimezone())
-    except ValueError as error:
-        raise DomainError(ErrorCode.BAD_QUERY, f"since: {error}") from error
 
 
 def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:

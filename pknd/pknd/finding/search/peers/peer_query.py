@@ -5,9 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing
+from dataclasses import fields
 from hashlib import blake2b
+from typing import Any
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.control.filters import FILTER_NAMES
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
@@ -96,17 +99,22 @@ def build_ask_message(
         most_bytes=budget.bytes,
         hops=budget.hops,
         timeout_ms=timeout_ms,
-        tags=filters.tags,
-        author=filters.author,
-        kind=filters.kind,
-        since=filters.since,
         as_typed=request.as_typed,
-        dated_from=filters.dated_from,
-        dated_until=filters.dated_until,
         public=filters.audience == PUBLIC,
         seen=seen[: m.MAX_SEEN_DEVICES],
         elastic=elastic,
+        **_sent_filters(filters),
     )
+
+
+def filters_of(ask: m.Ask, now: int) -> ItemFilter:
+    """Return the filters of a peer's search request."""
+    return ItemFilter(now=now, only_author_tags=True, **_sent_filters(ask))
+
+
+def _sent_filters(source: ItemFilter | m.Ask) -> dict[str, Any]:
+    """Return the filters for which `Ask` has a field. The asker applies the others to the answers."""
+    return {field.name: getattr(source, field.name) for field in fields(m.Ask) if field.name in FILTER_NAMES}
 
 
 def seen_hash(device: DeviceId, query_id: bytes) -> bytes:

@@ -22,14 +22,13 @@ from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
 from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.peers.forwarding import Forwarder
-from pknd.finding.search.peers.peer_query import build_answer_hit, query_of, trim_to_budget
+from pknd.finding.search.peers.peer_query import build_answer_hit, filters_of, query_of, trim_to_budget
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.catalogue import DocumentGroup
-from pknd.storage.store.records.lookup import ItemFilter
 
 _MAX_ANSWER_HITS = 50
 _DocsByCorrection = Mapping[tuple[str, str], Container[int]]
@@ -107,7 +106,7 @@ class Responder:
 
 def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[AuthorId] = ()) -> LocalAnswer:
     """Find the hits for a peer's query. `leads` are the authors whose summaries may answer without a text."""
-    filters = _filters_of(ask, now)
+    filters = filters_of(ask, now)
     limit = min(ask.limit, _MAX_ANSWER_HITS)
     query_text = _text_of_query(ask)
     try:
@@ -169,11 +168,6 @@ def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
 def _text_of_query(ask: m.Ask) -> str:
     query, _ = query_of(ask)
     return rebuild_query_text(query)
-
-
-def _filters_of(ask: m.Ask, now: int) -> ItemFilter:
-    filters = ItemFilter(ask.tags, ask.author, ask.kind, ask.since, None, now, only_author_tags=True)
-    return replace(filters, dated_from=ask.dated_from, dated_until=ask.dated_until)
 
 
 def _find_corrected_docs(matcher: Matcher, parsed_query: ParsedQuery) -> _DocsByCorrection:

@@ -4,45 +4,42 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from dataclasses import asdict, fields, replace
+from dataclasses import asdict, fields
 from typing import Any
 
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.control.filters import FILTER_NAMES
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.news.arrivals import last_arrival_seq
+from pknd.storage.store.records.lookup import ItemFilter
 
 
 @value_class
 class SavedWatch:
     """A saved search, which is matched against newly arrived items.
 
-    The fields have the names of the columns of the table `watch`. Names in the filters were resolved when the
-    search was saved. Times are in ms.
+    Names in the filters were resolved when the search was saved. Times are in ms.
     """
 
     name: str
     query: str
     """The query as the user typed it."""
-    tags: tuple[str, ...] = ()
-    author: AuthorId | None = None
-    kind: str | None = None
-    since: int | None = None
+    filters: ItemFilter
     made: int = 0
     """The time at which the search was saved."""
     after: int = 0
     """The last number in the queue of arrivals when the search was saved. Only later arrivals match."""
     number: int = 0
-    audience: str | None = None
-    folder: str | None = None
-    dated_from: str | None = None
-    dated_until: str | None = None
     sections: bool = False
-    """Whether the search also covers the sections (restricted parts) of the team in `audience`."""
-    only_texts: bool = False
+    """Whether the search also covers its team's sections (restricted parts), including later ones."""
 
 
-_COLUMN_NAMES = [column.name for column in fields(SavedWatch)]
+# The columns of the table `watch` have the names of the fields of `SavedWatch` and of its `filters`.
+_OWN_COLUMNS = [field.name for field in fields(SavedWatch) if field.name != "filters"]
+_FILTER_COLUMNS = [
+    "audience" if name == "circle" else name for name in FILTER_NAMES if name not in _OWN_COLUMNS
+]
+_COLUMN_NAMES = [*_OWN_COLUMNS, *_FILTER_COLUMNS]
 _COLUMNS = ", ".join(_COLUMN_NAMES)
 
 
@@ -58,7 +55,8 @@ def find_watch(db: sqlite3.Connection, name: str) -> SavedWatch | None:
 
 def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
     """Save a search for future arrivals. Its name must be unused."""
-    values = asdict(watch) | {"tags": json.dumps(watch.tags), "after": last_arrival_seq(db), "number": None}
+    values = asdict(watch.filters) | asdict(watch)
+    values |= {"tags": json.dumps(watch.filters.tags), "after": last_arrival_seq(db), "number": None}
     db.execute(f"INSERT INTO watch ({_COLUMNS}) VALUES (:{', :'.join(_COLUMN_NAMES)})", values)  # noqa: S608
 
 
@@ -74,10 +72,8 @@ def remove_watch(db: sqlite3.Connection, name: str) -> None:
 
 
 def _watch_from_row(row: tuple[Any, ...]) -> SavedWatch:
-    watch = SavedWatch(*row)
-    return replace(
-        watch,
-        tags=tuple(json.loads(row[2])),
-        sections=bool(watch.sections),
-        only_texts=bool(watch.only_texts),
-    )
+    values = dict(zip(_COLUMN_NAMES, row, strict=True))
+    values["tags"] = tuple(json.loads(values["tags"]))
+    values |= {flag: bool(values[flag]) for flag in ("sections", "only_texts")}
+    filters = ItemFilter(**{name: values.pop(name) for name in _FILTER_COLUMNS})
+    return SavedWatch(filters=filters, **values)

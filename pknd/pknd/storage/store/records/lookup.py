@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.control.kinds import TEXT_KINDS
 from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
@@ -232,6 +233,7 @@ class ItemFilter:
     - `folder`: in or below this path. `sections`: further audiences that count as `audience`.
     - `strangers`: authors whose items are left out unless introduced. `passers_by`: only those items instead.
     - `leads`: include the items of leads, as only a query does.
+    - `only_texts`: only pages and notes.
     """
 
     tags: tuple[str, ...] = ()
@@ -255,6 +257,7 @@ class ItemFilter:
     dated_until: str | None = None
     in_transit: bool = False
     leads: bool = False
+    only_texts: bool = False
 
 
 def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str, list[object]]:
@@ -280,6 +283,9 @@ def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str,
     if item_filter.kind is not None:
         clauses.append(f"{alias}.kind = ?")
         values.append(item_filter.kind)
+    if item_filter.only_texts:
+        clauses.append(f"+{alias}.kind IN ({', '.join('?' * len(TEXT_KINDS))})")
+        values += TEXT_KINDS
     if item_filter.since is not None:
         clauses.append(f"{alias}.time >= ?")
         values.append(item_filter.since)

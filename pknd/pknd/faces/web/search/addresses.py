@@ -1,0 +1,167 @@
+"""The URL of a search: reading its parameters, and writing them again."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from urllib.parse import parse_qs, urlencode
+
+from pkn_protocol.control.filters import Filters
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import Watch
+from pkn_protocol.control.query import Suggestion
+from pkn_protocol.search.filters import BadFilter, split_filters
+from pkn_protocol.values import value_class
+from pknd.library.reading.periods import checked_moment, format_moment
+
+DEFAULT_HIT_LIMIT = 20
+SHOW_MORE_HIT_LIMIT = 100
+_ANY_TEXT_KIND = "text"
+_AGE_BY_PERIOD_NAME = {"week": "7d", "month": "31d", "year": "366d"}
+_FORM_CONTROLS = frozenset(("team", "folder", "by", "kind", "since", "from", "until"))
+"""The filters that have a control on the search page. The form keeps all others in hidden fields."""
+
+
+@value_class
+class SearchParams:
+    """The parameters of a search, as its URL has them."""
+
+    words: str
+    filters: Filters
+    since: str | None = None
+    """The URL's wording of `filters.since`, such as "week"."""
+    local_only: bool = False
+    everyone: bool = False
+    unanswered: bool = False
+    limit: int = DEFAULT_HIT_LIMIT
+    as_typed: bool = False
+    explains: bool = False
+    """Whether the results explain the ranking of each hit."""
+
+    @property
+    def is_narrowed(self) -> bool:
+        return self.unanswered or bool(self.filter_parameters())
+
+    @property
+    def kind_choice(self) -> str | None:
+        """The chosen entry in the list of kinds."""
+        return self.filters.kind or (_ANY_TEXT_KIND if self.filters.only_texts else None)
+
+    @property
+    def date_input_type(self) -> str:
+        """The type of the inputs for dates. A browser's date picker would drop a bare year or month."""
+        bounds = filter(None, (self.filters.dated_from, self.filters.dated_until))
+        return "date" if all(len(bound) == len("2019-03-01") for bound in bounds) else "text"
+
+    def time_choices(self) -> list[tuple[str, str]]:
+        """List the values and labels that the form offers for `since`."""
+        choices = [("", "Changed any time"), *((name, f"This {name}") for name in _AGE_BY_PERIOD_NAME)]
+        if self.since and self.since not in _AGE_BY_PERIOD_NAME:
+            choices.append((self.since, f"Since {self.since.partition('T')[0]}"))
+        return choices
+
+    @staticmethod
+    def with_chosen(choices: list[tuple[str, str]], chosen: str | None) -> list[tuple[str, str]]:
+        """Add the chosen value to a form's choices if they lack it, so that the form sends it again."""
+        return choices if chosen is None or chosen in dict(choices) else [*choices, (chosen, chosen)]
+
+    def filter_parameters(self) -> list[tuple[str, str]]:
+        """List the filters as parameters of a URL. A name may repeat."""
+        filters = self.filters
+        options = filters.as_options(since=self.since)
+        parameters = [("by" if name == "author" else name, value) for name, value in options]
+        if filters.only_texts:
+            parameters.append(("kind", _ANY_TEXT_KIND))
+        if filters.circle is not None and not filters.sections:
+            parameters.append(("sections", "no"))
+        return parameters
+
+    def hidden_fields(self) -> list[tuple[str, str]]:
+        """List the filters that the search form must send again without showing a control."""
+        hidden = [(name, value) for name, value in self.filter_parameters() if name not in _FORM_CONTROLS]
+        return [*hidden, ("unanswered", "1")] if self.unanswered else hidden
+
+    def address(self, **changes: str | None) -> str:
+        """Return the URL of this search with some parameters changed. None removes a parameter."""
+        parameters = [
+            ("q", changes.pop("q", self.words)),
+            *self.filter_parameters(),
+            ("only", "here" if self.local_only else None),
+            ("scope", "everyone" if self.everyone else None),
+            ("unanswered", "1" if self.unanswered else None),
+            ("as_typed", "1" if self.as_typed else None),
+            ("why", "1" if self.explains else None),
+        ]
+        unchanged = [(name, value) for name, value in parameters if name not in changes]
+        return "/search?" + urlencode(
+            [(name, value) for name, value in (*unchanged, *changes.items()) if value]
+        )
+
+    def address_with(self, suggestion: Suggestion) -> str:
+        """Return the URL of this search with a word replaced by its suggested spelling."""
+        pattern = re.compile(rf"\b{re.escape(suggestion.word)}\b", re.IGNORECASE)
+        return self.address(q=pattern.sub(lambda _: suggestion.instead, self.words))
+
+    def address_without_tag(self, removed_tag: str) -> str:
+        tags = tuple(tag for tag in self.filters.tags if tag != removed_tag)
+        return replace(self, filters=replace(self.filters, tags=tags)).address()
+
+
+def parse_params(query_string: str, now: int) -> SearchParams:
+    """Read a search from the encoded query of its URL. Raises DomainError if `since` is no time."""
+    values = parse_qs(query_string)
+    query = {name: entries[0] for name, entries in values.items()}
+    kinds = values.get("kind", [])
+    since = query.get("since")
+    filters = Filters(
+        tags=tuple(dict.fromkeys(values.get("tag", ()))),
+        author=query.get("by"),
+        kind=next((kind for kind in Kind if kind in kinds), None),
+        since=checked_moment(since and _AGE_BY_PERIOD_NAME.get(since, since), now),
+        circle=query.get("team"),
+        folder=query.get("folder"),
+        dated_from=query.get("from"),
+        dated_until=query.get("until"),
+        sections="team" in query and query.get("sections") != "no",
+        only_texts=_ANY_TEXT_KIND in kinds,
+    )
+    params = SearchParams(
+        words=query.get("q", "").strip(),
+        filters=filters,
+        since=since,
+        local_only=query.get("only") == "here",
+        everyone=query.get("scope") == "everyone",
+        unanswered="unanswered" in query,
+        limit=SHOW_MORE_HIT_LIMIT if "more" in query else DEFAULT_HIT_LIMIT,
+        as_typed="as_typed" in query,
+        explains="why" in query,
+    )
+    return _adopt_lone_filters(params, now)
+
+
+def saved_search_address(watch: Watch) -> str:
+    """Return the URL that runs a saved search on this computer."""
+    # The saved filters include the typed ones, with the people and times that these meant on that day.
+    words, _ = split_filters(watch.query)
+    return SearchParams(words, Filters.of(watch), format_moment(watch.since), local_only=True).address()
+
+
+def _adopt_lone_filters(params: SearchParams, now: int) -> SearchParams:
+    """Treat filters that were typed without words, such as `tag:pump`, as if chosen in the form."""
+    try:
+        words, typed = split_filters(params.words)
+    except BadFilter:
+        # The search itself reports the contradiction.
+        return params
+    if words:
+        return params
+    chosen = params.filters
+    filters = replace(
+        chosen,
+        tags=tuple(dict.fromkeys((*chosen.tags, *typed.tags))),
+        author=typed.author or chosen.author,
+        kind=typed.kind or chosen.kind,
+        only_texts=chosen.only_texts and not typed.kind,
+        since=checked_moment(typed.since, now) if typed.since else chosen.since,
+    )
+    return replace(params, words="", filters=filters, since=typed.since or params.since)
