@@ -266,5 +266,5 @@ def remove(
         app.say(f"no longer watching {_describe_watched_target(app.call_for_result(END_WATCHING, request))}")
         return
     removed = app.call_for_result(REMOVE_WATCH.of(name))
-    question = " ".join(part for part in (sanitized(removed.query), _format_filters(removed)) if part)
-    app.say(f"{sanitized(removed.name)} is removed; it was: {question}")
+    search = " ".join(part for part in (sanitized(removed.query), _format_filters(removed)) if part)
+    app.say(f"{sanitized(removed.name)} is removed; it was: {search}")

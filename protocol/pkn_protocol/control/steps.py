@@ -74,9 +74,9 @@ class Step(StrEnum):
     CONNECT = "connect"  # connect to the address of a machine; it listens on `port` unless it was changed
     CONNECT_FROM_THERE = "connect-from-there"  # connect from the other machine to `port` of this one
     SHOW_IDENTITY = "show-identity"  # see the keys of a person and their device, on their machine
-    # Saved questions
-    LIST_WATCHES = "list-watches"  # see the watches and saved questions
-    REMOVE_WATCH = "remove-watch"  # remove the saved question `name`
+    # Saved searches
+    LIST_WATCHES = "list-watches"  # see the watches and saved searches
+    REMOVE_WATCH = "remove-watch"  # remove the saved search `name`
     SAVE_WATCH = "save-watch"  # save a question, so that its matches become news
     # Followed folders
     LIST_FOLDERS = "list-folders"  # see the followed folders

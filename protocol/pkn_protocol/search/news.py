@@ -28,7 +28,7 @@ class Reason(StrEnum):
     COMMENT = "comment"  # a remark on such an item, from within the horizon
     CUTTING = "cutting"  # a cutting of such an item, from within the horizon
     QUESTION = "question"  # a question from within the horizon that the reader or a friend may answer
-    MATCH = "match"  # a match of a saved question
+    MATCH = "match"  # a match of a saved search
     PUBLISHED = "published"  # published or shared by a trusted person
     FEED = "feed"  # an entry of a feed that the reader follows
 

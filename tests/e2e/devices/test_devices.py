@@ -65,7 +65,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
         await a.social.people.block(somebody(1))
         await a.social.circles.create("garden", CircleRequest(("Bruno",)))
         await a.social.circles.create("former", CircleRequest(()))
-        await a.finding.news.save_question("nuts", WatchRequest("walnut"))
+        await a.finding.news.save_search("nuts", WatchRequest("walnut"))
         await desk.config.set("lang", "de")
         await desk.config.set("max_disk", "1 GiB")
         audiences = ("public", "trusted", "private", "garden", "former", "Bruno")
@@ -87,7 +87,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
 
             for audience in ("private", "trusted", "garden", "Bruno"):
                 await write(laptop, f"More {audience}", audience)
-            await second.finding.news.remove_question("nuts")
+            await second.finding.news.remove_search("nuts")
             await laptop.config.unset("lang")
             await second.network.devices.rename_device("this", "zinnia")
             await settle()
@@ -119,8 +119,8 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
     async with desk.running() as a:
         await a.social.people.untrust("Bruno")
         await a.social.people.trust(somebody(1), petname="Max")
-        await a.finding.news.save_question("birds", WatchRequest("swift"))
-        await a.finding.news.save_question("same", WatchRequest("oak"))
+        await a.finding.news.save_search("birds", WatchRequest("swift"))
+        await a.finding.news.save_search("same", WatchRequest("oak"))
         await a.library.items.edit(diary, EditRequest(text="Monday.\n\nAll about Diary.\n"))
         await a.library.items.retract(old)
         await write(desk, "After the quarrel")
@@ -128,8 +128,8 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
     async with laptop.running() as second:
         await second.social.people.trust("Bruno", petname="Bru")
         await second.social.people.trust(somebody(2), petname="Max")
-        await second.finding.news.save_question("birds", WatchRequest("heron"))
-        await second.finding.news.save_question("same", WatchRequest("oak"))
+        await second.finding.news.save_search("birds", WatchRequest("heron"))
+        await second.finding.news.save_search("same", WatchRequest("oak"))
         await second.library.items.edit(diary, EditRequest(text="All about Diary.\n\nFriday.\n"))
         await write(laptop, "On the way")
     desk.offset = laptop.offset = bruno.offset = 40 * DAY
@@ -188,7 +188,7 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
     laptop = another_machine(desk)
     async with desk.running() as a:
         await a.social.people.trust(somebody(1), petname="Max")
-        await a.finding.news.save_question("nuts", WatchRequest("walnut"))
+        await a.finding.news.save_search("nuts", WatchRequest("walnut"))
         await desk.config.set("default_audience", "public")
         if age == "after the join":
             await join(laptop, desk)
@@ -200,7 +200,7 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
             await meet(laptop, desk)
             await a.social.people.untrust("Max")
             await a.social.people.trust(somebody(2), petname="Nora")
-            await a.finding.news.remove_question("nuts")
+            await a.finding.news.remove_search("nuts")
             await desk.config.set("default_audience", "private")
             await write(desk, "Since the backup")
             await settle()
@@ -265,7 +265,7 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
         await a.network.device_removal.remove_device(
             laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True)
         )
-        await a.finding.news.save_question("nuts", WatchRequest("walnut"))
+        await a.finding.news.save_search("nuts", WatchRequest("walnut"))
         await write(desk, "After", "private")
     async with laptop.running() as stolen, third.running():
         await meet(laptop, third)

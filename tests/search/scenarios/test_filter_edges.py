@@ -117,7 +117,7 @@ def test_the_command_line_and_its_advice_keep_every_filter(tmp_path):
 
 
 async def test_a_saved_search_keeps_every_filter_on_all_computers(anna):
-    await anna.daemon.finding.news.save_question("seals", EVERY_FILTER.applied_to(WatchRequest("seal")))
+    await anna.daemon.finding.news.save_search("seals", EVERY_FILTER.applied_to(WatchRequest("seal")))
     await join(laptop := another_machine(anna), anna)
     async with laptop.running():
         await meet(laptop, anna)

@@ -104,7 +104,7 @@ async def saved_matches(person):
 async def test_one_table_of_queries_holds_for_all_four_uses(chain):
     anna, carla, bea, dora = chain
     for words in TABLE:
-        await bea.daemon.finding.news.save_question(words, WatchRequest(words))
+        await bea.daemon.finding.news.save_search(words, WatchRequest(words))
     for title, text in NOTES.items():
         await write(dora.daemon, f"# {title}\n\n{text}\n", "public")
     assert await saved_matches(bea) == {words: found for words, found in TABLE.items() if words != SLIP}
@@ -123,7 +123,7 @@ async def test_one_table_of_queries_holds_for_all_four_uses(chain):
 @slow
 async def test_pages_seconds_and_dates_come_from_afar(chain, tmp_path):
     anna, _, bea, dora = chain
-    await bea.daemon.finding.news.save_question("heard", WatchRequest('"to the"'))
+    await bea.daemon.finding.news.save_search("heard", WatchRequest('"to the"'))
     (file := tmp_path / "manual.pdf").write_bytes(pdf("Read this first.", "Grease the flange."))
     await publish(dora, file, "public")
     talk = await publish(dora, recording(tmp_path), "public")

@@ -342,8 +342,8 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     )
     bind(news.WATCH, services.finding.news.stream_matches)
     bind(news.WATCHES, services.finding.news.list_watches)
-    bind(news.SAVE_WATCH, services.finding.news.save_question)
-    bind(news.REMOVE_WATCH, services.finding.news.remove_question)
+    bind(news.SAVE_WATCH, services.finding.news.save_search)
+    bind(news.REMOVE_WATCH, services.finding.news.remove_search)
     bind(news.BEGIN_WATCHING, begin_watching)
     bind(news.END_WATCHING, services.finding.watch_list.stop_watching)
 

@@ -39,7 +39,7 @@ from pknd.finding.news.addressed import (
 from pknd.finding.news.events import NewsEvent, detect_event, detect_late_version
 from pknd.finding.news.far_comments import is_by_author_of_copy, is_readers_word
 from pknd.finding.news.kept_notes import detect_note_event
-from pknd.finding.news.questions import NewItems
+from pknd.finding.news.saved_searches import NewItems
 from pknd.finding.news.watched_changes import WatchedChanges, WatchEffect
 from pknd.finding.search.matching.answering import is_enclosed
 from pknd.finding.search.matching.matcher import MatcherFactory
@@ -90,7 +90,7 @@ A write for each record would cost more than checking these records again after 
 class Watcher:
     """A client that streams the new matches of a search."""
 
-    question: SavedWatch
+    search: SavedWatch
     """The search whose matches are streamed."""
     queue: asyncio.Queue[WatchMatch] = field(default_factory=lambda: asyncio.Queue(MATCH_QUEUE_SIZE))
     missed_count: int = 0
@@ -283,14 +283,14 @@ class NewsCollector:
         view = self._people.view
         now = self._env.now()
         holders = self._holders()
-        questions = [
+        searches = [
             *((watch, None) for watch in saved_watches(db)),
-            *((watcher.question, watcher) for watcher in watchers),
+            *((watcher.search, watcher) for watcher in watchers),
         ]
-        if not (questions and any(arrival.kind in ITEM_KINDS for arrival in arrivals)):
+        if not (searches and any(arrival.kind in ITEM_KINDS for arrival in arrivals)):
             return matches
         items = NewItems(db, arrivals, view, self._matchers, cached_text_loader(self._text_of))
-        for watch, watcher in questions:
+        for watch, watcher in searches:
             try:
                 for arrival, is_match_confirmed in items.find_matches(watch, now):
                     if watcher is None:

@@ -1,4 +1,4 @@
-"""News and saved questions for the control API (SPEC, Search, News)."""
+"""News and saved searches for the control API (SPEC, Search, News)."""
 
 from __future__ import annotations
 
@@ -41,8 +41,8 @@ from pknd.finding.news.collector import NewsCollector, Watcher
 from pknd.finding.news.events import correct_event
 from pknd.finding.news.mention_lines import find_mention_line, mention_line_in_page
 from pknd.finding.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
-from pknd.finding.news.questions import build_saved_watch
 from pknd.finding.news.remarks import NO_REMARK, describe_remark
+from pknd.finding.news.saved_searches import build_saved_watch
 from pknd.finding.news.unread_list import UnreadNewsCache
 from pknd.finding.news.watching import list_watched
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
@@ -89,7 +89,7 @@ Bursts occur because a first sync with a peer arrives in batches.
 
 
 class NewsFeed:
-    """Service that lists the user's news, marks them as read, and manages saved questions."""
+    """Service that lists the user's news, marks them as read, and manages saved searches."""
 
     def __init__(
         self,
@@ -237,7 +237,7 @@ class NewsFeed:
         return await self._env.store.write(mark_and_count)
 
     async def list_watches(self, *, with_pages: bool = True) -> Watches:
-        """List the saved questions, and the watched pages and folders."""
+        """List the saved searches, and the watched pages and folders."""
         view = self._people.view
 
         def load_watches(db: sqlite3.Connection) -> Watches:
@@ -249,18 +249,18 @@ class NewsFeed:
 
         return await self._env.store.read(load_watches)
 
-    async def save_question(self, name: str, request: WatchRequest) -> Watch:
-        """Save a question, and match it against every item that arrives from now on.
+    async def save_search(self, name: str, request: WatchRequest) -> Watch:
+        """Save a search, and match it against every item that arrives from now on.
 
         Raises:
-            DomainError: the query is invalid, the name is taken or invalid, or too many questions are saved.
+            DomainError: the query is invalid, the name is taken or invalid, or too many searches are saved.
         """
         view = self._people.view
         now = self._env.now()
         clean_name = _validate_name(name)
 
         def check_and_save(db: sqlite3.Connection) -> Watch:
-            question = build_saved_watch(db, view, request, self._get_search_author_names(), now)
+            search = build_saved_watch(db, view, request, self._get_search_author_names(), now)
             if find_watch(db, clean_name) is not None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
@@ -273,16 +273,16 @@ class NewsFeed:
                     f"you already have {MAX_WATCHES} saved searches, the maximum",
                     Notice("remove one of them", NextStep(Step.LIST_WATCHES)),
                 )
-            save_watch(db, replace(question, name=clean_name))
+            save_watch(db, replace(search, name=clean_name))
             saved = find_watch(db, clean_name)
             if saved is None:
-                raise RuntimeError("a question was saved and is not there")
+                raise RuntimeError("a search was saved and is not there")
             return _describe_watch(saved, view, 0)
 
         return await self._env.store.write(check_and_save)
 
-    async def remove_question(self, name: str) -> Watch:
-        """Remove a saved question.
+    async def remove_search(self, name: str) -> Watch:
+        """Remove a saved search.
 
         Raises:
             DomainError: there is none of that name.

@@ -58,7 +58,7 @@ class UnreadNews:
 
     @cached_property
     def watch_names(self) -> list[str]:
-        """The names of the saved questions that have unread matches. A name occurs once per match."""
+        """The names of the saved searches that have unread matches. A name occurs once per match."""
         return [name for entry in self.by_seq.values() for name in entry.piece.watches]
 
     def _arrange_lines(

@@ -318,7 +318,7 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
         sections=fields.take("sections") is True,
     )
     if _watch_digest(watch) != name:
-        raise ValueError("a question with unknown fields")
+        raise ValueError("a saved search with unknown fields")
     _save_with_unique_name(db, watch)
 
 

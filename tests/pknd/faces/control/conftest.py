@@ -186,11 +186,11 @@ class ScriptedServices:
         yield None
         yield 3
 
-    async def save_question(self, name: str, request: WatchRequest) -> Watch:
+    async def save_search(self, name: str, request: WatchRequest) -> Watch:
         self._script.asked.append((name, request))
         return Watch(name, request.query, (), None, None, None, None, 1, 0)
 
-    async def remove_question(self, name: str) -> Watch:
+    async def remove_search(self, name: str) -> Watch:
         self._script.asked.append(name)
         raise DomainError("no-such-watch", f"there is no saved search {name}", "pkn watch list")
 

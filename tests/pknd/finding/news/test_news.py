@@ -151,7 +151,7 @@ async def test_who_is_trusted_decides_when_it_comes_and_when_it_is_shown(
     reader: Reader, anna: Person, bruno: Person
 ) -> None:
     reader.look()
-    await reader.news.save_question("tides", WatchRequest("tides"))
+    await reader.news.save_search("tides", WatchRequest("tides"))
     await reader.takes(anna.note("Before"))
     assert await reader.told() == []
     await reader.trusts(anna, bruno)
@@ -232,7 +232,7 @@ async def test_what_comes_while_news_are_shown_stays_unseen(reader: Reader, anna
 
 async def test_what_lies_ahead_is_told_when_its_time_has_come(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
-    await reader.news.save_question("keels", WatchRequest("keels"))
+    await reader.news.save_search("keels", WatchRequest("keels"))
     reader.look()
     await reader.takes(anna.note("Keels", time=NOW + HOUR), anna.note("Now"))
     news = await reader.news.news(limit=9, bundled=True)
@@ -316,14 +316,14 @@ async def test_a_saved_question_looks_at_nothing_that_was_there_before_it(
     reader.look()
     await reader.takes(anna.note("Old keels"))
     assert await reader.told() == []
-    await reader.news.save_question("keels", WatchRequest("keels"))
+    await reader.news.save_search("keels", WatchRequest("keels"))
     reader.restart()
     reader.look()
     await reader.takes(anna.note("New keels"))
     assert await reader.told() == [("match", "New keels")]
     [watch] = (await reader.news.list_watches()).watches
     assert (watch.name, watch.new) == ("keels", 1)
-    await reader.news.remove_question("KEELS")
+    await reader.news.remove_search("KEELS")
     assert await reader.told() == []
 
 
@@ -336,7 +336,7 @@ async def test_one_item_may_match_several_saved_questions(reader: Reader, anna: 
         ("c", "-keels leeway"),
         ("d", 'author:"Anna" keels'),
     ):
-        await reader.news.save_question(name, WatchRequest(query))
+        await reader.news.save_search(name, WatchRequest(query))
     reader.look()
     await reader.takes(anna.note("Keels", tags=("Boats/racing",)), reader.item("Keels of mine"))
     lines = (await reader.news.news(limit=9, bundled=True)).lines
@@ -349,7 +349,7 @@ async def test_one_item_may_match_several_saved_questions(reader: Reader, anna: 
 async def test_sketches_that_are_not_believed_match_nothing(reader: Reader, anna: Person) -> None:
     await reader.env.store.write(lambda db: DOUBTED_AUTHOR.of(anna.author).put(db, b"x"))
     await reader.trusts(anna)
-    await reader.news.save_question("keels", WatchRequest("keels"))
+    await reader.news.save_search("keels", WatchRequest("keels"))
     reader.look()
     lying = anna.note("Keels")
     await reader.takes(lying)
@@ -396,12 +396,12 @@ async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Read
 @pytest.mark.slow
 async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> None:
     for number in range(MAX_WATCHES):
-        await reader.news.save_question(f"keels {number}", WatchRequest("keels"))
+        await reader.news.save_search(f"keels {number}", WatchRequest("keels"))
     with pytest.raises(DomainError) as refused:
-        await reader.news.save_question("one more", WatchRequest("keels"))
+        await reader.news.save_search("one more", WatchRequest("keels"))
     assert refused.value.code == ErrorCode.TOO_MANY and "pkn watch list" in with_advice(refused.value.hint)
-    await reader.news.remove_question("keels 7")
-    assert (await reader.news.save_question("one more", WatchRequest("keels"))).name == "one more"
+    await reader.news.remove_search("keels 7")
+    assert (await reader.news.save_search("one more", WatchRequest("keels"))).name == "one more"
 
 
 @pytest.mark.slow
@@ -424,9 +424,9 @@ async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> Non
 async def test_what_cannot_be_saved_says_why(
     reader: Reader, name: str, request_: WatchRequest, code: ErrorCode
 ) -> None:
-    await reader.news.save_question("taken", WatchRequest("leeway"))
+    await reader.news.save_search("taken", WatchRequest("leeway"))
     with pytest.raises(DomainError) as refused:
-        await reader.news.save_question(name, request_)
+        await reader.news.save_search(name, request_)
     assert refused.value.code == code
     assert [watch.name for watch in (await reader.news.list_watches()).watches] == ["taken"]
 

@@ -61,7 +61,7 @@ async def other_ways(person: Inside) -> set[str]:
 @pytest.mark.parametrize("audience", [CIRCLE, pytest.param("public", marks=pytest.mark.slow)])
 async def test_words_leave_with_the_last_link_and_return_with_another(tmp_path, audience):
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
-        await bruno.daemon.finding.news.save_question("staff", WatchRequest("gardener"))
+        await bruno.daemon.finding.news.save_search("staff", WatchRequest("gardener"))
         item, picture = await illustrated(anna, tmp_path, audience)
         assert await finds(bruno) and await other_ways(bruno) == {"peers", "who", "saved"}
         await change(anna, item, f"![](pkn:{picture})", "No picture.")

@@ -95,7 +95,7 @@ async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -
         assert again.id == dunes.id and again.text.startswith("They wander.")
 
         # Others get in only when they are asked for.
-        await daemon.finding.news.save_question("salt", WatchRequest("salty friends"))
+        await daemon.finding.news.save_search("salt", WatchRequest("salty friends"))
         for choice, expected in (
             (FeedChoice(audience="trusted"), 4),
             (FeedChoice(audience="private"), 5),

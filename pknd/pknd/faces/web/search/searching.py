@@ -171,7 +171,7 @@ async def _save_search(request: web.Request) -> web.StreamResponse:
     labels += [value for _, value in other_filters.as_options(since=params.since)]
     suffix = "".join(f", {label}" for label in labels if label)[: WATCH_NAME_CHARS // 2]
     name = words[: WATCH_NAME_CHARS - len(suffix)] + suffix
-    await face.finding.news.save_question(name, filters.applied_to(WatchRequest(words)))
+    await face.finding.news.save_search(name, filters.applied_to(WatchRequest(words)))
     return redirect_to("/watched#searches")
 
 
@@ -193,7 +193,7 @@ async def _set_team_searches(request: web.Request) -> web.StreamResponse:
 async def _remove_saved_search(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.read_form(request)
-    await face.finding.news.remove_question(request.match_info["name"])
+    await face.finding.news.remove_search(request.match_info["name"])
     return redirect_to("/watched")
 
 

@@ -1,1 +1,1 @@
-"""Tables of arrivals, news and saved questions."""
+"""Tables of arrivals, news and saved searches."""

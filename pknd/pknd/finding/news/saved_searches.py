@@ -1,6 +1,6 @@
 """Matching of newly arrived items against saved searches, and against searches that a client streams.
 
-Some names in the code call such a search a "question" or a "watch".
+Some names in the code call such a search a "watch".
 """
 
 from __future__ import annotations
@@ -105,7 +105,7 @@ class NewItems:
         The flag is False if the search's quoted phrases could not be verified in the item's text.
         """
         hits = self._search(watch, now) if self._doc_rowids else {}
-        # An item dated in the future matches a saved question too, and is shown once that time is reached.
+        # An item dated in the future matches a saved search too, and is shown once that time is reached.
         latest_time = max((item.arrival.time for item in self._items.values()), default=now)
         if watch.number and latest_time > now + MAX_AHEAD_MS:
             hits |= self._search(watch, latest_time)
