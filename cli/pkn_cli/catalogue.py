@@ -1,4 +1,4 @@
-"""Table of all commands. `pkn --help` prints it without loading a command."""
+"""Table of all commands. `pkn help --all` prints it without loading a command."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ COMMANDS: dict[str, CommandEntry] = {
         ("status", "Show the state of your daemon and what it stores."),
         ("id", "Show your name, id and fingerprint."),
         ("web", "Open pkn in the browser."),
-        ("peers", "List the peers that your daemon knows."),
-        ("connect", "Connect to a peer by its address."),
+        ("peers", "List the other computers that yours knows."),
+        ("connect", "Connect to a computer by its address."),
         ("log", "Show the latest events of your daemon."),
     ),
     **_section_entries(
@@ -111,7 +111,7 @@ COMMANDS: dict[str, CommandEntry] = {
 
 TOUR_COMMANDS = ("demo", "up", "peers", "trust", "connect", "publish", "query", "show")
 """Commands of the tour in the README. `pkn --help` lists them first."""
-EVERYDAY_COMMANDS = ("web", "invite", "join", "import", "edit", "news")
+EVERYDAY_COMMANDS = ("web", "invite", "join", "import", "edit", "ask", "news", "status", "down")
 """Commands for daily use. `pkn --help` lists them after `TOUR_COMMANDS`."""
 
 ALIASES: dict[str, str] = {

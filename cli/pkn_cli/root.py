@@ -28,6 +28,21 @@ from pkn_cli.failures import Exit as Status
 from pkn_cli.failures import Failure
 from pkn_cli.flags import find_flags
 
+_LISTS_ALL_KEY = "pkn.lists_all"
+"""Key in click's `Context.meta` that makes the help list all commands."""
+CONVENTIONS = (
+    "ITEM is a title, or the beginning of an id, 4 characters or more. PERSON is the name that you gave "
+    "somebody, or the beginning of their id. On a terminal you can also type a line number of the last "
+    "list: pkn show 2.\n\n"
+    "Every command takes --json. Exit status: 0 done, 1 failed, 2 wrong usage, 3 your daemon is not running."
+)
+
+
+def full_help(context: click.Context) -> str:
+    """Return the help of the root command with all commands, as `pkn help --all` prints it."""
+    context.meta[_LISTS_ALL_KEY] = True
+    return context.get_help()
+
 
 class RootGroup(click.Group):
     """Group of all commands in the catalogue. `--help` loads none of them."""
@@ -54,8 +69,8 @@ class RootGroup(click.Group):
         if typed == "help":
             # pkn help COMMAND is pkn COMMAND --help.
             words = [word for word in args[1:] if word != "--help"]
-            if not words:
-                click.echo(ctx.get_help())
+            if words in ([], ["--all"]):
+                click.echo(full_help(ctx) if words else ctx.get_help())
                 ctx.exit()
             return self.resolve_command(ctx, [*words, "--help"])
         if typed == "version" and not ctx.resilient_parsing:
@@ -82,10 +97,13 @@ class RootGroup(click.Group):
         featured_sections = dict.fromkeys(TOUR_COMMANDS, "First steps") | dict.fromkeys(
             EVERYDAY_COMMANDS, "Every day"
         )
-        for name in dict.fromkeys((*featured_sections, *COMMANDS)):
+        lists_all = _LISTS_ALL_KEY in ctx.meta
+        for name in (featured_sections | COMMANDS) if lists_all else featured_sections:
             entry = COMMANDS[name]
+            summary = entry.summary
             aliases = [alias for alias, target in ALIASES.items() if target == name]
-            summary = f"{entry.summary} (alias: {', '.join(aliases)})" if aliases else entry.summary
+            if aliases and lists_all:
+                summary += f" (alias: {', '.join(aliases)})"
             sections.setdefault(featured_sections.get(name, entry.section), []).append((name, summary))
         # One width for all sections, so that their columns stand in line.
         width = max(map(len, COMMANDS))
@@ -94,17 +112,12 @@ class RootGroup(click.Group):
                 formatter.write_dl([(name.ljust(width), summary) for name, summary in rows])
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        write_examples(
-            formatter,
-            [
-                "pkn up",
-                "pkn peers",
-                "pkn trust Bruno",
-                "pkn publish notes.md --tag physics",
-                "pkn query layer -turbulent",
-                "pkn help query",
-            ],
-        )
+        formatter.write_paragraph()
+        if _LISTS_ALL_KEY in ctx.meta:
+            formatter.write_text(CONVENTIONS)
+        else:
+            formatter.write_text("pkn help --all lists all commands, and pkn help COMMAND explains one.")
+        write_examples(formatter, ["pkn publish notes.md --tag baking", "pkn query sourdough", "pkn show 1"])
 
     def main(
         self,
@@ -157,7 +170,7 @@ def _unknown_command_hint(typed: str) -> str:
     ):
         if resolve_command_name(close_match) not in NEVER_SUGGESTED:
             return f"did you mean pkn {resolve_command_name(close_match)}?"
-    return "pkn --help lists all commands"
+    return "pkn help --all lists all commands"
 
 
 def _on_version_option(context: click.Context, _: click.Parameter, value: bool) -> None:
@@ -198,12 +211,7 @@ def _print_version(*, as_json: bool) -> None:
 @click.pass_context
 def pkn(context: click.Context, home: str | None) -> None:
     """Keep, find and share what you know with the people around you, without a server.
-
-    ITEM is a title, or the beginning of an id, 4 characters or more. PERSON is the name that you gave
-    somebody, or the beginning of their key. Lists show both. On a terminal you can also type a line number of
-    the last list: pkn show 2.
-
-    Every command takes --json. Exit status: 0 done, 1 failed, 2 wrong usage, 3 your daemon is not running.
+    Your daemon is the part of pkn that runs in the background.
     """
     context.obj = App(home, awaits_start=True)
     if context.invoked_subcommand is None:

@@ -14,7 +14,7 @@ from pathlib import Path
 import click
 
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES
-from pkn_cli.root import pkn
+from pkn_cli.root import full_help, pkn
 from pknd.main import EXIT_HOME_IN_USE, EXIT_WRONG_WORDS, argument_parser
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs"
@@ -26,7 +26,7 @@ _HEAD = """# Commands
 
 <!-- written by tools/docs/generate.py from each command's --help; change it there -->
 
-This page has the texts of `pkn --help`, `pkn COMMAND --help` and [`pknd --help`](#pknd).
+This page has the texts of `pkn help --all`, `pkn COMMAND --help` and [`pknd --help`](#pknd).
 With `--json` every command prints one JSON
 document with the shapes of [control-api.md](control-api.md). `pkn log`, and `pkn publish` with several files,
 print one per line. An error is then `{"error": {"code", "message", "hint"}}` on stderr.
@@ -84,7 +84,7 @@ def page() -> str:
 
 def _parts() -> Iterator[str]:
     root = _context(pkn, "pkn")
-    yield _block(root)
+    yield _block(full_help(root))
     section = None
     for name, entry in COMMANDS.items():
         if entry.section != section:
@@ -119,7 +119,7 @@ def _daemon() -> Iterator[str]:
 def _command(command: click.Command, name: str, parent: click.Context) -> Iterator[str]:
     context = _context(command, name, parent)
     yield f"### {context.command_path}\n"
-    yield _block(context)
+    yield _block(context.get_help())
     if isinstance(command, click.Group):
         for inner in command.list_commands(context):
             found = command.get_command(context, inner)
@@ -131,8 +131,8 @@ def _context(command: click.Command, name: str, parent: click.Context | None = N
     return click.Context(command, info_name=name, parent=parent, terminal_width=_COLUMNS)
 
 
-def _block(context: click.Context) -> str:
-    lines = context.get_help().splitlines()
+def _block(help_text: str) -> str:
+    lines = help_text.splitlines()
     return "\n".join(f"    {line}".rstrip() for line in lines) + "\n"
 
 

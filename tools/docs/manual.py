@@ -10,7 +10,7 @@ import click
 
 from pkn_cli.catalogue import COMMANDS
 from pkn_cli.command import PknCommand
-from pkn_cli.root import pkn
+from pkn_cli.root import CONVENTIONS, pkn
 
 
 def manual_page() -> str:
@@ -28,6 +28,7 @@ def _lines() -> Iterator[str]:
     yield ".B pkn\n[\\fB\\-\\-home\\fR \\fIDIR\\fR] \\fICOMMAND\\fR [\\fIARGUMENT\\fR]..."
     yield ".SH DESCRIPTION"
     yield from _paragraphs(pkn.help)
+    yield from _paragraphs(CONVENTIONS)
     root = click.Context(pkn, info_name="pkn")
     section = None
     for name, entry in COMMANDS.items():

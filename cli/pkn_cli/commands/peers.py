@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import click
 
 from pkn_cli.command import command
@@ -14,8 +16,9 @@ from pkn_cli.output.reach import describe_connection, reach_fields
 from pkn_cli.output.references import device_ref, key_ref, person_name
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
+from pkn_cli.output.terminal import is_piped, wording
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, PeerAddress, Peers, PeerState
+from pkn_protocol.control.people import PEER, PEERS, Announcement, Found, Peer, PeerAddress, Peers, PeerState
 
 _TEXT_BY_ANNOUNCEMENT_STATE = {
     Announcement.OFF: "off ({command} turns it on)",
@@ -23,19 +26,26 @@ _TEXT_BY_ANNOUNCEMENT_STATE = {
     Announcement.SEEN: "sent; this does not show that the network passes it on",
     Announcement.NOT_SEEN: "sent but not received: this network or a firewall may block multicast",
 }
+_TEXT_BY_DISCOVERY = {
+    Found.INBOUND: "it connected to this computer",
+    Found.MDNS: "on the local network",
+    Found.MANUAL: "by its address",
+    Found.INTRODUCED: "by an invitation, or through another computer",
+}
 
 
 @command(
     "peers",
-    prints="a table of peers: device, name, person, trust, state, round-trip time, number of items, and "
-    "how your daemon found them. With PERSON or DEVICE, all details of those peers.",
+    prints="a table: name, relation to you, connection, when last seen, and the person's id. A pipe gets "
+    "device, name, person, trust, state, round-trip time, number of items, and how your daemon found them. "
+    "With PERSON or DEVICE, all details of those computers.",
     examples=["pkn peers", "pkn peers Carla"],
 )
 @click.argument("device", required=False, metavar="[PERSON|DEVICE]")
 def peers(app: App, device: str | None) -> None:
-    """List the peers that your daemon knows.
+    """List the other computers that yours knows.
 
-    The state says whether a connection is direct, or through which friend it goes. Computers that were seen
+    The table says whether a connection is direct, or through which friend it goes. Computers that were seen
     on this network but not reached follow. The details list each address with its last outcome.
 
     If there are none, the command shows where your daemon listens, whether announcements work on this
@@ -63,7 +73,7 @@ def _print_peers(app: App, listing: Peers) -> None:
             if listing.hidden
             else _TEXT_BY_ANNOUNCEMENT_STATE[listing.announcement]
         )
-        app.say("No peers yet.")
+        app.say(wording("No other computer is known yet.", piped="No peers yet."))
         hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's computer"
         # An alert has the cause, and other advice would mislead.
         print_fields(
@@ -78,6 +88,39 @@ def _print_peers(app: App, listing: Peers) -> None:
             ]
         )
         return
+    if is_piped():
+        _print_piped_table(listing.peers)
+    else:
+        _print_terminal_table(listing.peers)
+    reach = listing.reach
+    if reach is None or listing.alerts or listing.unreached:
+        return
+    is_anyone_missing = any(peer.state is not PeerState.ONLINE for peer in listing.peers)
+    if is_piped() or (reach.advice and is_anyone_missing):
+        advice = f"; {reach.advice}" if reach.advice else ""
+        app.say_wrapped(sanitized(f"From the internet: {reach.summary}{advice}"))
+
+
+def _print_terminal_table(peers: Sequence[Peer]) -> None:
+    print_table(
+        ["name", "relation", "connection", "last seen", "id"],
+        [
+            [
+                person_name(peer.petname, peer.name) or "no name",
+                relationship_label(peer),
+                _describe_state(peer),
+                _describe_last_seen(peer),
+                key_ref(peer.author) if peer.author else device_ref(peer.device),
+            ]
+            for peer in peers
+        ],
+        flexible=0,
+        shrinkable=(1,),
+        droppable=(4, 3, 1),
+    )
+
+
+def _print_piped_table(peers: Sequence[Peer]) -> None:
     print_table(
         ["device", "name", "person", "trust", "state", "rtt", "items", "found"],
         [
@@ -91,14 +134,10 @@ def _print_peers(app: App, listing: Peers) -> None:
                 peer.items,
                 peer.found.value,
             ]
-            for peer in listing.peers
+            for peer in peers
         ],
         flexible=1,
-        droppable=(7, 5, 6, 2),
     )
-    if listing.reach is not None and not (listing.alerts or listing.unreached):
-        advice = f"; {listing.reach.advice}" if listing.reach.advice else ""
-        app.say_wrapped(sanitized(f"From the internet: {listing.reach.summary}{advice}"))
 
 
 def _print_connection_problems(app: App, listing: Peers) -> None:
@@ -126,24 +165,26 @@ def _describe_address(peer_address: PeerAddress) -> str:
 
 def print_peer(peer: Peer) -> None:
     """Print all details of one peer."""
+    name = ("name", person_name(peer.petname, peer.name))
+    device = (wording("computer id", piped="device"), sanitized(peer.device))
+    person = (wording("person id", piped="person"), sanitized(peer.author or "not known yet"))
     print_fields(
         [
-            ("device", sanitized(peer.device)),
-            ("name", person_name(peer.petname, peer.name)),
-            ("person", sanitized(peer.author or "not known yet")),
-            ("trust", relationship_label(peer)),
-            ("state", _describe_state(peer)),
+            *([device, name, person] if is_piped() else [name]),
+            (wording("relation", piped="trust"), relationship_label(peer)),
+            (wording("connection", piped="state"), _describe_state(peer)),
             ("last seen", "" if peer.last_seen is None else format_time(peer.last_seen)),
             ("round trip", _format_rtt(peer)),
             ("addresses", "" if peer.address_book else sanitized(", ".join(peer.addresses))),
             *(("address", _describe_address(peer_address)) for peer_address in peer.address_book),
-            ("found", peer.found.value),
+            ("found", wording(_TEXT_BY_DISCOVERY[peer.found], piped=peer.found.value)),
             ("version", sanitized(peer.version or "")),
             ("items here", str(peer.items)),
             ("fetching", format_fetch_progress(peer.fetching)),
             ("received", size(peer.bytes_in)),
             ("sent", size(peer.bytes_out)),
             ("problem", sanitized(peer.problem or "")),
+            *([] if is_piped() else [person, device]),
         ]
     )
 
@@ -151,7 +192,15 @@ def print_peer(peer: Peer) -> None:
 def _describe_state(peer: Peer) -> str:
     if peer.state is PeerState.ONLINE:
         return f"online, {describe_connection(peer)}" if peer.way else "online"
-    return "not connected" if peer.last_seen is None else f"seen {ago(peer.last_seen)}"
+    if is_piped() and peer.last_seen is not None:
+        return f"seen {ago(peer.last_seen)}"
+    return "not connected"
+
+
+def _describe_last_seen(peer: Peer) -> str:
+    if peer.state is PeerState.ONLINE:
+        return "now"
+    return "never" if peer.last_seen is None else ago(peer.last_seen)
 
 
 def _format_rtt(peer: Peer) -> str:

@@ -48,11 +48,13 @@ _BUILT_IN_AUDIENCES = ("public", "trusted", "private")
 
 @command(
     "show",
-    prints="the text, then comments, ratings, tags by others, and related items.",
-    examples=["pkn show h2kq7xmv3a", "pkn show 2", "pkn show h2kq7xmv3a --all"],
+    prints="the title, a line with author, age and readers, and the text. Then comments, ratings, "
+    "tags by others, and related items.",
+    examples=["pkn show h2kq7xmv3a", "pkn show 2", "pkn show h2kq7xmv3a --ids"],
 )
 @click.argument("item")
-@click.option("--all", "every", is_flag=True, help="Show folded comments, and all fields of the item.")
+@click.option("--all", "every", is_flag=True, help="Show folded comments, whole lists, and the ids.")
+@click.option("--ids", is_flag=True, help="Show the ids of item and author, technical details, and the link.")
 @click.option(
     "--page",
     type=click.IntRange(0, MAX_PAGES),
@@ -61,11 +63,11 @@ _BUILT_IN_AUDIENCES = ("public", "trusted", "private")
 )
 @click.option("--local", is_flag=True, help="Do not ask peers for a missing text.")
 @options.timeout("a text from peers", _DEFAULT_TIMEOUT_SECONDS)
-def show(app: App, item: str, every: bool, page: int | None, local: bool, timeout: float) -> None:
+def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: bool, timeout: float) -> None:
     """Show an item and its text.
 
     If the text is not on this computer, your daemon fetches it from a peer. A terminal shows rendered
-    Markdown, with long texts in your pager. A pipe or a file gets the text as it was written.
+    Markdown, with long texts in your pager. A pipe or a file gets the ids, and the text as it was written.
 
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
     through each friend. A terminal shows the newest 50 comments; a pipe gets all.
@@ -115,7 +117,11 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     printable_detail = replace(detail, text=None) if is_html_source else detail
     print_paged(
         detail_lines(
-            printable_detail, show_all=every, all_links=bool(page), notes=_read_answer_notes(app, detail)
+            printable_detail,
+            show_all=every,
+            show_ids=ids or every,
+            all_links=bool(page),
+            notes=_read_answer_notes(app, detail),
         )
     )
     if detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):

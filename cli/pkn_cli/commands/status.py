@@ -11,7 +11,15 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.leads import leads_line, show_leads_notice
 from pkn_cli.output.alerts import claim_hint, note_defaults, note_old_daemon, print_alert
-from pkn_cli.output.amounts import ago, count, format_duration, format_fetch_progress, format_time, size
+from pkn_cli.output.amounts import (
+    ago,
+    count,
+    format_duration,
+    format_fetch_progress,
+    format_time,
+    size,
+    spell_duration,
+)
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.output.joins import note_waiting_joins
@@ -20,6 +28,7 @@ from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
+from pkn_cli.output.terminal import is_piped, this_computer
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, NightlyBackup, Recovered, Status
 
@@ -28,7 +37,8 @@ _WEEK_SECONDS = 7 * 86_400
 
 @command(
     "status",
-    prints="your name, the addresses of your daemon, the number of items and peers, and disk space.",
+    prints="your name, the addresses of your daemon, the number of items and connections, and disk space. "
+    "A pipe gets further technical fields.",
     examples=["pkn status", "pkn status --json", "pkn status --review"],
 )
 @click.option("--review", is_flag=True, help="Show what waits while sharing is paused, and ask to resume.")
@@ -36,8 +46,8 @@ _WEEK_SECONDS = 7 * 86_400
 def status(app: App, review: bool, yes: bool) -> None:
     """Show the state of your daemon and what it stores.
 
-    Once a week it reminds you of your recovery words, until you have written them down. Your id and this
-    device's key are in pkn id.
+    Once a week it reminds you of your recovery words, until you have written them down. Your id and your
+    fingerprint are in pkn id.
 
     After a restore, a repair or a recovery your daemon shares nothing by itself. --review lists the people,
     folders, files, feeds and invitations that wait. Remove what is out of date, then say yes.
@@ -48,41 +58,7 @@ def status(app: App, review: bool, yes: bool) -> None:
         review_sharing(app, yes=yes)
         return
     state = app.call_for_result(STATUS)
-    print_fields(
-        [
-            ("you", sanitized(state.name) or _missing_name_hint(state)),
-            ("fingerprint", sanitized(state.fingerprint)),
-            ("recovered", _describe_recovery(state.recovered)),
-            ("removed", _describe_device_removal() if state.removed else ""),
-            ("clock", _describe_clock_offset(state)),
-            ("home", sanitized(state.home)),
-            (
-                "pknd",
-                f"{sanitized(state.version)}, process {state.pid}, up {format_duration(state.uptime_s)}",
-            ),
-            ("starts", _describe_startup(app)),
-            ("listens on", sanitized(", ".join(state.listen))),
-            *reach_fields(state.reach),
-            ("peers", f"{state.peers_online} online"),
-            ("fetching", format_fetch_progress(state.fetching)),
-            (
-                "holds",
-                f"{count(state.items, 'item')} in {count(state.records, 'record')} "
-                f"by {count(state.authors, 'person', 'people')}",
-            ),
-            ("leads", leads_line(state.leads)),
-            ("news", f"{count(state.news, 'item')}: {typed('news')}" if state.news else ""),
-            ("to read", f"{count(state.to_read, 'request')}: {typed('news')}" if state.to_read else ""),
-            (
-                "disk",
-                f"{size(state.own_bytes)} of yours, {size(state.held_bytes - state.index_bytes)} for others "
-                f"and {size(state.index_bytes)} of indexes (these two at most {size(state.max_disk_bytes)})",
-            ),
-            ("meaning", meaning_state_line(state.meaning)),
-            ("recognise", recognition_line(state.recognition)),
-            ("backup", _describe_backup(state.backup)),
-        ]
-    )
+    print_fields(_piped_fields(app, state) if is_piped() else _terminal_fields(app, state))
     for line in failure_lines(state.recognition):
         app.note(line)
     note_waiting_joins(app)
@@ -113,8 +89,75 @@ def status(app: App, review: bool, yes: bool) -> None:
         )
 
 
+def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
+    see_news = f"see {typed('news')}"
+    connections = count(state.peers_online, "other computer") if state.peers_online else "no other computer"
+    return [
+        ("you", sanitized(state.name) or _missing_name_hint(state)),
+        ("recovered", _describe_recovery(state.recovered)),
+        ("removed", _describe_device_removal() if state.removed else ""),
+        ("clock", _describe_clock_offset(state)),
+        ("running", f"for {spell_duration(state.uptime_s)}, version {sanitized(state.version)}"),
+        ("starts", _describe_startup(app)),
+        ("connected", f"to {connections}; see {typed('peers')}"),
+        ("address", sanitized(", ".join(state.listen))),
+        *reach_fields(state.reach),
+        ("downloading", format_fetch_progress(state.fetching)),
+        ("stores", f"{count(state.items, 'item')} in all (notes, bookmarks, files)"),
+        ("also finds", leads_line(state.leads)),
+        ("news", f"{count(state.news, 'unread item')}; {see_news}" if state.news else ""),
+        ("to read", f"{count(state.to_read, 'page')}, as a team asks; {see_news}" if state.to_read else ""),
+        ("data folder", sanitized(state.home)),
+        ("disk space", f"{size(state.own_bytes)} for your items"),
+        (
+            "",
+            f"{size(state.held_bytes)} for others' items and the search index "
+            f"(limit {size(state.max_disk_bytes)})",
+        ),
+        ("search model", meaning_state_line(state.meaning)),
+        ("scans, speech", recognition_line(state.recognition)),
+        ("backup", _describe_backup(state.backup)),
+    ]
+
+
+def _piped_fields(app: App, state: Status) -> list[tuple[str, str]]:
+    return [
+        ("you", sanitized(state.name) or _missing_name_hint(state)),
+        ("fingerprint", sanitized(state.fingerprint)),
+        ("recovered", _describe_recovery(state.recovered)),
+        ("removed", _describe_device_removal() if state.removed else ""),
+        ("clock", _describe_clock_offset(state)),
+        ("home", sanitized(state.home)),
+        (
+            "pknd",
+            f"{sanitized(state.version)}, process {state.pid}, up {format_duration(state.uptime_s)}",
+        ),
+        ("starts", _describe_startup(app)),
+        ("listens on", sanitized(", ".join(state.listen))),
+        *reach_fields(state.reach),
+        ("peers", f"{state.peers_online} online"),
+        ("fetching", format_fetch_progress(state.fetching)),
+        (
+            "holds",
+            f"{count(state.items, 'item')} in {count(state.records, 'record')} "
+            f"by {count(state.authors, 'person', 'people')}",
+        ),
+        ("leads", leads_line(state.leads)),
+        ("news", f"{count(state.news, 'item')}: {typed('news')}" if state.news else ""),
+        ("to read", f"{count(state.to_read, 'request')}: {typed('news')}" if state.to_read else ""),
+        (
+            "disk",
+            f"{size(state.own_bytes)} of yours, {size(state.held_bytes - state.index_bytes)} for others "
+            f"and {size(state.index_bytes)} of indexes (these two at most {size(state.max_disk_bytes)})",
+        ),
+        ("meaning", meaning_state_line(state.meaning)),
+        ("recognise", recognition_line(state.recognition)),
+        ("backup", _describe_backup(state.backup)),
+    ]
+
+
 def _describe_device_removal() -> str:
-    return f"this computer is no longer one of your devices; {typed('doctor')} says what to do"
+    return f"{this_computer()} is no longer one of your devices; {typed('doctor')} says what to do"
 
 
 def _describe_startup(app: App) -> str:
@@ -164,7 +207,7 @@ def _describe_clock_offset(state: Status) -> str:
     direction = "ahead of" if offset_s > 0 else "behind"
     return (
         f"{format_duration(abs(offset_s))} {direction} the clocks of your peers; set the date "
-        "and time of this computer"
+        f"and time of {this_computer()}"
     )
 
 

@@ -19,6 +19,7 @@ from pkn_cli.output.references import (
     item_ref,
     key_ref,
     name_of,
+    readers_label,
     relationship_labels,
     version_ref,
 )
@@ -34,7 +35,16 @@ from pkn_cli.output.referrals import (
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sign_offs import sign_off_lines
 from pkn_cli.output.tables import field_lines
-from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width, this_computer
+from pkn_cli.output.terminal import (
+    bold,
+    clip,
+    dim,
+    display_width,
+    is_piped,
+    terminal_width,
+    this_computer,
+    wording,
+)
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.amounts import format_duration
@@ -61,20 +71,22 @@ def detail_lines(
     item: ItemDetail,
     *,
     show_all: bool = False,
+    show_ids: bool = False,
     all_links: bool = False,
     notes: Mapping[str, str] | None = None,
 ) -> Iterator[str]:
     """Yield the lines that show an item. If its text is not on this computer, show its excerpt.
 
-    `show_all` adds the parts that are otherwise collapsed, and all fields of the item's record.
+    `show_all` adds the parts that are otherwise collapsed. `show_ids` adds the fields of the item's record
+    and its link, which a pipe always gets.
 
     An answer to a question may come with a note. `notes` maps the id of each such note to its text.
     """
     title = title_of(item.title)
     yield from map(bold, _wrap_to_terminal(title))
-    yield from _header_lines(item)
-    is_piped = terminal_width() is None
-    if is_piped:
+    yield from map(dim, _wrap_to_terminal(_describe_origin(item)))
+    yield from _state_lines(item)
+    if is_piped():
         # Scripts look for the fields of the record.
         yield from field_lines(
             [*_record_fields(item), ("link", item_link(sanitized(item.item)))], style_name=dim
@@ -119,12 +131,12 @@ def detail_lines(
     )
     fields = [
         *_related_fields(item, show_all=show_all, all_links=show_all or all_links),
-        *(_record_fields(item) if show_all and not is_piped else ()),
+        *(_record_fields(item) if show_ids and not is_piped() else ()),
     ]
     if lines := field_lines(fields, style_name=dim):
         yield ""
         yield from lines
-    if not is_piped:
+    if show_ids and not is_piped():
         # In one piece, so that it can be clicked and copied.
         yield ""
         yield dim(f"in the browser, after {typed('web')}:")
@@ -136,14 +148,16 @@ def shown_version_ref(item: ItemDetail) -> str:
     return version_ref(item.id, item.item, current=item.id in item.heads)
 
 
-def _header_lines(item: ItemDetail) -> Iterator[str]:
-    """Yield a line with reference, author, age, readers and tags, then lines for anything unusual."""
-    reference = shown_version_ref(item)
+def _describe_origin(item: ItemDetail) -> str:
+    """Return the line with author, age, readers and tags. A pipe also gets the short ids."""
     is_own = item.trust is Trust.SELF
+    shows_key = is_piped() and item.author_claimed and not is_own
+    relation = "" if is_own else relationship_labels(item)[0]
+    readers = wording(readers_label(item.audience), piped=sanitized(item.audience))
     parts = [
-        reference,
-        _name_writers(item) + (f", {key_ref(item.author)}" if item.author_claimed and not is_own else ""),
-        "" if is_own else relationship_labels(item)[0],
+        shown_version_ref(item) if is_piped() else "",
+        _name_writers(item) + (f", {key_ref(item.author)}" if shows_key else ""),
+        "" if relation == readers_label(item.audience) else relation,
         ago(item.time) if item.dated is None else format_date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
         "" if item.kind == Kind.NOTE else sanitized(item.kind),
@@ -153,15 +167,19 @@ def _header_lines(item: ItemDetail) -> Iterator[str]:
         f"{item.width} × {item.height} pixels" if item.width and item.height else "",
         "" if item.duration_ms is None else format_play_time(item.duration_ms),
         "" if item.pages is None else count(item.pages, "page"),
-        sanitized(item.audience),
+        readers,
         sanitized(item.other_readers),
         "" if item.folder == "/" else sanitized(item.folder[1:]) + "/",
         "" if item.attached_to is None else f"attached to {title_of(item.attached_to.title)}",
         *(f"#{sanitized(tag)}" for tag in item.tags),
     ]
-    first_line, *other_lines = _wrap_to_terminal(" · ".join(filter(None, parts)))
-    yield accent(reference) + dim(first_line.removeprefix(reference))
-    yield from map(dim, other_lines)
+    return " · ".join(filter(None, parts))
+
+
+def _state_lines(item: ItemDetail) -> Iterator[str]:
+    """Yield a line for each thing that a reader must know before the text, such as a conflict."""
+    reference = shown_version_ref(item)
+    is_own = item.trust is Trust.SELF
     for verdict in item.verdicts:
         yield from _wrap_to_terminal(
             describe_verdict(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else "")
@@ -243,12 +261,15 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
         for share in item.shares
     ]
     yield from _build_multiline_field("shared by", shares, show_all)
+    source_field = wording("copy of", piped="cut from")
     if item.cut_from is not None:
-        yield from _build_multiline_field("cut from", [_format_reference(item.cut_from)], show_all)
+        yield from _build_multiline_field(source_field, [_format_reference(item.cut_from)], show_all)
     elif item.speaker is None:
-        yield "cut from", item_ref(item.derived_from) if item.derived_from else ""
+        yield source_field, item_ref(item.derived_from) if item.derived_from else ""
     yield from _build_multiline_field(
-        "cuttings", [_format_reference(cutting) for cutting in item.cuttings], show_all
+        wording("copies", piped="cuttings"),
+        [_format_reference(cutting) for cutting in item.cuttings],
+        show_all,
     )
     yield from _build_multiline_field(
         "transcript",
@@ -256,7 +277,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
         show_all,
     )
     yield from _build_multiline_field(
-        "annexes", [_format_reference(annex) for annex in item.annexes], show_all
+        wording("attached", piped="annexes"), [_format_reference(annex) for annex in item.annexes], show_all
     )
     # Each item once.
     listed_ids = {cutting.id for cutting in item.cuttings}
@@ -295,7 +316,8 @@ def _describe_content_location(item: ItemDetail) -> str:
     """Say whether the content is on this computer, or how many peers have it."""
     if item.have_payload:
         return f"on {this_computer()}"
-    holding_peers_text = count(len(item.sources), "peer") if item.sources else "no known peer"
+    holder = wording("other computer", piped="peer")
+    holding_peers_text = count(len(item.sources), holder) if item.sources else f"no known {holder}"
     return f"not on {this_computer()}, held by {holding_peers_text}"
 
 

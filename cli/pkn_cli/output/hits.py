@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 import click
 
-from pkn_cli.output.amounts import size
+from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.items import age_of, describe_verdict, ref_of, title_of, writers_of
 from pkn_cli.output.references import author_name, relationship_labels
 from pkn_cli.output.safe_text import sanitized
@@ -19,9 +19,10 @@ from pkn_cli.output.terminal import (
     can_use_colour,
     clip,
     dim,
+    is_piped,
     prose_width,
     terminal_width,
-    this_computer,
+    wording,
 )
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
 from pkn_protocol.control.query import MAX_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
@@ -59,7 +60,7 @@ def _print_headline(rank: int, hit: Hit) -> None:
 def print_hit(rank: int, hit: Hit) -> None:
     """Print one search result.
 
-    The first line has its rank, reference and title. The second has its author, the author's distance from
+    The first line has its rank, reference and title. The second has its author, the author's relation to
     the user, its age and its tags. The matching passage follows.
     """
     _print_headline(rank, hit)
@@ -96,8 +97,8 @@ def _list_hit_details(hit: Hit) -> list[str]:
     if hit.sent:
         parts.append("sent with an answer")
     if hit.doubted:
-        parts.append("summaries found false")
-    parts.append(age_of(hit))
+        parts.append(wording("author has sent false summaries", piped="summaries found false"))
+    parts.append(age_of(hit) if is_piped() or hit.dated is not None else ago(hit.time))
     parts.extend(map(describe_verdict, hit.verdicts[:1]))
     if hit.by_meaning:
         parts.append("found by meaning")
@@ -110,7 +111,7 @@ def _list_hit_details(hit: Hit) -> list[str]:
     elif hit.folder != "/":
         parts.append(sanitized(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
-        parts.append(f"{size(hit.size)}, not on {this_computer()}")
+        parts.append(f"{size(hit.size)}, {wording('not downloaded', piped='not on this machine')}")
     parts.extend(f"#{sanitized(tag)}" for tag in hit.tags)
     return parts
 
@@ -121,6 +122,8 @@ def _describe_duplicates_of_hit(variants: Sequence[Variant]) -> str:
     They are counted by kind, such as exact copies and cuttings (items made from a part of another item).
     """
     counts = Counter(sanitized(variant.likeness) for variant in variants)
+    if "cutting" in counts and not is_piped():
+        counts["same"] += counts.pop("cutting")
     names = {"same": ("copy", "copies"), "cutting": ("cutting", "cuttings")}
     parts = [
         f"{number} {names.get(name, (name, name + 's'))[number != 1]}" for name, number in counts.items()

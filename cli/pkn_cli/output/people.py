@@ -9,6 +9,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_name
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
+from pkn_cli.output.terminal import wording
 from pkn_protocol.control.discovering import Expert
 from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 
@@ -54,10 +55,10 @@ def trust_line(person: Person) -> str:
 def relationship_label(person: Person | Peer | Expert) -> str:
     """Describe how a person is related to the user.
 
-    Examples: `you`, `trusted`, `blocked`, `in aero`, `distance 2`, `formerly in aero`, `stranger`.
+    Examples: `you`, `friend`, `blocked`, `colleague in aero`, `formerly in aero`, `stranger`.
     """
     if person.trust is Trust.TRUSTED:
-        return "trusted"
+        return wording("friend", piped="trusted")
     is_unrelated_to_user = person.trust is Trust.NONE and not (person.circles or person.distance)
     if is_unrelated_to_user and person.former_circles:
         return f"formerly in {sanitized(', '.join(person.former_circles))}"

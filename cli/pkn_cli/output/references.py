@@ -9,6 +9,7 @@ import re
 from typing import TYPE_CHECKING, Protocol
 
 from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import is_piped, wording
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import ItemSummary
@@ -23,6 +24,13 @@ _PERSON_KEY_PREFIX = "did:key:z6Mk"
 _ITEM_REF_CHARS = 10
 _PERSON_REF_CHARS = 10
 _DEVICE_REF_CHARS = 12
+_DISTANCE_LABELS = {1: "friend", 2: "friend's friend"}
+_READERS_LABELS = {
+    "public": "public",
+    "private": "private",
+    "trusted": "shared with friends",
+    "me": "shared with you",
+}
 _SHELL_SPECIAL_CHAR_PATTERN = re.compile(r"[\s'\"\\$`!*?\[\](){}<>|&;#~]")
 
 
@@ -114,23 +122,27 @@ def person_name(petname: str | None, name: str | None) -> str:
 def distance_label(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
     """Return a label for how close a person is to the user in the web of trust.
 
-    The label is `you`, `in TEAM`, `distance 1` to `distance 3`, `stranger` or `blocked`.
+    Examples: `you`, `friend`, `colleague in TEAM`, `stranger`. A pipe gets `distance 1` and `in TEAM`.
     """
     if blocked:
         return "blocked"
     if circles and distance not in (0, 1):
-        return f"in {sanitized(', '.join(circles))}"
+        return f"{wording('colleague in', piped='in')} {sanitized(', '.join(circles))}"
     if distance is None:
         return "stranger"
-    return "you" if distance == 0 else f"distance {distance}"
+    if distance == 0:
+        return "you"
+    return wording(_DISTANCE_LABELS.get(distance, f"{distance} friends away"), piped=f"distance {distance}")
 
 
 def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
     """Return a label for how an item's author is related to the user, and a label for the item's audience.
 
-    For a colleague's item, the single label `in TEAM` says both.
+    For a colleague's item, a pipe gets the single label `in TEAM`.
     """
     if item.trust is Trust.NONE and item.distance == 1:
+        if not is_piped():
+            return _member_labels(item)
         if item.audience == "me":
             return ["to me"]
         return [f"{'formerly in' if item.author_left else 'in'} {sanitized(item.audience)}"]
@@ -144,6 +156,21 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
     return [part for part in (relation, unconfirmed_label, audience_label(item.audience)) if part]
 
 
+def _member_labels(item: ItemSummary | ItemDetail) -> list[str]:
+    """Return the labels of an item whose author is near only as one of its readers."""
+    readers = readers_label(item.audience)
+    if item.audience == "me":
+        return [readers]
+    return ["former colleague" if item.author_left else "colleague", readers]
+
+
 def audience_label(audience: str) -> str | None:
-    """Return `to NAME` for an audience that is a team or one person, or None for any other audience."""
-    return None if audience in ("public", "trusted", "private") else f"to {sanitized(audience)}"
+    """Name the readers if they are a team or one person. Return None for any other audience."""
+    if audience in ("public", "trusted", "private"):
+        return None
+    return wording(readers_label(audience), piped=f"to {sanitized(audience)}")
+
+
+def readers_label(audience: str) -> str:
+    """Say who can read an item, as in `public` or `shared with aero`."""
+    return _READERS_LABELS.get(audience, f"shared with {sanitized(audience)}")

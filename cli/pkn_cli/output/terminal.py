@@ -23,9 +23,14 @@ def is_terminal(stream: TextIO) -> bool:
     return system.is_terminal(stream)
 
 
+def is_piped() -> bool:
+    """Tell whether stdout goes to a pipe or a file, where columns and fields keep their released form."""
+    return not is_terminal(sys.stdout)
+
+
 def wording(text: str, *, piped: str) -> str:
     """Return `text` if stdout is a terminal. Otherwise return `piped`, the released words for scripts."""
-    return text if is_terminal(sys.stdout) else piped
+    return piped if is_piped() else text
 
 
 def this_computer() -> str:

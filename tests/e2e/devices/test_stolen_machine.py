@@ -304,7 +304,7 @@ async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
         for ref, request, said in (
             ("this", RemoveDeviceRequest(words=words), "cannot remove itself"),
             ("attic", RemoveDeviceRequest(words=words), "no device of yours"),
-            (device, RemoveDeviceRequest(), "not on this machine"),
+            (device, RemoveDeviceRequest(), "not on this computer"),
             (device, RemoveDeviceRequest(words="abandon " * 23 + "art"), "another person"),
             (device, RemoveDeviceRequest(since=2 * laptop.now(), words=words), "in the future"),
         ):
