@@ -290,7 +290,7 @@ def test_questions_are_saved_listed_and_removed(run: Run, ask: Ask, daemon: Fake
     daemon.on("DELETE", "/v1/watches/my layers", WATCH)
     assert '"boundary layer" tag:physics' in run("watch", "remove", "my layers").stdout
     daemon.on("GET", "/v1/watches", Watches(()))
-    assert "no question is saved" in run("watch", "list").stderr
+    assert "no search is saved" in run("watch", "list").stderr
 
 
 def test_ask_publishes_a_question_and_says_who_may_know(run: Run, ask: Ask, daemon: FakeDaemon) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from contextlib import suppress
 
 import click
@@ -16,11 +15,12 @@ from pkn_cli.failures import Failure
 from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.hits import describe_correction, preview_hits, print_hit
+from pkn_cli.output.hits import preview_hits, print_hit
 from pkn_cli.output.items import listed_id
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.query_report import report_lines
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import can_ask, is_terminal
+from pkn_cli.output.terminal import can_ask, is_piped
 from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.query import (
@@ -37,7 +37,7 @@ from pkn_protocol.control.query import (
 
 @command(
     "query",
-    prints="the best results: rank, reference and title; author, distance, age and tags; a passage with "
+    prints="the best results: rank, reference and title; author, relation, age and tags; a passage with "
     "the matching words marked. On stderr, the command that asks people instead.",
     examples=[
         "pkn query layer -turbulent",
@@ -52,7 +52,7 @@ from pkn_protocol.control.query import (
 @options.filters(default_limit=DEFAULT_HITS, maximum=MAX_HITS)
 @options.dates()
 @options.team("Only what is in this team, or private, trusted or public.")
-@click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
+@click.option("--local", is_flag=True, help="Search only this computer; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
 @click.option("--as-typed", is_flag=True, help="Correct no word, and keep a phrase that no item has.")
@@ -101,27 +101,23 @@ def query(
         and click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT,
     )
     result = app.read_result(QueryResult, _wait_for_final_result(app, filters.applied_to(request)))
-    _print_result(app, result, local=local, timeout=timeout)
-    if scope is Scope.HORIZON and filters.circle is None and not result.peers_asked:
-        _print_advice_on_strangers(app)
-    if result.meaning_problem:
-        app.note(sanitized(result.meaning_problem))
-    elif result.meaning_may_help:
-        from pkn_cli.output.meaning import meaning_search_hint
-
-        app.note(meaning_search_hint())
-    if result.offered_teams and can_ask() and is_terminal(sys.stdout):
+    _print_hits(app, result)
+    has_nobody_to_ask = scope is Scope.HORIZON and filters.circle is None and not result.peers_asked
+    trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask else ""
+    for line in report_lines(result, local=local, timeout=timeout, trust_advice=trust_advice):
+        app.note(line)
+    if result.offered_teams and can_ask() and not is_piped():
         _ask_to_search_teams(app, result.offered_teams)
 
 
-def _print_advice_on_strangers(app: App) -> None:
+def _fetch_advice_on_strangers(app: App) -> str:
     from pkn_cli.output.people import advice_on_strangers
     from pkn_protocol.control.people import NETWORK
 
     # An older daemon has no such route. Unlike PEERS, it does not renew the search for peers.
     with suppress(Failure):
-        if advice := advice_on_strangers(app.client.call(NETWORK).peers):
-            app.note(advice)
+        return advice_on_strangers(app.client.call(NETWORK).peers)
+    return ""
 
 
 def _ask_to_search_teams(app: App, teams: tuple[str, ...]) -> None:
@@ -161,61 +157,15 @@ def _describe_progress(result: JsonObject) -> str:
         return "ordering by meaning"
     return (
         f"{count(len(result['hits']), 'result')} so far, "
-        f"{result['peers_answered']} of {result['peers_asked']} peers answered"
+        f"{result['peers_answered']} of {result['peers_asked']} computers answered"
     )
 
 
-def _print_result(app: App, result: QueryResult, *, local: bool, timeout: float) -> None:
+def _print_hits(app: App, result: QueryResult) -> None:
     remember_items(app.home, [listed_id(hit) for hit in result.hits])
     for rank, hit in enumerate(result.hits, 1):
         if rank > 1:
             app.say()
         print_hit(rank, hit)
-    peers_summary = f"{result.peers_answered} of {result.peers_asked} peers answered"
-    gaps = sanitized("; ".join(result.gaps()))
-    if result.arriving and not result.hits:
-        app.note("not complete: items are still arriving; ask again in a moment")
-    elif not result.complete:
-        # On a slow line, the default has waited longer than it says.
-        waited = max(timeout, result.elapsed_ms // 1000) if timeout * 1000 == DEFAULT_TIMEOUT_MS else timeout
-        longer_timeout = min(max(2 * waited, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
-        app.note(
-            f"not complete: {gaps or peers_summary + ' in time'}; --timeout {longer_timeout:g} waits longer"
-        )
-    elif gaps:
-        app.note(gaps)
-    colleagues_not_searched = result.colleagues_missed or result.teams_off
-    if (colleagues_not_searched and not result.hits) or (
-        (colleagues_not_searched or result.asked) and is_terminal(sys.stdout)
-    ):
-        app.note(sanitized("; ".join(result.reach())))
-    corrections = _describe_corrections(result)
-    if not result.hits:
-        no_peers_text = "no peer was asked" + ("" if local else f"; {typed('peers')} shows who is near")
-        scope_text = peers_summary if result.peers_asked else no_peers_text
-        app.note(f"nothing found for {result.query!r}; {corrections or result.hint or scope_text}")
-        _suggest_asking_people(app, result)
-        return
-    for note in filter(None, (corrections, result.hint)):
-        app.note(note)
-    if is_terminal(sys.stdout) and result.complete:
-        app.note(f"{count(len(result.hits), 'result')} in {result.elapsed_ms:.0f} ms, {peers_summary}")
-    _suggest_asking_people(app, result)
-
-
-def _suggest_asking_people(app: App, result: QueryResult) -> None:
-    for audience in result.askable:
-        ask_command = typed("ask {} --to {} --onward", result.query, audience)
-        app.note(sanitized(f"to ask {'your friends' if audience == 'trusted' else audience}: {ask_command}"))
-    if result.askable:
-        app.note("--onward lets them pass it on to a friend, a colleague or a team, with your name")
-
-
-def _describe_corrections(result: QueryResult) -> str:
-    return "; ".join(
-        f"{describe_correction(correction)} (--as-typed turns that off)"
-        if correction in result.corrected
-        else f"no item has {sanitized(correction.word)}, did you mean {sanitized(correction.instead)} "
-        f"({count(correction.documents, 'item')})?"
-        for correction in result.did_you_mean
-    )
+    if result.hits and not is_piped():
+        app.say()

@@ -21,6 +21,7 @@ from pkn_cli.output.news import print_match
 from pkn_cli.output.references import item_ref, person_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import wording
 from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.news import (
@@ -68,7 +69,7 @@ _circle_option = options.team("The team that has the folder, or the matches.")
 @watch.command(
     "for",
     prints="a line for each match: reference, author, title, kind and age. With --save, the name of the "
-    "saved question. With --page or --folder, its title.",
+    "saved search. With --page or --folder, its title.",
     examples=[
         "pkn watch for --page h2kq7xmv3a",
         "pkn watch for --folder policies --team aero",
@@ -83,7 +84,7 @@ _circle_option = options.team("The team that has the folder, or the matches.")
 @options.item_filters()
 @options.dates()
 @click.option(
-    "--save", "name", metavar="NAME", help="Save the question under this name; pkn news shows its matches."
+    "--save", "name", metavar="NAME", help="Save the search under this name; pkn news shows its matches."
 )
 @_page_option
 @_folder_option
@@ -103,10 +104,10 @@ def watch_for(
     Words, phrases, exclusions and filters work as in pkn query. An item matches if it has any of the words,
     or a whole phrase. Filters can stand alone. No typing error is corrected.
 
-    The command looks at every item that arrives on this machine from now on, yours too. It asks no other
-    machine. It looks at the summary first, and again when the text arrives.
+    The command looks at every item that arrives on this computer from now on, yours too. It asks no other
+    computer. It looks at the summary first, and again when the text arrives.
 
-    With --save the question stays, also after a restart, and the command ends at once.
+    With --save the search stays, also after a restart, and the command ends at once.
 
     With --page or --folder alone it ends at once too. Others' edits, new pages, comments, moves and
     trashed pages there then come to pkn news and the inbox. --author names the person whose tree has the
@@ -176,17 +177,17 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
 
 @watch.command(
     "list",
-    prints="a table of saved questions: name, words, filters, new matches and age. Then one of the watched "
+    prints="a table of saved searches: name, words, filters, new matches and age. Then one of the watched "
     "pages and folders.",
     examples=["pkn watch list"],
 )
 def list_watches(app: App) -> None:
-    """List the saved questions, and the watched pages and folders."""
+    """List the saved searches, and the watched pages and folders."""
     listing = app.call_for_result(WATCHES)
     saved_watches = listing.watches
     if saved_watches:
         print_table(
-            ["name", "question", "filters", "new", "saved"],
+            ["name", wording("words", piped="question"), "filters", "new", "saved"],
             [
                 [saved.name, saved.query, _format_filters(saved), saved.new, ago(saved.made)]
                 for saved in saved_watches
@@ -215,7 +216,7 @@ def list_watches(app: App) -> None:
         )
     elif not saved_watches:
         app.note(
-            f"no question is saved; to save one (at most {MAX_WATCHES}): {typed('watch WORDS --save NAME')}"
+            f"no search is saved; to save one (at most {MAX_WATCHES}): {typed('watch WORDS --save NAME')}"
         )
 
 
@@ -247,7 +248,7 @@ def _format_day(time_ms: int) -> str:
 
 @watch.command(
     "remove",
-    prints="the name and the words of the removed question, or the page or folder.",
+    prints="the name and the words of the removed search, or the page or folder.",
     examples=["pkn watch remove layers", "pkn watch remove --folder policies --team aero"],
 )
 @click.argument("name", required=False)
@@ -258,10 +259,10 @@ def _format_day(time_ms: int) -> str:
 def remove(
     app: App, name: str | None, item: str | None, folder: str | None, circle: str | None, author: str | None
 ) -> None:
-    """Remove a saved question and its matches, or stop watching."""
+    """Remove a saved search and its matches, or stop watching."""
     request = _build_watched_request(item, folder, circle, author)
     if (name is None) == (request == WatchedRequest()):
-        raise click.UsageError("give either the NAME of a saved question, or --page or --folder")
+        raise click.UsageError("give either the NAME of a saved search, or --page or --folder")
     if name is None:
         app.say(f"no longer watching {_describe_watched_target(app.call_for_result(END_WATCHING, request))}")
         return

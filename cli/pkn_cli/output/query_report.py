@@ -1,0 +1,114 @@
+"""The lines below a query's results: what may be missing, who got the search, and what to try next."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pkn_cli.output.amounts import count
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.hits import describe_correction
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import is_piped
+from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult
+
+
+def report_lines(result: QueryResult, *, local: bool, timeout: float, trust_advice: str) -> list[str]:
+    """Return all warnings about a result, and the advice. A terminal gets only the most useful advice."""
+    if is_piped():
+        lines = [
+            _describe_gaps(result, timeout),
+            *_piped_outcome(result, local=local),
+            *_piped_advice_to_ask(result),
+            trust_advice,
+            result.meaning_problem or _advise_meaning(result),
+        ]
+    else:
+        lines = [
+            _describe_outcome(result),
+            _describe_corrections(result),
+            result.hint,
+            result.meaning_problem,
+            _describe_gaps(result, timeout),
+            _choose_advice(result, local=local, trust_advice=trust_advice),
+        ]
+    return [line for line in lines if line]
+
+
+def _describe_outcome(result: QueryResult) -> str:
+    found = count(len(result.hits), "result") if result.hits else f"nothing found for {result.query!r}"
+    # An older daemon only counts those whom it asked.
+    reach = [_count_answers(result)] if result.peers_asked and not result.asked else result.reach()
+    return "; ".join([found, *reach])
+
+
+def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:
+    corrections = _describe_corrections(result)
+    if result.hits:
+        yield from (corrections, result.hint)
+        return
+    if result.colleagues_missed or result.teams_off:
+        yield "; ".join(result.reach())
+    no_peers_text = "no peer was asked" + ("" if local else f"; {typed('peers')} shows who is near")
+    scope_text = _count_answers(result) if result.peers_asked else no_peers_text
+    yield f"nothing found for {result.query!r}; {corrections or result.hint or scope_text}"
+
+
+def _count_answers(result: QueryResult) -> str:
+    return f"{result.peers_answered} of {result.peers_asked} peers answered"
+
+
+def _describe_gaps(result: QueryResult, timeout: float) -> str:
+    gaps = "; ".join(result.gaps())
+    if result.arriving and not result.hits:
+        return "not complete: items are still arriving; ask again in a moment"
+    if result.complete:
+        return f"results may be missing: {gaps}" if gaps and not is_piped() else gaps
+    # On a slow line, the default has waited longer than it says.
+    waited = max(timeout, result.elapsed_ms // 1000) if timeout * 1000 == DEFAULT_TIMEOUT_MS else timeout
+    longer_timeout = min(max(2 * waited, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
+    reason = gaps or f"{_count_answers(result)} in time"
+    return f"not complete: {reason}; --timeout {longer_timeout:g} waits longer"
+
+
+def _describe_corrections(result: QueryResult) -> str:
+    return "; ".join(
+        f"{describe_correction(correction)} (--as-typed turns that off)"
+        if correction in result.corrected
+        else f"no item has {sanitized(correction.word)}, did you mean {sanitized(correction.instead)} "
+        f"({count(correction.documents, 'item')})?"
+        for correction in result.did_you_mean
+    )
+
+
+def _choose_advice(result: QueryResult, *, local: bool, trust_advice: str) -> str:
+    is_arriving = result.arriving and not result.hits
+    if is_arriving or not result.complete or result.did_you_mean:
+        # The warning has named the next step already.
+        return ""
+    if result.askable:
+        audience = result.askable[0]
+        # On a terminal, `pkn ask` itself asks whether the question may be passed on.
+        ask_command = typed("ask {} --to {}", result.query, audience)
+        return f"to send {_name_audience(audience)} a question: {ask_command}"
+    is_alone = not (result.hits or result.peers_asked or local)
+    peers_advice = f"to see who is near: {typed('peers')}" if is_alone else ""
+    return trust_advice or _advise_meaning(result) or peers_advice
+
+
+def _piped_advice_to_ask(result: QueryResult) -> Iterator[str]:
+    for audience in result.askable:
+        yield f"to ask {_name_audience(audience)}: {typed('ask {} --to {} --onward', result.query, audience)}"
+    if result.askable:
+        yield "--onward lets them pass it on to a friend, a colleague or a team, with your name"
+
+
+def _name_audience(audience: str) -> str:
+    return "your friends" if audience == "trusted" else audience
+
+
+def _advise_meaning(result: QueryResult) -> str:
+    if not result.meaning_may_help:
+        return ""
+    from pkn_cli.output.meaning import meaning_search_hint
+
+    return meaning_search_hint()
