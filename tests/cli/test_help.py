@@ -16,7 +16,7 @@ from pkn_cli.catalogue import ALIASES, COMMAND_HINTS, COMMANDS, HABITUAL_NAMES, 
 from pkn_cli.command import PknCommand
 from pkn_cli.context import App
 from pkn_cli.root import pkn
-from tests.cli.conftest import REPOSITORY, Run
+from tests.cli.conftest import REPOSITORY, Run, Terminal
 
 DUE = {
     *(
@@ -96,7 +96,7 @@ def test_the_examples_can_be_typed_as_they_stand(path: str) -> None:
 
 
 def test_help_lists_the_sections_in_order_and_every_command(run: Run) -> None:
-    text = run("--help").stdout
+    text = run("help", "--all").stdout
     places = [
         text.index(f"\n{title}:")
         for title in (
@@ -113,6 +113,13 @@ def test_help_lists_the_sections_in_order_and_every_command(run: Run) -> None:
     assert places == sorted(places)
     for name, entry in COMMANDS.items():
         assert f"\n  {name} " in text and entry.summary in text
+
+
+def test_help_fits_forty_lines_and_names_the_full_list(on_terminal: Terminal) -> None:
+    _, text = on_terminal("--help", COLUMNS="80")
+    lines = text.splitlines()
+    assert len(lines) <= 40 and max(map(len, lines)) <= 80
+    assert "pkn help --all lists all commands" in text
 
 
 def test_the_first_screen_of_help_has_the_commands_of_the_tour(run: Run) -> None:

@@ -26,7 +26,7 @@ _VARYING = (
     (r"\b[0-9a-f]{12}(?:[0-9a-f]{52})?\b", "DEVICE"),
     (r"\b[0-9A-Za-z]{10}\b", "REF"),
     (r"\d{4}-\d\d-\d\d \d\d:\d\d", "DATE"),
-    (r"\b\d+(?:\.\d+)? (?:ms|s|min)\b", "TIME"),
+    (r"\b\d+(?:\.\d+)? (?:ms|s|min|minutes? ago)\b|just now", "TIME"),
     (r"127\.0\.0\.1:\d+", "ADDRESS"),
     (r"process \d+", "PROCESS"),
     (r"in \d+ records", "in RECORDS"),

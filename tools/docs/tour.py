@@ -1,4 +1,4 @@
-"""The tours in README.md and docs/terminal.md: real commands on real daemons, and their output.
+"""The tours in README.md and docs/terminal.md: real commands on real daemons, and what a terminal shows.
 
 `python tools/docs/tour.py` runs them, and writes the pages. A test runs them too and
 compares what stays the same from run to run. All daemons listen on 127.0.0.1.
@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -16,10 +17,14 @@ import tempfile
 import textwrap
 import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+import click
+
+from pkn_cli.demo import story
 from pkn_cli.demo.people import SAMPLE_NOTES_FOLDER
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -31,8 +36,9 @@ WIDTH = 110
 PEOPLE = ("anna", "bruno", "carla", "bea")
 _DEADLINE_SECONDS = 30.0
 _HOME = r"/home/\1/.local/share/pkn"
-_OTHER_PEER = re.compile(r"^[0-9a-f]{12}  (?!~Anna ).*\n", re.MULTILINE)
-"""mDNS also finds the other daemons of this machine."""
+_COMMAND_SECONDS = 60
+_ERASE_LINES = re.compile(r"\x1b\[(\d+)A")
+_END_MARK = b"\0"
 
 PAGE_OF_ANNA = """# Sourdough
 
@@ -57,7 +63,7 @@ class Step:
 FIRST_STEPS = (
     Step("anna", "pkn up --name Anna"),
     Step("carla", "pkn up --name Carla"),
-    Step("carla", "pkn peers", shows=r"Anna.*online.* ms +0 +mdns"),
+    Step("carla", "pkn peers", shows="Anna.*online"),
     Step("carla", "pkn trust {anna} --yes"),
     Step("anna", "pkn trust {carla} --yes"),
     Step(
@@ -65,18 +71,18 @@ FIRST_STEPS = (
         "pkn up --name Bea --no-mdns",
         text="Bea works elsewhere, and knows only Carla. She connects to Carla's address.",
     ),
-    Step("bea", "pkn connect {address}"),
+    Step("bea", "pkn connect {address}", shows="Carla"),
     Step("bea", "pkn trust {carla} Carla --yes"),
     Step("carla", "pkn trust {bea} Bea --yes"),
-    Step("bea", "echo 'Feed the starter the evening before.' | pkn publish - --title Sourdough --to public"),
+    Step("bea", f"pkn {shlex.join(story.PUBLISH)}"),
     Step(
         "anna",
-        "pkn query feeding a starter",
+        f"pkn {shlex.join(story.QUERY)}",
         # The short text of a friend's friend comes a moment after its summary.
-        shows=r"through Carla · [^·\n]*\n.*\*\*starter",
+        shows=r"through Carla · [^·\n]*\n.*starter",
         text="Anna has never heard of Bea, and reads her note.",
     ),
-    Step("anna", "pkn show {result}", shows="evening"),
+    Step("anna", f"pkn {shlex.join(story.SHOW)}", shows="starter"),
 )
 STEPS = (
     Step(
@@ -85,13 +91,13 @@ STEPS = (
         text="Anna starts her daemon and imports a folder of notes. Then she publishes a page, a text that "
         "others may edit.",
     ),
-    Step("anna", "pkn import cli/pkn_cli/demo/gardens/ada --yes"),
+    Step("anna", "pkn import cli/pkn_cli/demo/gardens/flying --yes"),
     Step("anna", "cat sourdough.md"),
     Step("anna", "pkn publish sourdough.md --kind page --to public"),
     Step(
         "bruno", "pkn up --name Bruno", text="Bruno starts his. On a local network the two find each other."
     ),
-    Step("bruno", "pkn peers", shows=r"Anna.*online.* ms +20 +mdns"),
+    Step("bruno", "pkn peers", shows="Anna.*online"),
     Step(
         "bruno",
         "pkn query golf ball dimples --limit 1",
@@ -133,7 +139,7 @@ STEPS = (
     Step("anna", "pkn show {page}", shows="(?s)eight hours.*rye"),
 )
 TOURS = {"README.md": FIRST_STEPS, "docs/terminal.md": STEPS}
-QUERIES = {"page": "sourdough kind:page", "question": "starter kind:question", "result": "starter"}
+QUERIES = {"page": "sourdough kind:page", "question": "starter kind:question"}
 """Words that find the items which steps name in braces."""
 
 
@@ -147,6 +153,8 @@ class Tour:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.names: dict[str, str] = {}
+        # One terminal for all steps, since it remembers the numbers of the last list.
+        self._screen, self._terminal = os.openpty()
         (folder / "sourdough.md").write_text(PAGE_OF_ANNA, encoding="utf-8")
         shutil.copytree(SAMPLE_NOTES_FOLDER, folder / "cli" / "pkn_cli" / "demo" / "gardens")
         for who in PEOPLE:
@@ -157,24 +165,46 @@ class Tour:
         """Each step, its command as typed, and what it printed."""
         for step in steps:
             command = self._filled(step.command)
-            yield step, command, _OTHER_PEER.sub("", self._until_shown(step, command))
+            yield step, command, self._until_shown(step, command)
 
     def stop(self) -> None:
         for who in PEOPLE:
             self._shell(who, "pkn down")
+        os.close(self._terminal)
+        os.close(self._screen)
 
     def _until_shown(self, step: Step, command: str) -> str:
         deadline = time.monotonic() + _DEADLINE_SECONDS
         # News are shown once, so the first look must not take them.
         asked = f"{command} --peek" if command == "pkn news" else command
         while True:
-            done = self._shell(step.who, asked)
-            if done.returncode != 0:
-                raise TourFailed(f"{command}: status {done.returncode}: {done.stdout}{done.stderr}")
-            if re.search(step.shows, done.stdout):
-                return done.stdout if asked == command else self._shell(step.who, command).stdout
+            shown = self._type(step.who, asked)
+            if re.search(step.shows, shown):
+                return shown if asked == command else self._type(step.who, command)
             if time.monotonic() > deadline:
-                raise TourFailed(f"{command} did not show {step.shows!r}: {done.stdout}")
+                raise TourFailed(f"{command} did not show {step.shows!r}: {shown}")
+
+    def _type(self, who: str, command: str) -> str:
+        """Run a command, and return what its standard output leaves on the terminal."""
+        with ThreadPoolExecutor(1) as pool:
+            reading = pool.submit(self._read_screen)
+            try:
+                done = self._shell(who, command, stdout=self._terminal)
+            finally:
+                os.write(self._terminal, _END_MARK)
+        lines = _visible_lines(reading.result())
+        if done.returncode != 0:
+            raise TourFailed(f"{command}: status {done.returncode}: {lines} {done.stderr}")
+        if command == "pkn peers":
+            # mDNS also finds the other daemons of this computer.
+            lines[1:] = [line for line in lines if self._reference("anna") in line]
+        return "\n".join(lines)
+
+    def _read_screen(self) -> str:
+        output = b""
+        while not output.endswith(_END_MARK):
+            output += os.read(self._screen, 65536)
+        return output.removesuffix(_END_MARK).decode()
 
     def _filled(self, command: str) -> str:
         for name in re.findall(r"\{(\w+)\}", command):
@@ -196,24 +226,39 @@ class Tour:
                 self.names[name] = found.group(1)
         return self.names[name]
 
-    def _shell(self, who: str, command: str) -> subprocess.CompletedProcess[str]:
+    def _shell(
+        self, who: str, command: str, stdout: int = subprocess.PIPE
+    ) -> subprocess.CompletedProcess[str]:
         environment = {
             **os.environ,
             "PATH": f"{PKN.parent}{os.pathsep}{os.environ.get('PATH', '')}",
             "PKN_HOME": str(self.folder / f"home-{who}"),
-            "NO_COLOR": "1",
+            "NO_COLOR": "",
+            "TERM": "xterm",
+            "PAGER": "cat",
             "COLUMNS": str(COLUMNS),
         }
         return subprocess.run(
             ["/bin/sh", "-c", command],
             cwd=self.folder,
             env=environment,
-            capture_output=True,
+            stdout=stdout,
+            stderr=subprocess.PIPE,
             text=True,
             stdin=subprocess.DEVNULL,
-            timeout=60,
+            timeout=_COMMAND_SECONDS,
             check=False,
         )
+
+
+def _visible_lines(output: str) -> list[str]:
+    """Return a terminal's lines without colours, and without the preview that a query erases."""
+    lines: list[str] = []
+    for line in output.split("\r\n"):
+        for erased in _ERASE_LINES.findall(line):
+            del lines[-int(erased) :]
+        lines.append(click.unstyle(line))
+    return lines
 
 
 @contextmanager
@@ -239,8 +284,8 @@ def page_part(page: str) -> str:
             elif not inside:
                 lines.append("```console")
             inside = True
-            if page == "README.md" and command.startswith(("pkn trust", "pkn connect")):
-                # Their tables would push the search off the first screens.
+            if page == "README.md" and command.startswith("pkn trust"):
+                # Its table would push the search off the first screens.
                 printed = ""
             shown = re.sub(rf"{re.escape(str(tour.folder))}/home-(\w+)", _HOME, printed).rstrip("\n")
             lines += [f"{step.who}$ {command}", *([shown] if shown else [])]

@@ -18,7 +18,7 @@ from pkn_cli.demo.people import Person, Step, demo_people
 from pkn_cli.demo.prompt import run_prompt
 from pkn_cli.output.command_hints import mark_unbreakable, shell_command
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.terminal import can_ask, is_terminal
+from pkn_cli.output.terminal import can_ask, is_piped
 
 
 @command(
@@ -26,7 +26,7 @@ from pkn_cli.output.terminal import can_ask, is_terminal
     prints="the commands of three invented people, each with its output.",
     examples=["pkn demo", "pkn demo --web"],
 )
-@click.option("--web", is_flag=True, help="Also open Ada's pkn in the browser, and stay until Ctrl-C.")
+@click.option("--web", is_flag=True, help="Also open Anna's pkn in the browser, and stay until Ctrl-C.")
 def demo(app: App, web: bool) -> None:
     """See a small network at work, on this computer alone.
 
@@ -40,14 +40,15 @@ def demo(app: App, web: bool) -> None:
         raise click.UsageError("--web and --json cannot be used together")
     steps: list[Step] = []
     with demo_people(*story.NAMES, on_step=steps.append) as people:
-        ada, chiara, bruno = people
+        anna, carla, bea = people
         with StatusLine("starting three daemons with sample notes", enabled=not app.json):
-            story.prepare(ada, chiara, bruno)
+            story.prepare(anna, carla, bea)
         if not app.json:
             app.say(story.INTRODUCTION)
-        story.play(ada, chiara, Person.pkn if app.json else Person.pkn_on_screen)
+        run_command = Person.pkn if app.json else Person.pkn_on_screen
+        story.play(anna, carla, bea, run_command, on_terminal=not (app.json or is_piped()))
         if web:
-            open_page(ada.json("web", "--no-browser")["url"], help_command=_command_line_for(ada, "--help"))
+            open_page(anna.json("web", "--no-browser")["url"], help_command=_command_line_for(anna, "--help"))
         if not app.json:
             _keep_running(app, people, web=web)
     if app.json:
@@ -58,11 +59,11 @@ def demo(app: App, web: bool) -> None:
 
 def _keep_running(app: App, people: list[Person], *, web: bool) -> None:
     """Keep the daemons running until Ctrl-C, if the user has a terminal or a browser to use them."""
-    has_terminal = can_ask() and is_terminal(sys.stdout)
+    has_terminal = can_ask() and not is_piped()
     if not (has_terminal or web):
         return
     if has_terminal:
-        app.say("\nType commands as ada, chiara or bruno, such as: bruno query sourdough")
+        app.say("\nType commands as anna, carla or bea, such as: bea query wings")
     app.say("Ctrl-C ends the demo, and deletes it. In another terminal:")
     app.say(_command_line_for(people[0], "news"))
     with suppress(KeyboardInterrupt):

@@ -112,10 +112,10 @@ class Person:
         if socket_folder != self.home:
             shutil.rmtree(socket_folder, ignore_errors=True)
 
-    def import_sample_notes(self, *, show: bool = True) -> None:
+    def import_sample_notes(self, garden: str, *, show: bool = True) -> None:
         # Import a copy, since a virtual environment's ignore file excludes everything inside it.
-        notes_folder = self.home.parent / "gardens" / self.name.lower()
-        shutil.copytree(SAMPLE_NOTES_FOLDER / notes_folder.name, notes_folder, copy_function=shutil.copyfile)
+        notes_folder = self.home.parent / "gardens" / garden
+        shutil.copytree(SAMPLE_NOTES_FOLDER / garden, notes_folder, copy_function=shutil.copyfile)
         notes_folder.chmod(0o700)
         self.pkn("import", str(notes_folder), "--yes", show=show)
 

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 import click
 
+from pkn_cli.catalogue import resolve_command_name
 from pkn_cli.demo.people import Person
 from pkn_cli.demo.signals import defer_interrupts
 
@@ -52,12 +53,14 @@ def split_line(line: str, *, separator: str = os.sep) -> list[str]:
 def _run_line(people: Sequence[Person], previous: Person, words: list[str]) -> Person:
     """Run a line, and return the person who ran it.
 
-    A line that begins with pkn, such as a pasted hint, runs as the previous person.
+    A line that begins with pkn or with a command, such as a pasted hint, runs as the previous person.
     """
+    if resolve_command_name(words[0]):
+        words = ["pkn", *words]
     by_name = {person.name.lower(): person for person in people}
     person = previous if words[0] == "pkn" else by_name.get(words[0].lower())
     if person is None:
-        click.echo(f"Begin with one of {', '.join(by_name)} in place of pkn, as in: ada list")
+        click.echo(f"Begin with one of {', '.join(by_name)} in place of pkn, as in: anna list")
         return previous
     arguments = words[2:] if words[1:2] == ["pkn"] else words[1:]
     # Ctrl-C reaches the command itself, and then ends only that.

@@ -1,4 +1,4 @@
-"""The story of `pkn demo`, which fits one screen."""
+"""The story of `pkn demo`, which fits one screen. The README tells the same one."""
 
 from __future__ import annotations
 
@@ -6,40 +6,45 @@ from collections.abc import Callable
 
 from pkn_cli.demo.people import Person, run_in_parallel, wait_for
 
-NAMES = ("Ada", "Chiara", "Bruno")
-INTRODUCTION = "Chiara is a friend of Ada and of Bruno. Ada has never heard of Bruno."
-_DEMO_NOTE_TEXT = "The key is behind the windsock."
-_DEMO_QUERY_ARGUMENTS = ("dandelion", "parachute", "--limit", "1")
-"""Arguments of a query on a subject that only Bruno has written about."""
+_GARDEN_BY_NAME = {"Anna": "flying", "Carla": "nature", "Bea": "sailing"}
+NAMES = tuple(_GARDEN_BY_NAME)
+INTRODUCTION = "Carla is a friend of Anna and of Bea. Anna has never heard of Bea."
+PUBLISH = ("publish", "-m", "Feed the starter at night.", "--title", "Sourdough", "--to", "public")
+QUERY = ("query", "starter")
+"""A query that only Bea's new note answers."""
+SHOW = ("show", "1")
 
 
-def prepare(ada: Person, chiara: Person, bruno: Person) -> None:
-    """Start the daemons with their notes, make the friendships, and wait until the notes have spread."""
-    run_in_parallel((ada, chiara, bruno), _start_with_sample_notes)
-    address = chiara.json("status")["listen"][0]
+def prepare(anna: Person, carla: Person, bea: Person) -> None:
+    """Start the daemons with their notes, and make the friendships."""
+    run_in_parallel((anna, carla, bea), _start_with_sample_notes)
+    address = carla.json("status")["listen"][0]
 
-    def befriend_chiara(friend: Person) -> None:
-        friend.trust(chiara)
-        chiara.trust(friend)
+    def befriend_carla(friend: Person) -> None:
+        friend.trust(carla)
+        carla.trust(friend)
         friend.pkn("connect", address, show=False)
 
-    run_in_parallel((ada, bruno), befriend_chiara)
-    wait_for("Bruno's note to reach Ada", lambda: _query_finds_hits(ada, *_DEMO_QUERY_ARGUMENTS))
+    run_in_parallel((anna, bea), befriend_carla)
 
 
-def play(ada: Person, chiara: Person, run_command: Callable[..., object]) -> None:
+def play(
+    anna: Person, carla: Person, bea: Person, run_command: Callable[..., object], *, on_terminal: bool
+) -> None:
     """Play the story. `run_command` runs a person's command and shows it."""
-    run_command(chiara, "peers")
-    run_command(ada, "publish", "-m", _DEMO_NOTE_TEXT)
-    wait_for("Ada's note to reach Chiara", lambda: _query_finds_hits(chiara, "windsock", "--local"))
-    run_command(chiara, "query", "windsock")
-    run_command(ada, "query", *_DEMO_QUERY_ARGUMENTS)
+    run_command(carla, "peers")
+    run_command(bea, *PUBLISH)
+    wait_for("Bea's note to reach Anna", lambda: _has_note(anna))
+    run_command(anna, *QUERY)
+    # A result's number works only on a terminal.
+    if on_terminal:
+        run_command(anna, *SHOW)
 
 
 def _start_with_sample_notes(person: Person) -> None:
     person.start(show=False)
-    person.import_sample_notes(show=False)
+    person.import_sample_notes(_GARDEN_BY_NAME[person.name], show=False)
 
 
-def _query_finds_hits(person: Person, *query: str) -> bool:
-    return bool(person.json("query", *query)["hits"])
+def _has_note(person: Person) -> bool:
+    return any(hit["have_payload"] for hit in person.json(*QUERY, "--as-typed")["hits"])

@@ -22,33 +22,33 @@ DEMO = Path(__file__).resolve().parents[3] / "demo" / "run.py"
 
 MAX_SECONDS = 280 if sys.platform == "win32" else 140
 STEPS = {
-    "Three people start their daemons": ("You are Ada", "You are Bruno", "You are Chiara"),
+    "Three people start their daemons": ("You are Anna", "You are Bruno", "You are Carla"),
     "Each imports a garden of twenty notes": (
         *("20 imported (19 to public, 1 to trusted)",) * 2,
         "2 imported (2 to public), 0 unchanged, 0 failed",
     ),
-    "They have found each other by mDNS": ("Ada", "Bruno", "online"),
+    "They have found each other by mDNS": ("Anna", "Bruno", "online"),
     "A stranger's public notes can be found at once": ("How a dandelion flies", "stranger"),
     "Only its summary is here": (
         "How a dandelion flies",
         "hundred bristles",
         "1 record and 1 content checked",
     ),
-    "Ada and Bruno trust each other": ("Bruno", "Chiara", "trusted"),
-    "One question, answered from all three gardens": ("How a wing makes lift", "Bruno", "Chiara"),
-    "Bruno's note on the kingfisher is for those": ("in none of Chiara's",),
-    "Bea works elsewhere, and only Chiara knows her": ("~Bea (claimed) · through Chiara", "behind the panel"),
-    "Ada's search does not help": ("pkn ask", 'Bea may know (wrote "Saturday")'),
+    "Anna and Bruno trust each other": ("Bruno", "Carla", "trusted"),
+    "One question, answered from all three gardens": ("How a wing makes lift", "Bruno", "Carla"),
+    "Bruno's note on the kingfisher is for those": ("in none of Carla's",),
+    "Bea works elsewhere, and only Carla knows her": ("~Bea (claimed) · through Carla", "behind the panel"),
+    "Anna's search does not help": ("pkn ask", 'Bea may know (wrote "Saturday")'),
     "Bea's pkn shows her a private note": (
         'your note "Workshop log"',
         "drill a hole",
-        "Ada, through Chiara",
+        "Anna, through Carla",
         "Thanks",
     ),
     "Later Bruno has the same trouble": ("solved", "Bea", "Workshop log"),
-    "Bruno edits a page of Ada's": ("2 by you, Bruno", "5.0 of 5", "Buzzards as guides, by Bruno"),
-    "Ada founds a team": ("pkn invite --team aero", "pkn join PKN"),
-    "Ada hands over and leaves": ("Your first day", "admin"),
+    "Bruno edits a page of Anna's": ("2 by you, Bruno", "5.0 of 5", "Buzzards as guides, by Bruno"),
+    "Anna founds a team": ("pkn invite --team aero", "pkn join PKN"),
+    "Anna hands over and leaves": ("Your first day", "admin"),
     "What is stored where": ("items by", "pkn.db"),
 }
 """What each step is called, and words that it prints."""
@@ -105,11 +105,10 @@ def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Pa
     with short_demo(tmp_path, stdout=PIPE) as demo:
         shown = demo.communicate(timeout=MAX_SECONDS)[0]
     assert demo.returncode == 0 and len(shown.splitlines()) <= 20, "a terminal adds four lines"
-    _, peers, published, received, far = shown.split(" $ pkn ")
+    _, peers, published, far = shown.split(" $ pkn ")
     assert peers.count("trusted  online") == 2
-    assert "to trusted: 1 person" in published
-    assert "windsock" in received and "Ada" in received
-    assert "How a dandelion flies" in far and "~Bruno (claimed) · through Chiara" in far
+    assert "Sourdough  (note" in published
+    assert "Sourdough" in far and "~Bea (claimed) · through Carla" in far
 
 
 @pytest.mark.slow
@@ -121,22 +120,25 @@ def test_on_a_terminal_the_demo_stays_and_takes_commands_as_each_person(tmp_path
     with short_demo(tmp_path, "--web", stdin=slave, stdout=slave, stderr=slave) as demo:
         os.close(slave)
         shown = read_until(master, "demo> ")
-        story = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", "", shown[shown.index("Chiara is") :])
+        story = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", "", shown[shown.index("Carla is") :])
         # A status line is overwritten. Only `--web` prints an address.
         lines = [line.rpartition("\r")[2] for line in story.split("\r\n") if "/enter/" not in line]
         assert all(len(line) <= 80 for line in lines if "--home" not in line)
+        assert "Feed the starter" in story.partition("Anna $ pkn show 1")[2]
         assert "In another terminal" in shown and ":7868/" not in shown
         connections = [
             connection for daemon in daemons_in(tmp_path) for connection in daemon.net_connections()
         ]
         assert {connection.laddr.ip for connection in connections} == {"127.0.0.1"}
         assert {connection.type for connection in connections} == {socket.SOCK_STREAM}
-        os.write(master, b"bruno query nail varnish\n")
-        assert "A sourdough that travels" in read_until(master, "results? in")
+        os.write(master, b"carla query nail varnish\n")
+        assert "A sourdough that travels" in read_until(master, "demo> ")
+        os.write(master, b"show 1\n")
+        assert "Salt comes last" in " ".join(read_until(master, "demo> ").split())
         os.write(master, b"pkn id\n")
-        assert "Bruno" in read_until(master, "fingerprint.*\n(?s:.*)demo> ")
+        assert "Carla" in read_until(master, "fingerprint.*\n(?s:.*)demo> ")
         os.write(master, b"dora list\n")
-        read_until(master, "Begin with one of ada, chiara, bruno")
+        read_until(master, "Begin with one of anna, carla, bea")
         demo.send_signal(signal.SIGHUP)
         read_until(master, "folder is deleted")
     os.close(master)
@@ -180,10 +182,10 @@ def test_the_demo_shows_three_people_and_leaves_nothing_behind(tmp_path: Path) -
     for title, expected in STEPS.items():
         for words in expected:
             assert words in steps[title], (title, words, steps[title])
-    # Bruno's note in Ada's hands, and nothing of it in Chiara's.
-    by_ada, _, by_chiara = steps["Bruno's note on the kingfisher is for those"].partition("Chiara $")
-    assert "Where the kingfisher nests" in by_ada
-    assert "Where the kingfisher nests" not in by_chiara
+    # Bruno's note in Anna's hands, and nothing of it in Carla's.
+    by_anna, _, by_carla = steps["Bruno's note on the kingfisher is for those"].partition("Carla $")
+    assert "Where the kingfisher nests" in by_anna
+    assert "Where the kingfisher nests" not in by_carla
     assert_nothing_is_left(temporary)
 
 
