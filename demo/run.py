@@ -1,4 +1,4 @@
-"""The long demo: four invented people on this computer find each other, trust, write together and form a team.
+"""The long demo: four people on this computer find each other, trust, write together and form a team.
 
     python demo/run.py [FOLDER]
 

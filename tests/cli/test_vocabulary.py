@@ -1,4 +1,4 @@
-"""Users read "team". The released word "circle" still works, and stays in what scripts parse."""
+"""Users read one word for one thing. Released words, such as "circle", stay in what scripts parse."""
 
 from __future__ import annotations
 
@@ -23,10 +23,23 @@ SQL = re.compile(
     r"\b(SELECT|INSERT|UPDATE|DELETE|CREATE|ALTER|FROM|WHERE|JOIN|AND|OR|IN|IS)\b|= [?:]|^([\w.]+, ){3}"
 )
 SENT_TO_PEERS = {"not of this circle", "it is for a circle and was not sealed"}
+# The words are "computer", "saved search" and "friends' friends". The verb "leads" and names in code stay.
+SYNONYM = re.compile(
+    r"(?<![\w/`])machines?\b|saved\s+(question|quer)|friends?\s+of\s+(a\s+)?friend"
+    r"|\b(a|as|of|the|your|for|with|without|and)\s+leads?\b(?!\s+to)",
+    re.IGNORECASE,
+)
+KEPT_SYNONYMS = {
+    "Reached this machine (UTC)": "a released column of a CSV file",
+    "A compiler turns source code into machine instructions.": "a probe of the language model",
+    "not a default for leads": "an error in a peer's bytes",
+}
 
 
 def _sentences(node: ast.AST) -> Iterator[str]:
-    """Yield the strings with a space, except docstrings and SQL."""
+    """Yield the strings with a space, except docstrings, SQL and the words for pipes."""
+    if isinstance(node, ast.keyword) and node.arg == "piped":
+        return
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
         return
     children = list(ast.iter_child_nodes(node))
@@ -54,6 +67,24 @@ def test_no_message_says_circle() -> None:
     sources = (path.read_text("utf-8") for top in ("cli", "pknd/pknd") for path in (ROOT / top).rglob("*.py"))
     trees = (ast.parse(one) for one in sources if "circle" in one.lower() and quoted.search(one))
     assert {text for tree in trees for text in _sentences(tree) if CIRCLE.search(text)} == SENT_TO_PEERS
+
+
+@pytest.mark.slow
+def test_no_message_uses_a_synonym() -> None:
+    paths = (path for top in ("cli", "pknd", "protocol") for path in (ROOT / top).rglob("*.py"))
+    sources = (path.read_text("utf-8") for path in paths)
+    trees = (ast.parse(source) for source in sources if SYNONYM.search(source))
+    assert {text for tree in trees for text in _sentences(tree) if SYNONYM.search(text)} == set(KEPT_SYNONYMS)
+
+
+def test_no_help_uses_a_synonym() -> None:
+    assert [match[0] for text in _helps(pkn) for match in SYNONYM.finditer(text)] == []
+
+
+@pytest.mark.parametrize("page", ["commands.md", "configuration.md", "control-api.md", "openapi.json"])
+def test_no_generated_reference_uses_a_synonym(page: str) -> None:
+    lines = (ROOT / "docs" / page).read_text("utf-8").splitlines()
+    assert [line for line in lines if SYNONYM.search(line)] == []
 
 
 def test_help_says_circle_only_as_another_name() -> None:

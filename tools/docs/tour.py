@@ -39,6 +39,8 @@ _HOME = r"/home/\1/.local/share/pkn"
 _COMMAND_SECONDS = 60
 _ERASE_LINES = re.compile(r"\x1b\[(\d+)A")
 _END_MARK = b"\0"
+_PROBES = {"pkn news": "pkn news --peek", "pkn peers": "pkn peers | cat"}
+"""Commands to poll with. News are shown once, and only the piped table counts a peer's items."""
 
 PAGE_OF_ANNA = """# Sourdough
 
@@ -63,7 +65,7 @@ class Step:
 FIRST_STEPS = (
     Step("anna", "pkn up --name Anna"),
     Step("carla", "pkn up --name Carla"),
-    Step("carla", "pkn peers", shows="Anna.*online"),
+    Step("carla", "pkn peers", shows="Anna.*{anna}.*online"),
     Step("carla", "pkn trust {anna} --yes"),
     Step("anna", "pkn trust {carla} --yes"),
     Step(
@@ -97,7 +99,7 @@ STEPS = (
     Step(
         "bruno", "pkn up --name Bruno", text="Bruno starts his. On a local network the two find each other."
     ),
-    Step("bruno", "pkn peers", shows="Anna.*online"),
+    Step("bruno", "pkn peers", shows="{anna}.*online.* ms +20 +mdns"),
     Step(
         "bruno",
         "pkn query golf ball dimples --limit 1",
@@ -175,11 +177,10 @@ class Tour:
 
     def _until_shown(self, step: Step, command: str) -> str:
         deadline = time.monotonic() + _DEADLINE_SECONDS
-        # News are shown once, so the first look must not take them.
-        asked = f"{command} --peek" if command == "pkn news" else command
+        asked = _PROBES.get(command, command)
         while True:
             shown = self._type(step.who, asked)
-            if re.search(step.shows, shown):
+            if re.search(self._filled(step.shows), shown):
                 return shown if asked == command else self._type(step.who, command)
             if time.monotonic() > deadline:
                 raise TourFailed(f"{command} did not show {step.shows!r}: {shown}")
@@ -233,7 +234,8 @@ class Tour:
             **os.environ,
             "PATH": f"{PKN.parent}{os.pathsep}{os.environ.get('PATH', '')}",
             "PKN_HOME": str(self.folder / f"home-{who}"),
-            "NO_COLOR": "",
+            # A page has no colours, so a diff needs its signs.
+            "NO_COLOR": "1" if command.startswith("pkn diff") else "",
             "TERM": "xterm",
             "PAGER": "cat",
             "COLUMNS": str(COLUMNS),

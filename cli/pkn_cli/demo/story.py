@@ -9,10 +9,12 @@ from pkn_cli.demo.people import Person, run_in_parallel, wait_for
 _GARDEN_BY_NAME = {"Anna": "flying", "Carla": "nature", "Bea": "sailing"}
 NAMES = tuple(_GARDEN_BY_NAME)
 INTRODUCTION = "Carla is a friend of Anna and of Bea. Anna has never heard of Bea."
-PUBLISH = ("publish", "-m", "Feed the starter at night.", "--title", "Sourdough", "--to", "public")
-QUERY = ("query", "starter")
-"""A query that only Bea's new note answers."""
+_TITLE = "Sourdough"
+PUBLISH = ("publish", "-m", "Feed the starter at night.", "--title", _TITLE, "--to", "public")
+QUERY = ("query", "sourdough", "starter")
 SHOW = ("show", "1")
+# Sample notes match too, and would push the story off the screen.
+_BEST_RESULT_QUERY = (*QUERY, "--limit", "1")
 
 
 def prepare(anna: Person, carla: Person, bea: Person) -> None:
@@ -35,7 +37,7 @@ def play(
     run_command(carla, "peers")
     run_command(bea, *PUBLISH)
     wait_for("Bea's note to reach Anna", lambda: _has_note(anna))
-    run_command(anna, *QUERY)
+    run_command(anna, *_BEST_RESULT_QUERY)
     # A result's number works only on a terminal.
     if on_terminal:
         run_command(anna, *SHOW)
@@ -47,4 +49,5 @@ def _start_with_sample_notes(person: Person) -> None:
 
 
 def _has_note(person: Person) -> bool:
-    return any(hit["have_payload"] for hit in person.json(*QUERY, "--as-typed")["hits"])
+    hits = person.json(*_BEST_RESULT_QUERY)["hits"]
+    return any(hit["title"] == _TITLE and hit["have_payload"] for hit in hits)

@@ -23,10 +23,10 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
             ("name", sanitized(person.name or "") if person.trust is Trust.SELF else ""),
             ("id", sanitized(person.id) if show_key else ""),
             ("fingerprint", sanitized(person.fingerprint)),
-            ("trust", trust_line(person)),
+            (wording("relation", piped="trust"), trust_line(person)),
             (
                 "here",
-                f"{count(person.items, 'item')}, {count(person.devices, 'device')}, "
+                f"{count(person.items, 'item')}, {count(person.devices, wording('computer', piped='device'))}, "
                 f"{describe_last_seen(person)}",
             ),
         ]

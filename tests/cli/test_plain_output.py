@@ -1,0 +1,115 @@
+"""A terminal gets plain words and no ids. A pipe gets the released columns and fields."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.people import Announcement, Peers, PeerState, Trust
+from pkn_protocol.control.query import QueryResult
+from tests.cli.conftest import Run, Terminal
+from tests.cli.daemon import FakeDaemon
+from tests.cli.shapes import DETAIL, HIT, ITEM, NOW, PEER, STATUS
+
+Screen = Callable[..., list[str]]
+TWO_DAYS_AGO = NOW - 2 * 86_400_000
+NOTE = replace(
+    DETAIL,
+    time=TWO_DAYS_AGO,
+    author_name="Carla",
+    author_claimed=False,
+    trust=Trust.TRUSTED,
+    distance=1,
+    tags=(),
+)
+
+
+@pytest.fixture
+def screen(on_terminal: Terminal) -> Screen:
+    def lines_of(*words: str) -> list[str]:
+        status, shown = on_terminal(*words, NO_COLOR="1", COLUMNS="80")
+        assert status == 0, shown
+        return shown.splitlines()
+
+    return lines_of
+
+
+def cells(line: str) -> list[str]:
+    return re.split("  +", line)
+
+
+def test_peers_begins_with_names_and_says_how_and_when(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
+    friend = replace(PEER, petname="Bea", trust=Trust.TRUSTED, way="relayed", through="Carla")
+    absent = replace(friend, petname="Emil", state=PeerState.OFFLINE, last_seen=TWO_DAYS_AGO)
+    daemon.on("GET", "/v1/peers", Peers((friend, absent), (), Announcement.SEEN))
+    assert [cells(line)[:4] for line in screen("peers")] == [
+        ["name", "relation", "connection", "last seen"],
+        ["Bea", "friend", "online, through Carla", "now"],
+        ["Emil", "friend", "not connected", "2 days ago"],
+    ]
+    header, _, piped = map(cells, run("peers").stdout.splitlines())
+    assert header == ["device", "name", "person", "trust", "state", "rtt", "items", "found"]
+    assert piped[3:5] == ["trusted", "seen 2 d ago"]
+
+
+def test_connect_waits_for_the_name(daemon: FakeDaemon, screen: Screen) -> None:
+    daemon.on("POST", "/v1/peers/connect", replace(PEER, name=None))
+    daemon.on("GET", f"/v1/peers/{PEER.device}", PEER)
+    assert screen("connect", "127.0.0.1")[0] == "Connected to ~Bea (claimed) · stranger"
+
+
+def test_show_has_ids_only_on_request(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
+    daemon.on("GET", "/v1/items/x", replace(NOTE, title="Rye", text="Keep it warm.", audience="trusted"))
+    assert screen("show", "x") == [
+        "Rye",
+        "Carla · friend · 2 days ago · shared with friends",
+        "",
+        "Keep it warm.",
+    ]
+    assert ["item", ITEM] in map(cells, screen("show", "x", "--ids"))
+    assert "\nh2kq7xmv3a · Carla · distance 1 · 2 d ago · trusted\nitem " in run("show", "x").stdout
+
+
+def test_show_keeps_its_warnings(daemon: FakeDaemon, screen: Screen) -> None:
+    daemon.on("GET", "/v1/items/x", replace(NOTE, trashed=TWO_DAYS_AGO, unconfirmed_since=TWO_DAYS_AGO))
+    shown = " ".join(screen("show", "x"))
+    assert "moved to the trash" in shown and "may have changed or deleted it" in shown
+
+
+@pytest.mark.parametrize(
+    ("silent", "ending"),
+    [
+        (
+            (),
+            [
+                "results may be missing: Emil was not reached",
+                "to send aero a question: pkn ask drag --to aero",
+            ],
+        ),
+        (("Carla",), ["not complete: Carla did not answer; Emil was not reached; --timeout 20 waits longer"]),
+    ],
+)
+def test_query_gives_every_warning_and_one_advice(
+    silent: tuple[str, ...], ending: list[str], daemon: FakeDaemon, screen: Screen
+) -> None:
+    hit = replace(HIT, trust=Trust.TRUSTED, distance=1, time=time.time_ns() // 1_000_000)
+    result = QueryResult("drag", not silent, 2, 1, 1, 2.5, (hit,), asked=("Carla",), silent=silent)
+    result = replace(result, offline=("Emil",), askable=("aero", "trusted"), meaning_may_help=True)
+    daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
+    lines = screen("query", "drag", "--timeout", "10")
+    assert "· friend · just now" in lines[1]
+    assert " ".join(lines).endswith(" ".join(["1 result; the search went to Carla", *ending]))
+
+
+def test_status_leaves_technical_fields_to_a_pipe(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
+    daemon.on("GET", "/v1/status", STATUS)
+    shown = " ".join(screen("status"))
+    piped = run("status").stdout
+    assert "other computer" in shown
+    for word in ("records", "pknd", "process"):
+        assert word in piped and word not in shown
