@@ -16,6 +16,7 @@ from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 
 def print_person(person: Person, *, show_key: bool = True) -> None:
     """Print everything known about a person, including the fingerprint; `show_key` adds the id."""
+    computers = count(person.devices, wording("computer", piped="device"))
     print_fields(
         [
             ("you call them", sanitized(person.petname or "")),
@@ -26,8 +27,7 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
             (wording("relation", piped="trust"), trust_line(person)),
             (
                 "here",
-                f"{count(person.items, 'item')}, {count(person.devices, wording('computer', piped='device'))}, "
-                f"{describe_last_seen(person)}",
+                f"{count(person.items, 'item')}, {computers}, {describe_last_seen(person)}",
             ),
         ]
     )
