@@ -311,8 +311,7 @@ def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str,
     if not item_filter.attachments:
         clauses.append(no_attachment_sql(alias))
     if not item_filter.in_transit:
-        # One term: each further one lowers SQLite's estimate of rows, until it sorts a whole folder.
-        clauses.append(f"({not_in_transit_sql(alias)} AND {not_own_referral_sql(alias)}) IS TRUE")
+        clauses += [not_in_transit_sql(alias), not_own_referral_sql(alias)]
     if not item_filter.private:
         clauses.append(f"{alias}.audience IS NOT 'private'")
     if not item_filter.feeds:

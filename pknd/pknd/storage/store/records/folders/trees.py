@@ -136,9 +136,10 @@ class TreeReader:
         ) + exclude_circles_clause(excluded_circles)
         clause, values = filter_clauses(item_filter)
         self._parameters = (*values, *self._scope_values)
+        # The filter is one term. Each further term lowers SQLite's estimate of rows, until it sorts a folder.
         self._from_clause = (
             "item_state CROSS JOIN record ON record.rowid = item_state.record"
-            f" WHERE live AND NOT attached AND {clause}{self._scope_clause}"
+            f" WHERE live AND NOT attached AND ({clause}) IS TRUE{self._scope_clause}"
         )
 
     def children(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Child]:
