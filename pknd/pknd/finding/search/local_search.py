@@ -13,6 +13,7 @@ from pkn_protocol.search.variants import VariantGroup, Variants
 from pkn_protocol.text.languages import STEMMERS
 from pknd.finding.search.far_reranking import hits_to_collect
 from pknd.finding.search.matching.accents import with_accent_variants
+from pknd.finding.search.matching.affixes import with_affixed_forms
 from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.local import statistics_for_peers
 from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, MatcherFactory
@@ -214,6 +215,7 @@ def _prepare_for_peers(state: QueryState, matcher: Matcher, *, as_typed: bool) -
     state.sent_to_peers = sent_part(
         plain, statistics_for_peers(matcher.db, plain, matcher.index, matcher.excluded)
     )
+    plain = with_affixed_forms(plain, STEMMERS, None)
     plain = with_accent_variants(plain, STEMMERS, None)
     terms = tuple(
         Term(

@@ -32,6 +32,7 @@ from pkn_protocol.search.query import BadQuery, Query, parse_query, straighten_q
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pknd.finding.search.matching.accents import with_accent_variants
+from pknd.finding.search.matching.affixes import with_affixed_forms
 from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.local import LocalHit, filter_documents
@@ -210,6 +211,7 @@ def _parse_question(
         query = parse_query(straighten_quotes(title).translate(_OPERATORS_TO_SPACES_TABLE), langs)
     except BadQuery:
         return None
+    query = with_affixed_forms(query, langs, index)
     query = with_accent_variants(query, langs, index)
     # Asking and passing on must not make a word more common, nor the notes seem longer.
     lengths = dict(db.execute(_QUESTION_LENGTHS_SQL).fetchall())

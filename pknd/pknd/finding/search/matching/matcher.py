@@ -30,6 +30,7 @@ from pknd.finding.search.matching.query_parsing import ParsedQuery, parse_and_ex
 from pknd.finding.search.matching.strangers import ExcludedDocuments, ExclusionCache
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.typed_order import WordOrderBooster
+from pknd.finding.search.matching.typed_spelling import MAX_EXAMINED_MATCHES, SpellingCheck
 from pknd.finding.search.matching.whole_codes import boost_exact_codes
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.settings import Config
@@ -137,9 +138,13 @@ class Matcher:
             hits = rescore_by_full_texts(
                 db, hits, query, statistics, text_of=text_of, doubted=self._doubted_authors(), index=index
             )
+        spelling_check = SpellingCheck(db, query, statistics, text_of)
+        wide_ranker = self._make_ranker(statistics, filters, MAX_EXAMINED_MATCHES)
+        hits = spelling_check.add_displaced_hits(hits, wide_ranker, limit)
         hits = add_split_compound_hits(db, hits, parsed_query.split_compounds, query, statistics, ranker)
         hits, compound_docs = self._add_compound_hits(hits, parsed_query, ranker, limit)
         hits = WordOrderBooster(query, statistics).boost_hits(db, index, hits, text_of, ranker)
+        hits = spelling_check.demote_other_spellings(hits)
         comments: CommentsByItem = {}
         if in_comments:
             hits, comments = self._add_comment_hits(hits, query, statistics, filters)

@@ -20,6 +20,7 @@ from pkn_protocol.text.vocabulary import listed_form
 from pkn_protocol.values import value_class
 from pknd.finding.search.matching import dictionary
 from pknd.finding.search.matching.accents import accented_stems, with_accent_variants
+from pknd.finding.search.matching.affixes import with_affixed_forms
 from pknd.finding.search.matching.compounds import SplitCompound, add_joined_spellings, find_split_compounds
 from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.texts import TextLoader
@@ -213,6 +214,7 @@ def parse_and_expand(
 
     query = parse_query(query_text, langs, complete)
     query = replace(query, expansion_words=tuple(chain(*completions.values())))
+    query = with_affixed_forms(query, langs, index)
     query = add_joined_spellings(index, with_accent_variants(query, langs, index), langs)
     index.prefetch((*query.keys, name_key(hash_title(query_text))))
     unknown = unknown_words(query, index)

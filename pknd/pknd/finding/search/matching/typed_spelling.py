@@ -1,0 +1,179 @@
+"""Ranking of the typed spelling first, as of "zählen" before "zahlen" (SPEC, Search, The typed spelling).
+
+The index has stems without accents, so only an item's text tells the two apart. An item loses score if its
+text has a word only in another spelling. An item whose text is missing loses nothing.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Sequence
+from functools import cache
+from itertools import chain
+from unicodedata import normalize
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.query import Query, Term
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.affixes import HEBREW_WORD
+from pkn_protocol.text.forms import without_points
+from pkn_protocol.text.languages import primary
+from pkn_protocol.text.normal import without_accents
+from pkn_protocol.text.whole import tokens_with
+from pknd.finding.search.matching.local import LocalHit, Ranker
+from pknd.finding.search.matching.texts import PartialText, TextLoader, indexed_item
+from pknd.storage.store.records.lookup import StoredRecord
+
+MAX_EXAMINED_MATCHES = 200
+"""Number of matches that are searched for the typed spelling, if the first ones have another."""
+_FULL_PENALTY = 0.9
+"""Loss for the typed letters with other accents. It outweighs a match in the title."""
+_MILD_PENALTY = 0.5
+"""Loss for a spelling that may well be the same word, as "Haus" for `Häuser` or "café" for `cafe`."""
+_MAX_TERMS = 4
+"""In a longer query, the other words tell which word is meant."""
+_MAX_SCANNED_CHARS = 1024 * 1024
+"""Total length of the texts that one query scans, which takes some tens of milliseconds."""
+_ACCENTED_BLOCKS = (range(0xC0, 0x530), range(0x1E00, 0x2000))
+"""The code points of the Latin, Greek and Cyrillic letters beyond ASCII."""
+_LATIN_ACCENTED_LETTER = re.compile("[\u00c0-\u024f\u0300-\u036f\u1e00-\u1eff]")
+
+
+class SpellingCheck:
+    """Comparison of one query's words with their spellings in the texts of its hits."""
+
+    def __init__(
+        self, db: sqlite3.Connection, query: Query, statistics: Statistics, text_of: TextLoader
+    ) -> None:
+        self._db = db
+        self._query = query
+        self._text_of = text_of
+        self._shares = _weight_shares(query, statistics)
+        self._intended = {term for term in self._shares if _has_accents(term.word)}
+        """The terms whose spelling counts. People omit accents, so a plain word counts once a text has it."""
+        self._penalties_by_doc: dict[int, dict[Term, float]] = {}
+        self._chars_left = _MAX_SCANNED_CHARS
+
+    def add_displaced_hits(self, hits: list[LocalHit], wide_ranker: Ranker, limit: int) -> list[LocalHit]:
+        """Add the matches with the typed spelling that other spellings have kept out of the best `limit`."""
+        free_places = sum(factor < 1 for factor in self._factors(hits))
+        if not free_places or not limit <= len(hits) < MAX_EXAMINED_MATCHES:
+            return hits
+        known_docs = {hit.stored.rowid for hit in hits}
+        displaced_hits: list[LocalHit] = []
+        for hit in wide_ranker(self._query):
+            if len(displaced_hits) == free_places or self._chars_left <= 0:
+                break
+            if hit.stored.rowid not in known_docs and self.factor_for(hit.stored) == 1:
+                displaced_hits.append(hit)
+        return hits + displaced_hits
+
+    def demote_other_spellings(self, hits: Sequence[LocalHit]) -> list[LocalHit]:
+        return [
+            hit.with_score(hit.rank.text * factor) if factor < 1 else hit
+            for hit, factor in zip(hits, self._factors(hits), strict=True)
+        ]
+
+    def factor_for(self, stored: StoredRecord) -> float:
+        """Return the factor of an item's text score, which is 1 unless the item has another spelling."""
+        penalties = self._penalties(stored).items()
+        return 1 - sum(self._shares[term] * penalty for term, penalty in penalties if term in self._intended)
+
+    def _factors(self, hits: Sequence[LocalHit]) -> list[float]:
+        could_differ = any(_may_have_other_spellings(body_of(hit.stored.record)) for hit in hits)
+        if self._query.text.isascii() and not could_differ:
+            return [1.0] * len(hits)
+        for hit in hits:
+            self._intended.update(
+                term for term, penalty in self._penalties(hit.stored).items() if not penalty
+            )
+        return [self.factor_for(hit.stored) for hit in hits]
+
+    def _penalties(self, stored: StoredRecord) -> dict[Term, float]:
+        if stored.rowid not in self._penalties_by_doc:
+            self._penalties_by_doc[stored.rowid] = self._compare_spellings(stored)
+        return self._penalties_by_doc[stored.rowid]
+
+    def _compare_spellings(self, stored: StoredRecord) -> dict[Term, float]:
+        """Map each term that an item's text has to the penalty of its best spelling there."""
+        if not (self._shares and stored.rowid) or self._chars_left <= 0:
+            return {}
+        text = self._text_of(self._db, stored)
+        self._chars_left -= len(text or "")
+        if text is None or isinstance(text, PartialText):
+            return {}
+        item = indexed_item(self._db, stored)
+        text = normalize("NFC", " ".join((item.title, *item.tags, item.name or "", text)).casefold())
+        penalties = {term: _least_penalty(term, text, analysed_as(item)) for term in self._shares}
+        return {term: penalty for term, penalty in penalties.items() if penalty is not None}
+
+
+def _weight_shares(query: Query, statistics: Statistics) -> dict[Term, float]:
+    """Map each term that may match another spelling to its share of the query's weight."""
+    terms = set(query.content_terms or query.terms)
+    if len(terms) > _MAX_TERMS:
+        return {}
+    weights = dict(zip(query.terms, statistics.weights(), strict=True))
+    total_weight = sum(weights.values())
+    return {
+        term: weight / total_weight
+        for term, weight in weights.items()
+        if term in terms
+        and term.word.isalpha()
+        and (term.word.isascii() or _has_accents(term.word) or HEBREW_WORD.fullmatch(term.word))
+    }
+
+
+def _has_accents(word: str) -> bool:
+    return without_accents(word) != word
+
+
+def _may_have_other_spellings(item: Item) -> bool:
+    """Guess by its summary whether a text has accents, so that a search of English notes reads no texts."""
+    if primary(item.lang or "en") != "en":
+        return True
+    beginning = item.title + item.excerpt
+    return not beginning.isascii() and _LATIN_ACCENTED_LETTER.search(beginning) is not None
+
+
+def _least_penalty(term: Term, text: str, lang: str) -> float | None:
+    """Return the penalty of a term's best spelling in a case-folded text, or None if the text has none."""
+    if HEBREW_WORD.fullmatch(term.word):
+        words = {word for word in HEBREW_WORD.findall(without_points(text)) if word.endswith(term.word)}
+    else:
+        words = set(_words_beginning_with(without_accents(term.word)[0]).findall(text))
+    if term.word in words:
+        return 0.0
+    return min((_penalty(term.word, word) for word in tokens_with(words, lang, term.stems)), default=None)
+
+
+def _penalty(typed: str, written: str) -> float:
+    """Judge a written word that matches a typed one but differs from it."""
+    if HEBREW_WORD.fullmatch(typed):
+        return _MILD_PENALTY
+    if without_accents(typed) == without_accents(written):
+        return _FULL_PENALTY if _has_accents(typed) else _MILD_PENALTY
+    # Another form of the word: "zählt" leaves `zählen` at its ending, and "zahlt" at an accent.
+    for typed_letter, written_letter in zip(typed, written, strict=False):
+        if typed_letter != written_letter:
+            return _MILD_PENALTY if without_accents(typed_letter) == without_accents(written_letter) else 0.0
+    return 0.0
+
+
+def _words_beginning_with(plain_letter: str) -> re.Pattern[str]:
+    letters = plain_letter + _accented_letters().get(plain_letter, "")
+    # With the letter before the check of the word's start, the scan can skip all other letters.
+    return re.compile(rf"[{letters}](?<![^\W_].)[^\W_]*")
+
+
+@cache
+def _accented_letters() -> dict[str, str]:
+    """Map each plain letter to its variants with accents."""
+    variants: dict[str, str] = {}
+    for letter in filter(str.isalpha, map(chr, chain(*_ACCENTED_BLOCKS))):
+        plain_letter = without_accents(letter)[0]
+        variants[plain_letter] = variants.get(plain_letter, "") + letter
+    return variants
