@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Sequence
-from dataclasses import replace
 
 import click
 
@@ -18,9 +16,7 @@ from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import listed_id
-from pkn_cli.output.news import print_news
-from pkn_cli.output.references import claimed_name, key_ref
-from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.news import format_people_news, print_news
 from pkn_cli.output.sign_offs import print_read_requests
 from pkn_cli.output.tables import line_number
 from pkn_protocol.control.news import (
@@ -29,11 +25,11 @@ from pkn_protocol.control.news import (
     MARK_SEEN,
     MAX_LINES,
     NEWS,
-    MemberChange,
     News,
     NewsFilter,
     SeenRequest,
 )
+from pkn_protocol.news_words import people_sentences
 
 
 @command(
@@ -136,59 +132,13 @@ def _follow_news(app: App, news_filter: NewsFilter, *, peek: bool, ready: bool) 
 
 def _print_news_reply(app: App, latest_news: News, *, following: bool) -> None:
     print_read_requests(app, latest_news.to_read)
-    for friend in latest_news.joined:
-        name = sanitized(friend.name) or key_ref(friend.id)
-        event = (
-            f"{name} let you in by their invitation"
-            if friend.inviter
-            else f"{name} joined by your invitation"
-        )
-        app.say_wrapped(f"{event}; you trust each other now")
-    _print_member_changes(app, latest_news.members)
-    for role_change in latest_news.roles:
-        app.say_wrapped(
-            sanitized(f"{role_change.admin} changed your role in {role_change.circle} to {role_change.role}")
-        )
-    for removal in latest_news.refused:
-        app.say_wrapped(
-            sanitized(
-                f"{removal.remover} tried to remove {', '.join(removal.people)} from {removal.circle};"
-                f" this computer refused that, because {removal.remover} had been removed or demoted"
-            )
-        )
-    for truster in latest_news.trusting:
-        name = claimed_name(truster.name) if truster.name else key_ref(truster.id)
-        app.say_wrapped(f"{name} trusts you; to trust them back: {typed('trust {}', key_ref(truster.id))}")
+    for sentence in people_sentences(latest_news):
+        app.say_wrapped(format_people_news(sentence))
     show_line_numbers = not following and remember_items(
         app.home, [listed_id(line.item) for line in latest_news.lines]
     )
     for number, line in enumerate(latest_news.lines, 1):
         print_news(line, line_number(number, len(latest_news.lines)) if show_line_numbers else "")
-
-
-def _print_member_changes(app: App, changes: Sequence[MemberChange]) -> None:
-    newcomers: dict[str, list[str]] = {}
-    for change in changes:
-        name = claimed_name(change.name) if change.claimed else sanitized(change.name)
-        circle = sanitized(change.circle)
-        if change.present:
-            newcomers.setdefault(circle, []).append("you" if change.own else name)
-            continue
-        cause = sanitized(replace(change, name=name).cause)
-        if change.own or change.added_by or not (cause or change.asked):
-            subject = "you are" if change.own else f"{name} is"
-            app.say_wrapped(f"{subject} no longer in {circle}" + (f": {cause}" if cause else ""))
-        else:
-            app.say_wrapped(f"{cause} from {circle}" if cause else f"{name} has left {circle}")
-        if change.ends_links:
-            app.say_wrapped(f"the links to {circle} no longer work; make a new one for newcomers")
-        if change.trusted:
-            untrust_command = typed("untrust {}", key_ref(change.id))
-            app.say_wrapped(
-                f"{name} still reads all that you publish to trusted people; to end that: {untrust_command}"
-            )
-    for circle, names in newcomers.items():
-        app.say_wrapped(f"{', '.join(names)} joined {circle}")
 
 
 def _mark_seen(app: App, latest_news: News, circle: str | None) -> None:

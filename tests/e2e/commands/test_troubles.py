@@ -43,7 +43,7 @@ def told(node: InsideNode, code: str, *, is_fault: bool = True) -> dict[str, Any
     doctor = node.run("doctor", "--json")
     [check] = [check for check in json.loads(doctor.stdout)["checks"] if check["check"] == code]
     assert doctor.returncode == is_fault and check["since"] == pytest.approx(alert["since"], abs=1000)
-    assert (f'data-alert="{code}"' in view(node, "/")) == is_fault
+    assert (f'data-alert="{code}"' in view(node, "/notices")) == is_fault
     return dict(alert)
 
 
@@ -149,10 +149,11 @@ def test_the_browser_tells_two_defaults_until_they_are_chosen_or_dismissed(anna)
     assert anna.pkn("status")["defaults"] == []
     # It would count from the next start on.
     anna.pkn("config", "set", "listen", "192.0.2.1:7867")
-    assert "Hide from strangers" in view(anna, "/") and "asks your router" in view(anna, "/")
+    assert "Strangers may see" in view(anna, "/")
+    assert "Hide from strangers" in view(anna, "/notices") and "asks your router" in view(anna, "/notices")
     view(anna, "/machine", open_port="false")
     assert [default["setting"] for default in anna.pkn("status")["defaults"]] == ["hidden"]
-    assert "can see your name" not in view(anna, "/machine/defaults", done="")
+    assert "Strangers may see" not in view(anna, "/machine/defaults", done="")
 
 
 def test_a_deleted_socket_file_comes_back(anna):

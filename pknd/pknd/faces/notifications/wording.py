@@ -14,8 +14,9 @@ from pkn_protocol.control.items import Comment
 from pkn_protocol.control.news import ERASURE_LATE, LATE, NewsLine
 from pkn_protocol.control.sign_offs import ReadRequest
 from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.news_words import action_of, quote_of
 from pkn_protocol.values import value_class
-from pknd.faces.news_words import describe_news
+from pknd.faces.news_links import news_address
 
 _MAX_TITLE_CHARS = 120
 _MAX_BODY_CHARS = 200
@@ -37,14 +38,14 @@ class Notification:
 
 def news_notification(line: NewsLine, *, is_restricted: bool) -> Notification:
     """Build the notification for a line of news. `is_restricted` hides its title and quotation."""
-    wording = describe_news(line)
-    action = f"{_author_name(line.by or line.comment or line.item)} {wording.action}"
+    address = news_address(line)
+    action = f"{_author_name(line.by or line.comment or line.item)} {action_of(line)}"
     if is_restricted:
-        return _plain_notification(f"{action} {_HIDDEN_TITLE_PLACEHOLDER}", "", wording.address)
+        return _plain_notification(f"{action} {_HIDDEN_TITLE_PLACEHOLDER}", "", address)
     # The system would keep the erased words that such a title may have.
     title = "a page" if line.event in (LATE, ERASURE_LATE) else line.item.title
     return _plain_notification(
-        f"{action} {title}", line.event_words[1] if line.event else wording.quote, wording.address
+        f"{action} {title}", line.event_words[1] if line.event else quote_of(line), address
     )
 
 

@@ -20,14 +20,13 @@ from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import range_explanation
-from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail
+from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail, ShareBy
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
-from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.records.ids import did_key
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
-from pknd.faces.news_words import describe_news
 from pknd.faces.services import Services
 from pknd.faces.web import static_files
 from pknd.faces.web.common import icons
@@ -238,7 +237,7 @@ class KnownPeople:
             [self.member_name(member) for member in people if self.me is None or member.id != self.me.id]
         )
 
-    def comment_speaker(self, comment: Comment) -> Speaker:
+    def comment_speaker(self, comment: Comment | Contributor | ShareBy) -> Speaker:
         """Describe the author of a comment. For a forwarded comment, describe the original writer."""
         commenter = self.speaker_by_id(
             comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
@@ -328,7 +327,6 @@ class Face:
             "counted": amounts.count,
             "undelivered_words": undelivered_words,
             "way": link_for_hint,
-            "news_entry": describe_news,
             "with_mentions": link_mentions,
             "in_words": with_advice,
         }
@@ -369,7 +367,7 @@ class Face:
             "collection/tree",
             "verdicts",
         )
-        for name in (*shared_templates, "home", "news", "alerts", "search", "found"):
+        for name in (*shared_templates, "home", "news", "notices/top", "search", "found"):
             self._templates.get_template(f"{name}.html")
 
     def revision(self) -> str:

@@ -79,6 +79,9 @@ class TreeView:
         values = {"to": self.circle, "folder": self.folder.path[1:], "title": title, "draft": "new"}
         return "/write?" + urlencode({name: value for name, value in values.items() if value})
 
+    def new_question_address(self) -> str:
+        return f"{self.new_page_address()}&kind=question&onward=1"
+
     def is_front_page(self, item: str) -> bool:
         return any(entry.is_front and cid_text(entry.item) == item for entry in self.folder.entries[:1])
 

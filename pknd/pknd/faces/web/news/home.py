@@ -3,29 +3,41 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any
+from collections.abc import Sequence
 
 from aiohttp import web
 
+from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import News, NewsReason
 from pkn_protocol.control.query import Scope
-from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE
 from pkn_protocol.control.summaries import ListFilter
-from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, form_field, redirect_to
+from pknd.faces.web.common.trees import TreeRoot
+from pknd.faces.web.common.words import format_relative_time, join_with_and
+from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople, digest, form_field, redirect_to
+from pknd.faces.web.news.rows import news_rows, people_rows, shown_feed_entries
+from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
 from pknd.faces.web.questions.listing import questions_digest, urgent_questions
 
 _MAX_NEWS_LINES = 12
 _MAX_RECENT_ITEMS = 5
 _MAX_NUMBER_CHARS = 16
+_MAX_NAMED_RECIPIENTS = 10
+_NOBODY_ONLINE = PageNotice(
+    "nobody-online",
+    Urgency.INFORMATION,
+    "Nobody is online.",
+    "Your writing goes out when somebody is back, or through a team’s mailbox.",
+)
 
 
 def routes() -> list[web.RouteDef]:
     return [
         web.post("/news/seen", _mark_news_seen),
+        web.get("/notices", _show_notices),
         web.get("/events", _stream_home_changes),
     ]
 
@@ -46,33 +58,74 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
     # After the news: the view is renewed only for notes that its digest lacks.
     known_people = await face.known_people_with_counts()
     undelivered_groups = await services.network.deliveries.undelivered()
+    lines = [line for line in news.lines if line.reason is not NewsReason.QUESTION]
+    people_news = people_rows(face, news, on_phone=on_phone)
+    teams = [team for team in await face.joined_circles(counted=True) if team.name not in face.teams_of_two()]
     return face.render(
         request,
         "home.html",
         near=known_people,
-        news=[line for line in news.lines if line.reason is not NewsReason.QUESTION],
+        notices=await _gather_notices(request, known_people, undelivered_groups),
+        news=news_rows(lines, known_people),
+        people_news=people_news,
+        news_heading=_news_heading(news.looked, face.now(), has_news=bool(lines or people_news)),
         upto=news.upto,
-        looked=news.looked,
+        feed_entries=shown_feed_entries(lines),
         left=news.left,
-        unseen=news,
         questions=questions,
         digest=_hash_home_page_state(news, questions_hash, undelivered_groups),
-        undelivered=undelivered_groups,
-        circles=[
-            team for team in await face.joined_circles(counted=True) if team.name not in face.teams_of_two()
+        teams=[
+            (team, TreeRoot(team.name).address(), known_people.other_member_names(team)) for team in teams
         ],
         viewed=await services.library.shelf.recently_viewed(_MAX_RECENT_ITEMS),
         mine=own_items.items,
         notes=sum(person.items for person in known_people.people),
-        **await alerts_context(request),
         strangers=[
             person
             for person in known_people.people
             if person.distance is None and person.online and not person.circles
         ],
-        colleagues_online=any(person.online and person.circles for person in known_people.people),
-        within_reach=_list_query_recipient_names(face),
+        search_readers=_describe_search_readers(_list_query_recipient_names(face)),
     )
+
+
+async def _show_notices(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    undelivered = await face.network.deliveries.undelivered()
+    board = await _gather_notices(request, await face.known_people_with_counts(), undelivered)
+    return face.render(request, "notices/list.html", notices=board)
+
+
+async def _gather_notices(
+    request: web.Request, known_people: KnownPeople, undelivered: Sequence[Undelivered]
+) -> NoticeBoard:
+    notices = await start_page_notices(request)
+    has_notes = any(person.items for person in known_people.people)
+    is_colleague_online = any(person.online and person.circles for person in known_people.people)
+    is_alone = not (is_colleague_online or _list_query_recipient_names(request.app[FACE]))
+    if undelivered:
+        notices.append(delivery_notice(undelivered, _NOBODY_ONLINE.text if is_alone else ""))
+    elif has_notes and is_alone:
+        notices.append(_NOBODY_ONLINE)
+    return NoticeBoard(notices, "/notices")
+
+
+def _news_heading(looked: int | None, now: int, *, has_news: bool) -> str:
+    if looked is None:
+        return "New" if has_news else "Nothing new"
+    time = format_relative_time(looked, now)
+    return f"Since {time}" if has_news else f"Nothing new since {time}"
+
+
+def _describe_search_readers(names: list[str]) -> str:
+    """Say who gets the words of a search. Return "" if no other computer does."""
+    if not names:
+        return ""
+    unnamed_count = len(names) - _MAX_NAMED_RECIPIENTS
+    if unnamed_count > 1:
+        names = [*names[:_MAX_NAMED_RECIPIENTS], f"{unnamed_count} more friends and colleagues"]
+    forwarding = "That computer forwards" if len(names) == 1 else "Their computers forward"
+    return f"{join_with_and(names)} can see your words. {forwarding} them to friends, without your name."
 
 
 def _list_query_recipient_names(face: Face) -> list[str]:
@@ -93,29 +146,6 @@ async def needs_personal_home(face: Face) -> bool:
     if news.roles or news.refused or news.trusting or not all(change.present for change in news.members):
         return True
     return await face.library.identity.needs_name()
-
-
-async def alerts_context(request: web.Request) -> dict[str, Any]:
-    """Gather the template context of alerts.html.
-
-    A phone gets no alerts, because they name file paths and network addresses.
-    """
-    if ON_PHONE in request.app:
-        return {"problems": (), "alerts": ()}
-    services = request.app[FACE].services
-    alerts = [
-        alert
-        for alert in await services.status.alerts()
-        if with_advice(alert.next) or alert.code == NEWER_RELEASE
-    ]
-    undismissed_defaults = await services.status.undismissed_defaults()
-    return {
-        "problems": services.problems(),
-        "alerts": alerts,
-        "open_defaults": undismissed_defaults,
-        "leads": await services.status.undismissed_leads(),
-        "partners_learn": GIVE_LEADS_WARNING,
-    }
 
 
 async def _mark_news_seen(request: web.Request) -> web.StreamResponse:

@@ -13,11 +13,13 @@ from pknd.faces.web.face import (
     COOKIE,
     FACE,
     IN_PLACE_HEADER,
+    ON_PHONE,
     OWN_TURN_COUNT,
     UNREAD_COUNT,
     digest,
     query_number,
 )
+from pknd.faces.web.news.rows import news_rows, people_rows, shown_feed_entries
 
 _ENTRIES_PER_PAGE = 50
 
@@ -72,22 +74,43 @@ async def _show_inbox(request: web.Request) -> web.StreamResponse:
     skip = query_number(request.query, "skip")
     personal = await feed.list_inbox(limit=_ENTRIES_PER_PAGE, bundled=not show_all, skip=skip)
     earlier_lines_limit = min(max(query_number(request.query, "earlier"), _ENTRIES_PER_PAGE), MAX_LINES)
+    earlier = await feed.news(limit=earlier_lines_limit, bundled=not show_all, seen=True)
+    others = [line for line in news.lines if not line.personal]
+    total = await feed.count_unread(bundled=not show_all)
+    end = skip + len(personal)
+    known_people = await face.known_people()
     return face.render(
         request,
         "inbox.html",
-        near=await face.known_people(),
-        personal=personal,
-        skip=skip,
-        total=await feed.count_unread(bundled=not show_all),
-        more_earlier=min(2 * earlier_lines_limit, MAX_LINES) if earlier_lines_limit < MAX_LINES else None,
-        others=[line for line in news.lines if not line.personal],
+        near=known_people,
+        personal=news_rows(personal, known_people),
+        total=total,
+        shown_range=f"{skip + 1} to {end} of {total}" if total > len(personal) else "",
+        next_address=str(request.rel_url.update_query(skip=end)) if total > end else "",
+        others=news_rows(others, known_people),
+        people_news=people_rows(face, news, on_phone=ON_PHONE in request.app),
         upto=news.upto,
-        unseen=news,
-        earlier=await feed.news(limit=earlier_lines_limit, bundled=not show_all, seen=True),
-        every=show_all,
+        feed_entries=shown_feed_entries(others),
+        earlier=news_rows(earlier.lines, known_people),
+        more_earlier=_more_earlier_address(earlier, earlier_lines_limit),
+        offers_notifications=_offers_notifications(request),
         to_read=news.to_read,
         digest=_inbox_digest(news),
     )
+
+
+def _more_earlier_address(earlier: News, limit: int) -> str:
+    if not earlier.left or limit >= MAX_LINES:
+        return ""
+    return f"/inbox?all=1&earlier={min(2 * limit, MAX_LINES)}#earlier"
+
+
+def _offers_notifications(request: web.Request) -> bool:
+    """Tell whether the offer is the view's one notice. Paused sharing is more urgent."""
+    services = request.app[FACE].services
+    if ON_PHONE in request.app or services.status.stale_readers_warning():
+        return False
+    return services.notifications.should_ask
 
 
 async def _stream_inbox_changes(request: web.Request) -> web.StreamResponse:

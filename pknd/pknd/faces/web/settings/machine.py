@@ -13,13 +13,16 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Found, Peers, Trust
 from pkn_protocol.control.references import PAGE_PORT
-from pkn_protocol.control.status import GIVE_LEADS, GIVE_LEADS_WARNING, SettingSource
+from pkn_protocol.control.status import GIVE_LEADS, GIVE_LEADS_WARNING, SettingSource, Status
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import firewall_instructions
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.common.advice import StepLink
+from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.computer import fault_notices
 from pknd.faces.web.settings.login import run_service_command
 
 _NON_CHECKBOX_SETTINGS = (
@@ -39,6 +42,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/machine", _show_settings),
         web.get("/settings", _show_settings),
+        web.get("/machine/notices", _show_notices),
         web.post("/machine", _save_settings),
         web.post("/machine/login", _set_start_at_login),
         web.post("/machine/nightly", _set_backup_folder),
@@ -83,6 +87,7 @@ async def _show_settings(
     except DomainError as error:
         starts_at_login = False
         login_problem = error.message
+    firewall = await asyncio.to_thread(_firewall_advice, peers)
     return face.render(
         request,
         "machine.html",
@@ -94,7 +99,8 @@ async def _show_settings(
         hint=peers.hint,
         partners_learn=GIVE_LEADS_WARNING,
         unreached=peers.unreached,
-        firewall=await asyncio.to_thread(_firewall_advice, peers),
+        firewall=firewall,
+        notices=await _gather_notices(face, status, firewall),
         undelivered=await services.network.deliveries.undelivered(),
         trouble=error_text,
         is_advanced="advanced" in request.query,
@@ -105,6 +111,27 @@ async def _show_settings(
         words_unseen=await services.library.identity.are_recovery_words_unseen(),
         bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
     )
+
+
+async def _show_notices(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    firewall = await asyncio.to_thread(_firewall_advice, await face.network.directory.list_peers())
+    board = await _gather_notices(face, await face.services.status.status(), firewall)
+    return face.render(request, "notices/list.html", notices=board)
+
+
+async def _gather_notices(face: Face, status: Status, firewall_advice: str) -> NoticeBoard:
+    notices = fault_notices(status.problems, status.alerts, back="/machine")
+    if await face.library.identity.are_recovery_words_unseen():
+        advice = "You need them if this computer is lost."
+        link = StepLink("Show them", "/machine#recovery")
+        notices.append(PageNotice("words", Urgency.FAULT, "Write down your recovery words.", advice, link))
+    if firewall_advice and face.team_names() and not status.peers_online:
+        link = StepLink("Let them in", "/machine#firewall")
+        notices.append(
+            PageNotice("firewall", Urgency.FAULT, "A firewall may keep your colleagues out.", link=link)
+        )
+    return NoticeBoard(notices, "/machine/notices")
 
 
 def _firewall_advice(peers: Peers) -> str:

@@ -21,8 +21,9 @@ from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, RoleRequest
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, KnownPeople, form_field, redirect_to
-from pknd.faces.web.news.home import alerts_context, needs_personal_home, show_personal_home
+from pknd.faces.web.news.home import needs_personal_home, show_personal_home
 from pknd.faces.web.news.inbox import is_seen_by_user
+from pknd.faces.web.notices.team import team_notices
 from pknd.faces.web.questions.listing import urgent_questions
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
@@ -48,6 +49,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/", partial(_show_start_page, notices)),
         web.get("/circle", partial(_show_circle_home, notices)),
         web.get("/circle/people", partial(_show_circle_people, notices)),
+        web.get("/circle/notices", _show_circle_notices),
         web.post(f"/circles/{{act:{_ACTION_ROUTE_PATTERN}}}", partial(_handle_action, notices)),
     ]
 
@@ -84,7 +86,8 @@ async def _show_circle_home(
     if other_person := face.teams_of_two().get(circle.name):
         return redirect_to(f"/people/{other_person}")
     known_people = await face.known_people()
-    context = await _common_template_context(face, notices, circle, known_people)
+    context = _common_template_context(notices, circle, known_people)
+    context["notices"] = await team_notices(request, circle, known_people, is_home=circle.joined)
     if not circle.joined:
         return face.render(request, "circle_outside.html", **context)
     is_start_page = face.only_team() == circle.name
@@ -102,17 +105,20 @@ async def _show_circle_home(
         recent=news
         if news and news.lines
         else await recent_change_lines(face, tree_request, limit=_MAX_RECENT_CHANGES),
-        undelivered=[
-            delivery
-            for delivery in await face.network.deliveries.undelivered()
-            if is_start_page or delivery.audience == circle.name
-        ],
+        people_address=_circle_address(circle.name, "/people"),
+        parent_address=_circle_address(circle.team) if circle.team else "",
         questions_for_you=[question for question in questions if question.needs_user],
         questions=[question for question in questions if not question.needs_user],
-        **(await alerts_context(request) if is_start_page else {"alerts": ()}),
         **context,
         **await folder_context(face, tree_request, known_people),
     )
+
+
+async def _show_circle_notices(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    circle = await face.social.circles.circle(request.query.get("name", ""), count_copies=False)
+    board = await team_notices(request, circle, await face.known_people(), is_home=circle.joined)
+    return face.render(request, "notices/list.html", notices=board)
 
 
 async def _show_circle_people(notices: _PendingNotices, request: web.Request) -> web.StreamResponse:
@@ -130,6 +136,7 @@ async def _show_circle_people(notices: _PendingNotices, request: web.Request) ->
     return face.render(
         request,
         "circle_people.html",
+        notices=await team_notices(request, circle, known_people, is_home=False),
         invitations=[invitation for invitation in invitations if invitation.circle == circle.name],
         is_default=(await face.social.settings.setting("default_audience")).value == circle.name,
         older_members_miss=OLDER_MEMBERS_MISS,
@@ -141,7 +148,7 @@ async def _show_circle_people(notices: _PendingNotices, request: web.Request) ->
         ],
         team_others=[member for member in (_members(team) if team else ()) if member.id not in member_ids],
         sections=[(circles[name], _members(circles[name])) for name in circle.sections if name in circles],
-        **await _common_template_context(face, notices, circle, known_people),
+        **_common_template_context(notices, circle, known_people),
     )
 
 
@@ -176,18 +183,16 @@ async def _render_circle_departure_page(request: web.Request) -> web.StreamRespo
     )
 
 
-async def _common_template_context(
-    face: Face, notices: _PendingNotices, circle: Circle, known_people: KnownPeople
+def _common_template_context(
+    notices: _PendingNotices, circle: Circle, known_people: KnownPeople
 ) -> dict[str, Any]:
     people = _members(circle)
     return {
         "circle": circle,
-        "mailbox": await face.services.mailboxes.mailbox(circle.name)
-        if circle.mailbox and circle.joined
-        else None,
         "near": known_people,
         "people": sorted(people, key=lambda member: not member.admin),
         "namesakes": Counter(member.name for member in (*people, *circle.returning, *circle.voided)),
+        "has_admin": any(member.admin for member in people),
         "said": notices.pop(circle.name, ()),
     }
 

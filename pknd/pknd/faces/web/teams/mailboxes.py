@@ -17,6 +17,7 @@ from pkn_protocol.invitations.invitation import BadInvitation
 from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.notices.team import mailbox_form_notices
 
 _FIELDS_REFILLED_ON_ERROR = ("name", "link", "restores", "place", "user", "hint")
 """The fields that a refused form shows again. The password is not among them."""
@@ -53,6 +54,7 @@ async def mailbox_form(
         typed=form_values,
         trouble=failure,
         mailbox=mailbox,
+        mailbox_notices=mailbox_form_notices(mailbox) if mailbox else (),
         is_admin=bool(circle and circle.admin),
     )
 

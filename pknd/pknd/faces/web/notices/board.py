@@ -1,0 +1,76 @@
+"""Notices, and the choice of the one that a view shows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import IntEnum, auto
+from typing import NamedTuple
+
+from pkn_protocol import amounts
+from pkn_protocol.values import value_class
+from pknd.faces.web.common.advice import StepLink
+
+
+class Urgency(IntEnum):
+    """The ranks of notices, the most urgent first."""
+
+    BROKEN = auto()
+    """pkn cannot do its work at all."""
+    DANGER = auto()
+    """Writing may be lost, or may reach the wrong readers."""
+    FAULT = auto()
+    DECISION = auto()
+    INFORMATION = auto()
+
+
+class Answer(NamedTuple):
+    """A button that answers a notice, with the field that it posts."""
+
+    label: str
+    field: str = "done"
+    value: str = ""
+
+
+@value_class
+class PageNotice:
+    """A notice. The top of a view shows `text`, `advice` and `link`, and the list of notices shows all."""
+
+    code: str
+    urgency: Urgency
+    text: str
+    advice: str = ""
+    link: StepLink | None = None
+    explanation: str = ""
+    """The facts that the user must have seen before choosing one of the `answers`."""
+    answers: tuple[Answer, ...] = ()
+    answer_address: str = ""
+    command: str = ""
+    """Advice that needs a terminal."""
+    since: int | None = None
+    always_shown: bool = False
+    """Whether the notice warns about the readers of the view's pages, or says that pages are missing."""
+
+    @property
+    def is_warning(self) -> bool:
+        return self.urgency <= Urgency.FAULT
+
+
+class NoticeBoard:
+    """The notices of one view. `address` is the view that lists them all."""
+
+    def __init__(self, notices: Iterable[PageNotice], address: str) -> None:
+        self.ranked = sorted(notices, key=lambda notice: notice.urgency)
+        self.shown = self.ranked[:1] + [notice for notice in self.ranked[1:] if notice.always_shown]
+        self._address = address
+
+    def links_of(self, notice: PageNotice) -> list[StepLink]:
+        """List the links after a shown notice. The first notice counts those that are not shown."""
+        links = [notice.link] if notice.link else []
+        if notice.explanation:
+            links.append(StepLink("Read and decide", f"{self._address}#{notice.code}"))
+        elif notice.command:
+            links.append(StepLink("Details", self._address))
+        hidden_count = len(self.ranked) - len(self.shown)
+        if hidden_count and notice is self.shown[0]:
+            links.append(StepLink(amounts.count(hidden_count, "more notice"), self._address))
+        return links

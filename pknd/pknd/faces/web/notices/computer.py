@@ -1,0 +1,110 @@
+"""Notices about this computer: faults, open choices on privacy, and writing that has not left it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from aiohttp import web
+
+from pkn_protocol.control.deliveries import Undelivered, undelivered_words
+from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE, Alert, LeadsState, OpenDefault
+from pknd.base.advice import with_advice
+from pknd.faces.web.common.advice import StepLink, link_for_hint
+from pknd.faces.web.common.words import as_sentence
+from pknd.faces.web.face import FACE, ON_PHONE
+from pknd.faces.web.notices.board import Answer, PageNotice, Urgency
+
+_DANGEROUS_ALERTS = frozenset(
+    ("paused", "disk", "copied-home", "hidden-comments", "proxy-bypassed", "circle-disputed", "backup")
+)
+_SETTING_LABELS = {"hidden": "Hide from strangers", "open_port": "Ask the router to open a port"}
+
+
+async def start_page_notices(request: web.Request) -> list[PageNotice]:
+    """List the faults and the open choices. A phone gets none, since they name paths and addresses."""
+    if ON_PHONE in request.app:
+        return []
+    services = request.app[FACE].services
+    alerts = [
+        alert
+        for alert in await services.status.alerts()
+        if with_advice(alert.next) or alert.code == NEWER_RELEASE
+    ]
+    notices = fault_notices(services.problems(), alerts, back="/")
+    if defaults := await services.status.undismissed_defaults():
+        notices.append(_defaults_notice(defaults))
+    if leads := await services.status.undismissed_leads():
+        notices.append(_leads_notice(leads))
+    return notices
+
+
+def fault_notices(problems: Iterable[str], alerts: Iterable[Alert], *, back: str) -> list[PageNotice]:
+    """Convert the daemon's problems and alerts. A button that dismisses one leads to the address `back`."""
+    notices = [PageNotice("problem", Urgency.BROKEN, as_sentence(problem)) for problem in problems]
+    return notices + [_alert_notice(alert, back) for alert in alerts]
+
+
+def delivery_notice(
+    groups: Sequence[Undelivered], advice: str = "", link: StepLink | None = None
+) -> PageNotice:
+    """Build the notice about writing that no other person has yet."""
+    text = " ".join(f"{undelivered_words(group)}." for group in groups)
+    advice = advice or "Another person’s computer has yet to fetch that."
+    return PageNotice("undelivered", Urgency.INFORMATION, text, advice, link)
+
+
+def _alert_notice(alert: Alert, back: str) -> PageNotice:
+    urgency = Urgency.INFORMATION
+    step = alert.hint
+    if with_advice(alert.next):
+        urgency = Urgency.DANGER if alert.code in _DANGEROUS_ALERTS else Urgency.FAULT
+        step = alert.next
+    link = link_for_hint(step)
+    advice = "" if "`" in step else str(step)
+    needs_terminal = link is None and with_advice(step) != advice
+    dismissal = Answer("Dismiss", "back", back)
+    return PageNotice(
+        alert.code,
+        urgency,
+        as_sentence(alert.text),
+        as_sentence(advice),
+        link,
+        answers=(dismissal,) if alert.code == NEWER_RELEASE else (),
+        answer_address="/machine/skip-release",
+        command=with_advice(step) if needs_terminal else "",
+        since=alert.since,
+        always_shown=alert.code == "paused",
+    )
+
+
+def _defaults_notice(defaults: Sequence[OpenDefault]) -> PageNotice:
+    sentences = (
+        f"{as_sentence(default.text)} The setting is “{_SETTING_LABELS[default.setting]}”."
+        for default in defaults
+    )
+    return PageNotice(
+        "defaults",
+        Urgency.DECISION,
+        "Strangers may see this computer.",
+        explanation=" ".join(sentences),
+        answers=(Answer("Change…", "change"), Answer("Got it")),
+        answer_address="/machine/defaults",
+    )
+
+
+def _leads_notice(leads: LeadsState) -> PageNotice:
+    refusal = Answer("Don’t name my friends", "give", "false")
+    if leads.gives:
+        text = "pkn names your friends to others."
+        answers = (refusal, Answer("That’s fine"))
+    else:
+        text = "May pkn name your friends to others?"
+        answers = (Answer("Name my friends", "give", "true"), refusal)
+    return PageNotice(
+        "leads",
+        Urgency.DECISION,
+        text,
+        explanation=GIVE_LEADS_WARNING,
+        answers=answers,
+        answer_address="/machine/leads",
+    )
