@@ -148,6 +148,7 @@ def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: B
     carla.publish("# Holiday\n\nI saw a lathe in a museum.", "--to", "private")
     for words, audience, reader in (("lathe", "my friends", anna), ("kiln", "works", chris)):
         page.goto(urljoin(page.url, f"/search?q={words}"))
+        page.get_by_role("button", name="Ask people").click()
         # Enter must not choose one of two audiences.
         page.get_by_label("Your question").press("Enter")
         page.get_by_label("Your question").fill(f"Who has a {words}?")
@@ -157,12 +158,14 @@ def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: B
         assert reader.pkn("show", page.url.rpartition("/")[2])["passing"]["to_teams"]
 
     page.goto(urljoin(page.url, "/search?q=drill"))
+    page.get_by_role("button", name="Ask people").click()
     page.get_by_label("a colleague or a team").uncheck()
     page.get_by_role("button", name="Ask works").click()
     page.get_by_role("button", name="Let them pass it on").click()
     expect(page.get_by_text("Its readers may pass it on")).to_be_visible()
 
     page.goto(urljoin(page.url, "/search?q=salary&team=works"))
+    page.get_by_role("button", name="Ask people").click()
     page.get_by_role("button", name="Add details").click()
     expect(page.get_by_role("button", name="Publish for works")).to_be_visible()
     expect(page.get_by_label("a colleague or a team")).to_be_checked()

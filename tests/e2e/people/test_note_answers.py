@@ -303,6 +303,7 @@ def test_the_whole_story_in_three_browsers(three, chromium):
         page.get_by_role(role, name=name).first.click()
 
     anna.goto(urljoin(anna.url, f"/search?q={QUESTION}"))
+    press(anna, "Ask people")
     press(anna, "Ask my friends")
     press(carla, "Questions", "link")
     expect(carla.get_by_text("Bea may know: Office kitchen")).to_be_visible()

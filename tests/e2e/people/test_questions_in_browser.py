@@ -9,6 +9,7 @@ from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+from tests.support.page import read_view
 
 pytestmark = pytest.mark.slow
 
@@ -40,6 +41,7 @@ def test_a_search_becomes_a_solution_that_the_next_person_finds(four, chromium):
     visits = [Visit(chromium, node) for node in four]
     anna, carla, dora, bea = (visit.page for visit in visits)
     anna.goto(urljoin(anna.url, f"/search?q={QUESTION}"))
+    press(anna, "Ask people")
     press(anna, "Ask works")
     press(carla, "Pass it on to Bea")
     expect(bea.get_by_text("Anna asks, through Carla")).to_be_visible()
@@ -62,7 +64,14 @@ def test_a_search_becomes_a_solution_that_the_next_person_finds(four, chromium):
 
     dora.goto(urljoin(dora.url, "/search?q=kettle+fuse"))
     expect(dora.locator(".results > li").first).to_contain_text("Solved")
-    expect(dora.locator(".results > li", has_text=title)).to_contain_text("Bea, through Carla, kept by Anna")
+    expect(dora.locator(".solving-answer")).to_contain_text(f"Bea, through Carla, answered: “{title}”")
+    kept_note = dora.locator(".results > li", has=dora.get_by_role("heading", name=title))
+    expect(kept_note).to_contain_text("Bea, through Carla, kept by Anna")
+    expect(dora.locator("#places [data-rows='/'] a:visible")).to_have_text(["Questions and answers"])
+    press(dora, "Questions and answers", "link")
+    expect(dora.locator(".listing a > span")).to_have_text([title, QUESTION])
+    dora.go_back()
+    press(dora, "Ask people")
     dora.get_by_label("Your question").fill("My kettle trips the fuse")
     press(dora, "Ask works")
     expect(dora.get_by_text(f"A similar question is solved: {QUESTION}")).to_be_visible()
@@ -95,3 +104,48 @@ def test_everybody_can_say_no(four, chromium):
     expect(rows).to_have_count(1)
     for visit in visits:
         visit.close()
+
+
+def test_a_phone_shows_results_first_and_folds_the_filters(four, chromium):
+    four[3].publish(NOTE, "--to", "public")
+    four[2].stop()
+    settle()
+    visit = Visit(chromium, four[0], viewport={"width": 390, "height": 844}, has_touch=True, is_mobile=True)
+    page = visit.page
+    page.goto(urljoin(page.url, "/search?q=kettle"))
+    expect(page.locator("#peers")).to_contain_text("went to Carla")
+    assert page.locator(".results > li").first.bounding_box()["y"] <= 220
+    expect(page.locator("input:visible, select:visible")).to_have_count(1)
+    press(page, "Filters")
+    page.get_by_label("Kind").select_option(label="Files")
+    expect(page.get_by_role("button", name="Filters 1")).to_be_visible()
+    expect(page.locator(".results > li")).to_have_count(0)
+    visit.close()
+
+
+def test_enter_publishes_only_in_the_field_that_was_opened_for_it(four, chromium):
+    page = (visit := Visit(chromium, four[0])).page
+    page.goto(urljoin(page.url, "/write?to=works&kind=note&title=Unfinished&text=Half"))
+    page.get_by_label("Tags", exact=True).press("Enter")
+    for view in ("/who", "/search"):
+        page.goto(urljoin(page.url, f"{view}?q=sick+leave"))
+        expect(page.locator("main input:visible")).to_have_count(0)
+    press(page, "Ask people")
+    page.keyboard.press("Enter")
+    page.wait_for_url("**/items/*")
+    settle()
+    assert [item["title"] for item in four[2].pkn("list", "--team", "works")["items"]] == ["sick leave"]
+    visit.close()
+
+
+def test_a_solved_result_shows_the_answer_as_it_was_accepted(four):
+    anna, carla, dora, _ = four
+    question = anna.pkn("ask", "Who has the van?", "--to", "works")["id"]
+    settle()
+    answer = carla.pkn("comment", question, "Ask the cook.")["id"]
+    carla.pkn("edit", answer, "-", text="Ask the **porter**.")
+    settle()
+    anna.pkn("comment", answer, "--solved")
+    settle()
+    for address in ("/search?q=van", "/search?kind=question"):
+        assert "Carla answered: Ask the porter." in read_view(dora, address).text_content()

@@ -331,7 +331,9 @@ class Face:
             "in_words": with_advice,
         }
         self._templates.globals |= {
-            **{function.__name__: function for function in (icons.icon, icons.avatar, icons.tile)},
+            "icon": icons.icon,
+            "avatar": icons.avatar,
+            "tile": icons.tile,
             "kind_icon": icons.kind_icon,
             "static": static_files.address,
             "stage_words": STAGE_WORDS,
@@ -367,7 +369,7 @@ class Face:
             "collection/tree",
             "verdicts",
         )
-        for name in (*shared_templates, "home", "news", "notices/top", "search", "found"):
+        for name in (*shared_templates, "home", "news", "notices/top", "search", "search/results", "found"):
             self._templates.get_template(f"{name}.html")
 
     def revision(self) -> str:

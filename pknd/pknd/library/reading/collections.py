@@ -68,6 +68,8 @@ class FolderListing:
     children: list[Child]
     has_more: bool
     """Whether the folder has more entries than are listed in `children`."""
+    has_questions: bool = False
+    """Whether this is a team's top folder, and `Collections.unfiled_questions` has more of its items."""
 
     @property
     def entries(self) -> list[FolderEntry]:
@@ -244,6 +246,12 @@ class Collections:
 
         return await self._env.store.read(read_branch)
 
+    async def unfiled_questions(self, request: TreeRequest, *, skip: int) -> list[FolderEntry]:
+        """List a team's questions and kept notes that nobody has moved into a folder, the newest first."""
+        return await self._env.store.read(
+            lambda db: self._tree_reader(db, request).unfiled_questions(limit=request.limit, skip=skip)
+        )
+
     async def recent_changes(
         self, request: TreeRequest, *, since: int | None, skip: int, limit: int
     ) -> Changes:
@@ -337,11 +345,17 @@ class Collections:
     ) -> FolderListing:
         if not skip and (listing := listings.get(request)) is not None:
             return listing
-        reader = self._tree_reader(db, request)
+        view = self._publisher.people
         path = checked_folder(request.folder)
+        audience = None if request.circle is None else find_audience(view, request.circle)
+        is_top_of_team = path == TOP and audience in view.circles and audience not in view.teams_of_two
+        reader = self._tree_reader(db, request, questions_apart=is_top_of_team)
+        has_questions = is_top_of_team and bool(reader.unfiled_questions(limit=1))
         limit = request.limit
         children = reader.children(path, limit=limit + 1, skip=skip)
-        listing = FolderListing(path, reader.folder(path).label, children[:limit], len(children) > limit)
+        listing = FolderListing(
+            path, reader.folder(path).label, children[:limit], len(children) > limit, has_questions
+        )
         return listing if skip else listings.setdefault(request, listing)
 
     def _read_branch(
@@ -358,7 +372,12 @@ class Collections:
         return Branch(circle, request.author, listings_along_path, has_reader_role(view, audience))
 
     def _tree_reader(
-        self, db: sqlite3.Connection, request: TreeRequest, *, include_circles: bool = False
+        self,
+        db: sqlite3.Connection,
+        request: TreeRequest,
+        *,
+        include_circles: bool = False,
+        questions_apart: bool = False,
     ) -> TreeReader:
         view = self._publisher.people
         # The author and the folder choose the tree and the place in it.
@@ -371,4 +390,10 @@ class Collections:
         excluded_circles = (
             view.circles if owner == view.me and audience is None and not include_circles else ()
         )
-        return TreeReader(db, replace(record_filter, private=request.private), owner, excluded_circles)
+        return TreeReader(
+            db,
+            replace(record_filter, private=request.private),
+            owner,
+            excluded_circles,
+            questions_apart=questions_apart,
+        )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -12,62 +13,104 @@ from jinja2.runtime import LoopContext
 
 import pknd
 from pkn_protocol import control
+from pkn_protocol.control.meaning import MODEL_BYTES
+from pkn_protocol.invitations.message import InvitationMessage
+from pkn_protocol.news_words import Headline
 from pkn_protocol.text.conflicts import ConflictBlock
 from pknd.faces.notifications.service import Notifications
 from pknd.formats.html.outline import Heading
-from pknd.library.reading.collections import Branch
-from pknd.library.reading.folders import TrashPlan
+from pknd.library.reading.collections import Branch, FolderListing, TeamTree
+from pknd.library.reading.folders import TrashedFolder, TrashPlan
 from pknd.library.reading.recent_changes import Change
 from pknd.storage.backup.envelope import Header
+from pknd.storage.config.settings import SETTINGS
 from pknd.storage.store.private_drafts import DraftFile
-from pknd.storage.store.records.folders.trees import FolderEntry
+from pknd.storage.store.records.folders.trees import Folder, FolderEntry, ListsInUse
 from tests.support.page import Browser, anna, browser, published
 
 __all__ = ["anna", "browser"]
 
 PKND = Path(pknd.__file__).parent
 FOLDERS = (PKND / "faces/web", PKND / "transfer/exporting/site")
-OF_JINJA = {
-    *dir(str),
-    *dir(dict),
-    *dir(LoopContext),
-    *Environment().globals,
-    "loop",
-    "caller",
-    "super",
-    "list",
-}
+JINJA_VARIABLES = {*Environment().globals, "loop", "caller", "super", "self"}
+BUILTIN_MEMBERS = {*dir(str), *dir(dict), *dir(list), *dir(LoopContext)}
+SHOWN_CLASSES = (
+    *(Branch, Change, Folder, FolderEntry, FolderListing, ListsInUse, TeamTree, TrashPlan, TrashedFolder),
+    *(ConflictBlock, DraftFile, Header, Heading, Headline, InvitationMessage, Notifications),
+)
+"""The classes that templates get from outside their own folder and the control API."""
 
 
-def names_in_python(file: Path) -> set[object]:
-    """Collect identifiers and strings, among them the keywords and keys that reach a template."""
-    parts = ("id", "attr", "arg", "name", "value")
-    found = (getattr(node, part, None) for node in ast.walk(ast.parse(file.read_bytes())) for part in parts)
-    return {one for one in found if isinstance(one, str)}
+def python_nodes(folder: Path) -> list[ast.AST]:
+    return [node for file in folder.rglob("*.py") for node in ast.walk(ast.parse(file.read_bytes()))]
 
 
-def unknown_names(folder: Path, planted: str = "") -> set[str]:
-    """Find the variables and attributes in templates that neither the source nor a template defines."""
-    sources = [*folder.rglob("*.py"), *Path(control.__file__).parent.glob("*.py")]
-    shown = (Heading, FolderEntry, Branch, TrashPlan, Change, Header, Notifications, ConflictBlock, DraftFile)
-    sources += [Path(inspect.getfile(one)) for one in shown]
-    known, used = OF_JINJA.union(*map(names_in_python, sources)), set[str]()
-    for text in (planted, *(file.read_text("utf-8") for file in folder.rglob("*.html"))):
-        tree = Environment().parse(text)
-        for name in tree.find_all(nodes.Name):
-            (used if name.ctx == "load" else known).add(name.name)
-        used |= {one.attr for one in tree.find_all(nodes.Getattr)}
-        known |= {one.name for one in tree.find_all(nodes.Macro)}
-        known |= {one.name for one in tree.find_all(nodes.Block)}
-        known |= {one.target for one in tree.find_all(nodes.Import)}
-    return used - known
+def members_of(definition: ast.ClassDef) -> Iterator[str]:
+    for statement in definition.body:
+        match statement:
+            case ast.FunctionDef(name) | ast.AnnAssign(ast.Name(name)) | ast.Assign([ast.Name(name)]):
+                yield name
+    for node in ast.walk(definition):
+        match node:
+            case ast.Attribute(ast.Name("self"), name, ast.Store()):
+                yield name
+
+
+def dictionary_keys(source: list[ast.AST]) -> Iterator[object]:
+    for node in source:
+        match node:
+            case ast.Dict(keys):
+                yield from (key.value for key in keys if isinstance(key, ast.Constant))
+            case ast.Subscript(_, ast.Constant(key), ast.Store()):
+                yield key
+
+
+def context_keywords(source: list[ast.AST]) -> Iterator[object]:
+    """Yield the keywords in calls of `render`, of `globals.update`, and of functions with `**context`."""
+    functions = (node for node in source if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
+    renderers = {"render", "update", *(function.name for function in functions if function.args.kwarg)}
+    for node in source:
+        match node:
+            case ast.Call(ast.Name(name) | ast.Attribute(_, name), _, keywords) if name in renderers:
+                yield from (keyword.arg for keyword in keywords)
+
+
+def unknown_names(folder: Path, planted: str) -> set[str]:
+    """Find the variables that no template gets, and the attributes that are no member, key or macro."""
+    source = python_nodes(folder)
+    definitions = [*source, *python_nodes(Path(control.__file__).parent)]
+    definitions += [ast.parse(inspect.getsource(shown)).body[0] for shown in SHOWN_CLASSES]
+    keys = set(dictionary_keys(source))
+    members = keys.union(
+        BUILTIN_MEMBERS,
+        SETTINGS,
+        MODEL_BYTES,
+        *(members_of(node) for node in definitions if isinstance(node, ast.ClassDef)),
+    )
+
+    texts = (planted, *(file.read_text("utf-8") for file in folder.rglob("*.html")))
+    tree = nodes.Template([Environment().parse(text) for text in texts])
+    macros = {macro.name for macro in tree.find_all((nodes.Macro, nodes.Block))}
+    modules = {"self", *(module.target for module in tree.find_all(nodes.Import))}
+    assigned = {name.name for name in tree.find_all(nodes.Name) if name.ctx != "load"}
+    variables = keys.union(JINJA_VARIABLES, context_keywords(source), macros, modules, assigned)
+
+    unknown = {name.name for name in tree.find_all(nodes.Name) if name.name not in variables}
+    for access in tree.find_all(nodes.Getattr):
+        is_macro = getattr(access.node, "name", None) in modules and access.attr in macros
+        if not (is_macro or access.attr in members):
+            unknown.add(access.attr)
+    return unknown
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
 def test_templates_use_only_names_that_exist(folder: Path) -> None:
-    planted = "{% if false %}{{ itme }}{{ item.titel }}{% endif %}"
-    assert unknown_names(folder, planted) == {"itme", "titel"}
+    typing_errors = "{{ itme }}{{ item.titel }}"
+    # The source has these words, as a function, a parameter and a member that is no variable.
+    misplaced_words = "{{ item.isinstance }}{{ item.self }}{{ author_claimed }}"
+    unknown = unknown_names(folder, typing_errors + misplaced_words)
+    assert unknown == {"itme", "titel", "isinstance", "self", "author_claimed"}
 
 
 @pytest.mark.slow

@@ -47,8 +47,9 @@ async def test_friends_and_own_machines_count_and_strangers_do_not(tmp_path, ann
             assert await told(anna) == []
             await befriend(anna, ben)
             assert await told(anna) == ["Ben has pkn 999.0.0"]
-    assert "Ben has pkn 999.0.0" in (await browser.get("/"))[1]
-    assert "999.0.0" not in (await browser.send("/machine/skip-release", back="/"))[1]
+    assert "Ben has pkn 999.0.0" in (await browser.get("/notices"))[1]
+    await browser.send("/machine/skip-release", back="/")
+    assert "999.0.0" not in (await browser.get("/notices"))[1]
     await join(laptop, anna)
     with patch("pknd.network.wiring.PEER_AGENT", "pkn/99.0.0"):
         async with laptop.running():

@@ -36,6 +36,10 @@ class TreeRoot(NamedTuple):
     def query(self) -> str:
         return _root_query(self)
 
+    @property
+    def questions_address(self) -> str:
+        return f"/folder/questions?{self.query}"
+
     def address(self, path: str = TOP) -> str:
         # Paths stand in the query, where no browser shortens them.
         if path != TOP:

@@ -108,7 +108,7 @@ def build_speaker(
     if circles:
         return Speaker(author, f"“{name}”" if claimed else name, 1, f"in {', '.join(circles)}")
     if distance is not None:
-        return Speaker(author, name, 2, f"through {voucher_name}" if voucher_name else "near")
+        return Speaker(author, name, 2, f"through {voucher_name}" if voucher_name else "through a friend")
     if met_in:
         return Speaker(author, f"“{name}”" if claimed else name, 2, f"from {join_with_and(sorted(met_in))}")
     note = f"formerly in {', '.join(former_circles)}" if former_circles else "a stranger"

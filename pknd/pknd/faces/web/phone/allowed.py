@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 _GET_PATHS = (
     "/entries",
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/notifications/events", "/open/{path:.+}"),
-    *("/questions", "/questions/events", "/notices", "/circle/notices"),
+    *("/questions", "/questions/events", "/folder/questions", "/notices", "/circle/notices"),
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/folder/progress", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),

@@ -6,6 +6,7 @@ earlier.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -16,12 +17,23 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.face import FACE, Face, KnownPeople, form_field, redirect_to
 from pknd.social.trust.audiences import find_audience
 
 
 def routes() -> list[web.RouteDef]:
     return [web.post("/questions", _ask_question), web.post("/items/{item}/onward", _allow_passing_on)]
+
+
+def audience_choices(audiences: Iterable[str], known_people: KnownPeople) -> dict[str, str]:
+    """Map each audience that the user can ask to its name on a button."""
+    choices = {}
+    for audience in audiences:
+        if person := known_people[audience]:
+            choices[audience] = known_people.display_name(person)
+        else:
+            choices[audience] = "my friends" if audience == "trusted" else audience
+    return choices
 
 
 async def _ask_question(request: web.Request) -> web.StreamResponse:

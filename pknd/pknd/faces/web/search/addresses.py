@@ -60,10 +60,20 @@ class SearchParams:
             choices.append((self.since, f"Since {self.since.partition('T')[0]}"))
         return choices
 
-    @staticmethod
-    def with_chosen(choices: list[tuple[str, str]], chosen: str | None) -> list[tuple[str, str]]:
-        """Add the chosen value to a form's choices if they lack it, so that the form sends it again."""
-        return choices if chosen is None or chosen in dict(choices) else [*choices, (chosen, chosen)]
+    @property
+    def dates_label(self) -> str:
+        bounds = (self.filters.dated_from or "", self.filters.dated_until or "")
+        return " – ".join(bounds) if any(bounds) else "Any date"
+
+    @property
+    def filter_count(self) -> int:
+        """The number of choices that narrow the search, for the button that unfolds them."""
+        chosen = [name for name, _ in self.filter_parameters() if name != "sections"]
+        return len(chosen) + self.unanswered + self.local_only
+
+    @property
+    def query_string(self) -> str:
+        return self.address().partition("?")[2]
 
     def filter_parameters(self) -> list[tuple[str, str]]:
         """List the filters as parameters of a URL. A name may repeat."""
@@ -101,6 +111,9 @@ class SearchParams:
         """Return the URL of this search with a word replaced by its suggested spelling."""
         pattern = re.compile(rf"\b{re.escape(suggestion.word)}\b", re.IGNORECASE)
         return self.address(q=pattern.sub(lambda _: suggestion.instead, self.words))
+
+    def address_without_filters(self) -> str:
+        return SearchParams(self.words, Filters(), local_only=self.local_only).address()
 
     def address_without_tag(self, removed_tag: str) -> str:
         tags = tuple(tag for tag in self.filters.tags if tag != removed_tag)

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from urllib.parse import urlencode
@@ -12,7 +11,6 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol.control.circles import SearchesRequest
-from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.meaning import MODEL_BYTES
@@ -27,16 +25,16 @@ from pkn_protocol.control.query import (
 )
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
-from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP, trail, typed_path
 from pkn_protocol.text.normal import normal_form
-from pknd.faces.web.common.words import informative_tags
 from pknd.faces.web.face import FACE, IN_PLACE_HEADER, Face, form_field, query_number, redirect_to
-from pknd.faces.web.search.addresses import DEFAULT_HIT_LIMIT, SHOW_MORE_HIT_LIMIT, SearchParams, parse_params
+from pknd.faces.web.questions.asking import audience_choices
+from pknd.faces.web.search.addresses import DEFAULT_HIT_LIMIT, SHOW_MORE_HIT_LIMIT, parse_params
+from pknd.faces.web.search.filter_form import filter_lists
+from pknd.faces.web.search.page import SearchPage
+from pknd.faces.web.search.rows import result_rows, usual_audience
 from pknd.faces.web.search.typing_help import may_end_mid_word
 from pknd.finding.search.far_reranking import RerankTiming
 from pknd.finding.search.unquoted_retry import final_result
-from pknd.storage.store.records.folders.trees import Folder
-from pknd.storage.store.records.items.places import name_sort_key
 
 _LIVE_SEARCH_HIT_LIMIT = 8
 _MAX_PICTURES = 3
@@ -44,11 +42,9 @@ _MAX_PICTURES = 3
 
 Pictures are found by their names alone, and a handbook can have dozens called "logo".
 """
-_MAX_FOLDERS = 200
 _SearchFunction = Callable[[QueryRequest], Awaitable[QueryResult]]
 _PEOPLE_CACHE_MS = 60_000
 """How long the list of known people is reused for the searches that run while the user types."""
-_MAX_COMMON_TAGS = 8
 _MAX_TAGS = 2_000
 _MAX_LISTED_ITEMS = 30
 
@@ -123,30 +119,36 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         result.hits if result is not None else () if listing is None else listing.items
     )
     items = _drop_duplicate_podcast_files(items)
-    hit_folders = {(hit.audience, hit.folder) for hit in result.hits} if result else set()
+    unmarked_audience = usual_audience(face, items, filters.circle, is_live=is_live)
+    rows = await result_rows(face, items, known_people, unmarked_audience)
+    if is_live:
+        corrections = result.corrected if result and rows else ()
+        return face.render(request, "found.html", rows=rows, corrections=corrections, near=known_people)
+    page = SearchPage(
+        params,
+        request.rel_url,
+        result,
+        items,
+        known_people,
+        pending_names=peer_names if asks_peers_later else (),
+        longer_wait_s=_longer_wait_seconds(wait_ms, result),
+        has_more=has_more,
+        cursor=None if listing is None else listing.cursor,
+        has_only_teams=face.has_only_teams(),
+    )
     return face.render(
         request,
-        "found.html" if is_live else "search.html",
+        "search.html",
+        page=page,
         wanted=params,
         result=result,
+        rows=rows,
+        near=known_people,
+        unmarked_audience=unmarked_audience,
+        filter_lists=await filter_lists(face, params, known_people),
+        askable=audience_choices(result.askable if result else (), known_people),
         model=await face.finding.queries.suggest_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
-        is_live=is_live,
-        found=items,
-        has_more=has_more,
-        places=await face.library.collections.folder_labels(hit_folders),
-        folders=[] if is_live else await _folder_choices(face, params),
-        near=known_people,
-        asking=peer_names,
-        is_asking=asks_peers_later,
-        longer=_longer_wait_seconds(wait_ms, result),
-        waiting=lambda how: str(request.rel_url.without_query_params("order").update_query(wait=how)),
-        ordered=str(request.rel_url.update_query(order="meaning")),
-        cursor=None if listing is None else listing.cursor,
-        about=_most_common_tags(
-            tag for item in items for tag in informative_tags(item.tags, getattr(item, "folder", ""))
-        ),
-        by=known_people.me if filters.author == "me" else known_people[filters.author or ""],
     )
 
 
@@ -295,30 +297,6 @@ def _is_picture(hit: Hit) -> bool:
     return (hit.media_type or "").startswith("image/")
 
 
-async def _folder_choices(face: Face, params: SearchParams) -> list[tuple[str, str]]:
-    """List the folders that the search's folder filter offers, as paths and labels.
-
-    These are the top-level folders, and the subfolders of the chosen folder and of each folder above it.
-    """
-    collections = face.library.collections
-    labels = dict[str, str]()
-    teams: list[str | None] = [
-        name for name in collections.circle_names() if params.filters.circle in (None, name)
-    ]
-    paths = trail(typed_path(params.filters.folder or TOP))[:MAX_FOLDER_DEPTH]
-    tree_requests = [
-        TreeRequest(team, folder=path, limit=_MAX_FOLDERS) for team in teams or [None] for path in paths
-    ]
-    for level in filter(None, await collections.list_folders(tree_requests)):
-        labels |= {child.path: child.label for child in level.children if isinstance(child, Folder)}
-    labels = {path: path.rpartition("/")[2] for path in paths[1:]} | labels
-    full_labels = {path: " / ".join(labels[ancestor] for ancestor in trail(path)[1:][-2:]) for path in labels}
-    return sorted(
-        full_labels.items(),
-        key=lambda pair: [name_sort_key(labels[ancestor]) for ancestor in trail(pair[0])[1:]],
-    )
-
-
 def _longer_wait_seconds(wait_ms: int, result: QueryResult | None) -> int:
     """Return twice the last wait. On a slow line, the default has waited longer than it says."""
     if result is not None and wait_ms == DEFAULT_TIMEOUT_MS:
@@ -328,11 +306,6 @@ def _longer_wait_seconds(wait_ms: int, result: QueryResult | None) -> int:
 
 async def _run_query(face: Face, ordering: RerankTiming, query_request: QueryRequest) -> QueryResult:
     return await final_result(face.finding.queries.query(query_request, ordering))
-
-
-def _most_common_tags(tags: Iterable[str]) -> list[tuple[str, int]]:
-    """Count the results' most frequent tags, which the user can choose to narrow the search."""
-    return Counter(tags).most_common(_MAX_COMMON_TAGS)
 
 
 async def _show_tags(request: web.Request) -> web.StreamResponse:
@@ -345,4 +318,6 @@ async def _show_experts(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     experts = await face.finding.expert_search.find_experts(WhoRequest(request.query.get("q", "")))
     askable = face.finding.queries.choose_recipients(Scope.LOCAL, None).askable_audiences()
-    return face.render(request, "who.html", experts=experts, askable=askable, near=await face.known_people())
+    known_people = await face.known_people()
+    choices = audience_choices(askable, known_people)
+    return face.render(request, "who.html", experts=experts, askable=choices, near=known_people)

@@ -42,6 +42,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/mine", _go_to_own_page),
         web.get("/folder", _show_folder),
+        web.get("/folder/questions", _show_unfiled_questions),
         web.get("/recent", _show_recent_changes),
         web.get("/move", _show_move_form),
         web.post("/move", _handle_move),
@@ -96,6 +97,25 @@ async def _show_folder(request: web.Request) -> web.StreamResponse:
     if context["front"] is not None:
         await mark_as_read(request, context["front"])
     return face.render(request, "collection/folder.html", near=known_people, **context)
+
+
+async def _show_unfiled_questions(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    collections = face.library.collections
+    known_people = await face.known_people()
+    tree_request = folder_request(request.query, known_people)
+    skip = query_number(request.query, "skip")
+    entries = await collections.unfiled_questions(
+        replace(tree_request, limit=_MAX_LISTED_ENTRIES + 1), skip=skip
+    )
+    older_address = request.rel_url.update_query(skip=skip + _MAX_LISTED_ENTRIES)
+    return face.render(
+        request,
+        "collection/questions.html",
+        tree=TreeView(await collections.branch(tree_request), known_people),
+        entries=entries[:_MAX_LISTED_ENTRIES],
+        older_address=str(older_address) if len(entries) > _MAX_LISTED_ENTRIES else "",
+    )
 
 
 async def _show_recent_changes(request: web.Request) -> web.StreamResponse:

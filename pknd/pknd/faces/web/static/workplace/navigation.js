@@ -64,7 +64,7 @@ function replaceParts(view) {
   }
   document.title = view.title;
   copyAttributes(document.body, view.body);
-  document.querySelector("dialog")?.close();
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
   partOf(document, "#sidebar").togglePopover(false);
   patch(partOf(document, "#sidebar"), partOf(view, "#sidebar"));
   for (const part of [".bar", "#main"]) partOf(document, part).replaceWith(partOf(view, part));

@@ -36,6 +36,9 @@ from pknd.storage.store.settings import OWNER
 
 AFTER_FRONT_PAGES = f"{RANKED_PREFIX}{FRONT_PAGE_RANK}!"
 """A `position` that sorts after all possible front pages."""
+_QUESTION_SQL = "kind = 'question'"
+_KEPT_NOTE_SQL = "kind = 'note' AND is_derived AND speaker NOT NULL"
+"""In a team, only a note that was kept from an answer names another person as its writer."""
 
 
 class FolderEntry(NamedTuple):
@@ -107,7 +110,7 @@ class TreeReader:
     """Reader of a folder tree, with only the items that match a filter.
 
     If `owner` is given, only the items that this person began are read. The items of `excluded_circles` are
-    left out.
+    left out. With `questions_apart`, the top folder lacks the items that `unfiled_questions` lists.
     """
 
     def __init__(
@@ -116,8 +119,11 @@ class TreeReader:
         item_filter: ItemFilter,
         owner: AuthorId | None,
         excluded_circles: Collection[str] = (),
+        *,
+        questions_apart: bool = False,
     ) -> None:
         self._db = db
+        self._questions_apart = questions_apart
         circle = item_filter.audience if name_in(item_filter.audience or "") is not None else None
         is_own = item_filter.private and owner is not None and owner == OWNER.get(db)
         self.tree = circle or (OWN_TREE if is_own else None)
@@ -137,10 +143,11 @@ class TreeReader:
         clause, values = filter_clauses(item_filter)
         self._parameters = (*values, *self._scope_values)
         # The filter is one term. Each further term lowers SQLite's estimate of rows, until it sorts a folder.
-        self._from_clause = (
-            "item_state CROSS JOIN record ON record.rowid = item_state.record"
+        self._join_clause = (
+            "CROSS JOIN record ON record.rowid = item_state.record"
             f" WHERE live AND NOT attached AND ({clause}) IS TRUE{self._scope_clause}"
         )
+        self._from_clause = f"item_state {self._join_clause}"
 
     def children(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Child]:
         """List a folder's own items and subfolders in their order."""
@@ -160,6 +167,21 @@ class TreeReader:
         entries = [entry._replace(is_front=entry is front_page) for entry in entries]
         entries += self._read_entries(folder, ">=", limit)
         return sorted(entries, key=_sort_key)[: None if limit < 0 else limit]
+
+    def unfiled_questions(self, *, limit: int, skip: int = 0) -> list[FolderEntry]:
+        """List the questions and the notes kept from answers that are in no subfolder, the newest first."""
+        # These indexes spare a walk through all pages of a flat wiki.
+        candidates = (
+            f"SELECT rowid FROM record INDEXED BY record_kind WHERE {_QUESTION_SQL} UNION ALL SELECT rowid"
+            f" FROM record INDEXED BY record_derived WHERE (is_enclosure OR is_derived) AND {_KEPT_NOTE_SQL}"
+        )
+        rows = self._db.execute(
+            "SELECT record.item, title, kind, name, time, owner, audience FROM item_state NOT INDEXED"
+            f" {self._join_clause} AND (folder IS NULL OR folder = ?) AND item_state.record IN ({candidates})"
+            " ORDER BY time DESC, record.item LIMIT ? OFFSET ?",
+            (*self._parameters, folder_key(TOP), limit, skip),
+        )
+        return [FolderEntry._make((*row, False, None, None)) for row in rows]
 
     def front_page(self, folder: str) -> FolderEntry | None:
         """Find a folder's front page."""
@@ -224,9 +246,12 @@ class TreeReader:
         The `operator` "<" selects the items that may be the front page. The `operator` ">=" selects all other
         items.
         """
+        exclusion = ""
+        if self._questions_apart and folder == TOP:
+            exclusion = f" AND NOT ({_QUESTION_SQL} OR {_KEPT_NOTE_SQL})"
         rows = self._db.execute(
             "SELECT record.item, title, kind, name, time, owner, audience, position, dated FROM "
-            f"{self._from_clause}"
+            f"{self._from_clause}{exclusion}"
             f" AND folder = ? AND position {operator} ? ORDER BY position, item_state.item LIMIT ?",
             (*self._parameters, folder_key(folder), AFTER_FRONT_PAGES, limit),
         )

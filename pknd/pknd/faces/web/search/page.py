@@ -1,0 +1,178 @@
+"""The sentences and links around a search's results."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import NamedTuple
+from urllib.parse import urlencode
+
+from yarl import URL
+
+from pkn_protocol import amounts
+from pkn_protocol.control.query import Hit, QueryResult
+from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.values import value_class
+from pknd.faces.web.common.advice import StepLink
+from pknd.faces.web.common.words import as_sentence, informative_tags, join_with_and
+from pknd.faces.web.face import KnownPeople
+from pknd.faces.web.search.addresses import SHOW_MORE_HIT_LIMIT, SearchParams
+from pknd.faces.web.search.filter_form import chosen_author
+
+_MAX_NAMED_RECIPIENTS = 4
+_MAX_COMMON_TAGS = 8
+
+
+class WiderSearch(NamedTuple):
+    """A link to a search that may find more, with its consequence."""
+
+    label: str
+    address: str
+    consequence: str
+
+
+@value_class
+class SearchPage:
+    """A search as its page describes it. A search without words lists items, and has no `result`."""
+
+    params: SearchParams
+    url: URL
+    result: QueryResult | None
+    items: Sequence[ItemSummary]
+    known_people: KnownPeople
+    pending_names: Sequence[str]
+    """The people whom the page's script is about to ask."""
+    longer_wait_s: int
+    has_more: bool
+    cursor: str | None
+    has_only_teams: bool
+
+    @property
+    def title(self) -> str:
+        author = chosen_author(self.params, self.known_people)
+        fallback = self.known_people.display_name(author) if author else "Search"
+        return self.params.words or ", ".join(self.params.filters.tags) or fallback
+
+    @property
+    def status(self) -> str:
+        """The sentences that say who was asked, and whose answers are missing."""
+        result = self.result
+        if result is None or self.pending_names:
+            return ""
+        sentences = [as_sentence(clause) for clause in result.reach()]
+        if result.offered_teams:
+            sentences.append(f"Your searches do not go to {join_with_and(list(result.offered_teams))} yet.")
+        if result.silent or result.silent_behind:
+            sentences.append("Not complete:")
+        return " ".join([*sentences, *map(as_sentence, result.gaps())])
+
+    @property
+    def status_links(self) -> dict[str, StepLink]:
+        """The links after the status, by their ids. The page's script follows `asking` and `ordering`."""
+        if self.pending_names:
+            names = join_with_and(list(self.pending_names))
+            if len(self.pending_names) > _MAX_NAMED_RECIPIENTS:
+                names = "your friends and colleagues"
+            return {"asking": StepLink(f"The search goes to {names} …", self._waiting_address("usual"))}
+        links = {}
+        if self.result and (self.result.silent or self.result.silent_behind):
+            links["waiting"] = StepLink("Wait longer", self._waiting_address(str(self.longer_wait_s)))
+        if self.result and self.result.ordering:
+            links["ordering"] = StepLink("Ordering by meaning …", str(self.url.update_query(order="meaning")))
+        return links
+
+    @property
+    def heading(self) -> str:
+        params = self.params
+        if self.result:
+            results = f"{amounts.count(len(self.items), 'result')} for “{params.words}”"
+            return f"The first {results}" if self.has_more else results
+        if params.unanswered:
+            return "Questions that wait for an answer, newest first"
+        if author := chosen_author(params, self.known_people):
+            name = "you" if author == self.known_people.me else self.known_people.display_name(author)
+            return f"What {name} wrote, newest first"
+        if params.filters.tags:
+            return f"Tagged {', '.join(params.filters.tags)}, newest first"
+        return "Newest first"
+
+    @property
+    def heading_without_results(self) -> str:
+        params = self.params
+        result = self.result
+        if result is None:
+            return "No question waits for an answer." if params.unanswered else "There is nothing here yet."
+        if self.pending_names or not result.complete:
+            return f"Nothing about “{params.words}” has arrived yet."
+        if params.is_narrowed:
+            return f"Nothing about “{params.words}” matches these filters."
+        has_missed_colleagues = result.colleagues_missed or result.teams_off or result.offered_teams
+        if result.gaps() or params.local_only or has_missed_colleagues:
+            return f"Nothing about “{params.words}” was found."
+        place = "in your teams" if self.has_only_teams else "near you"
+        return f"Nobody {place} has written about “{params.words}”."
+
+    @property
+    def hint(self) -> str:
+        """The reason why the words found little. A phrase that no text has is explained apart."""
+        if self.result is None:
+            return ""
+        if self.result.excluded:
+            return as_sentence(self.result.hint)
+        return "" if self.result.unquoted else self.result.hint
+
+    @property
+    def more_link(self) -> StepLink | None:
+        if self.cursor:
+            return StepLink("Older ones", self.params.address(after=self.cursor))
+        if self.has_more and self.params.limit < SHOW_MORE_HIT_LIMIT:
+            return StepLink("More", self.params.address(more="1"))
+        return None
+
+    @property
+    def reasons_link(self) -> StepLink:
+        if self.params.explains:
+            return StepLink("Hide the reasons", self.params.address(why=None))
+        return StepLink("Why these results?", self.params.address(why="1"))
+
+    @property
+    def experts_address(self) -> str:
+        return f"/who?{urlencode({'q': self.params.words})}"
+
+    @property
+    def search_of_strangers(self) -> WiderSearch | None:
+        if self.params.everyone:
+            return None
+        address = self.params.address(scope="everyone", only=None)
+        return WiderSearch("Search more computers", address, "people you do not know then see your search")
+
+    @property
+    def wider_searches(self) -> list[WiderSearch]:
+        params = self.params
+        searches = []
+        if self.result and self.result.unquoted:
+            reason = "some texts have these words, but not as a phrase"
+            searches.append(
+                WiderSearch("Search without the quotes", params.address(q=self.result.unquoted), reason)
+            )
+        if params.is_narrowed:
+            consequence = "without the filters"
+            if params.filters.circle and not params.local_only:
+                consequence += ", so friends and colleagues may see your words"
+            searches.append(WiderSearch("Look everywhere", params.address_without_filters(), consequence))
+        if self.search_of_strangers:
+            searches.append(self.search_of_strangers)
+        return searches
+
+    @property
+    def tag_links(self) -> list[StepLink]:
+        """The results' most frequent tags, each with the search that it narrows."""
+        counts = Counter[str]()
+        for item in self.items:
+            counts.update(informative_tags(item.tags, item.folder if isinstance(item, Hit) else None))
+        return [
+            StepLink(tag, self.params.address(tag=tag)) for tag, _ in counts.most_common(_MAX_COMMON_TAGS)
+        ]
+
+    def _waiting_address(self, wait: str) -> str:
+        return str(self.url.without_query_params("order").update_query(wait=wait))
