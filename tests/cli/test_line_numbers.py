@@ -141,7 +141,7 @@ def test_the_people_of_who_are_meant_where_a_person_is_asked_for(shell: Shell, d
     daemon.on("POST", "/v1/who", Experts("drag", experts))
     daemon.on("GET", f"/v1/people/{BEA}", BEA_PERSON)
     shown = shell("pkn who drag; pkn people 2; pkn show 2")
-    assert "\n2  ~Bea (claimed)" in shown and "six words that they read out" in shown
+    assert "\n2  “Bea” (unverified)" in shown and "six words that they read out" in shown
     assert "line 2 of the last list is a person, not an item" in shown
     assert "is an item, not a person" in shell("pkn list; pkn people 2")
     # The user may call somebody 2.

@@ -10,8 +10,10 @@ from dataclasses import replace
 import pytest
 
 from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.folders import FollowedFolder
 from pkn_protocol.control.people import Announcement, Peers, PeerState, Trust
 from pkn_protocol.control.query import QueryResult
+from pkn_protocol.control.work import FileNote
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import DETAIL, HIT, ITEM, NOW, PEER, STATUS
@@ -60,7 +62,7 @@ def test_peers_begins_with_names_and_says_how_and_when(daemon: FakeDaemon, scree
 def test_connect_waits_for_the_name(daemon: FakeDaemon, screen: Screen) -> None:
     daemon.on("POST", "/v1/peers/connect", replace(PEER, name=None))
     daemon.on("GET", f"/v1/peers/{PEER.device}", PEER)
-    assert screen("connect", "127.0.0.1")[0] == "Connected to ~Bea (claimed) · stranger"
+    assert screen("connect", "127.0.0.1")[0] == "Connected to “Bea” (unverified) · stranger"
 
 
 def test_show_has_ids_only_on_request(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
@@ -103,7 +105,16 @@ def test_query_gives_every_warning_and_one_advice(
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     lines = screen("query", "drag", "--timeout", "10")
     assert "· friend · just now" in lines[1]
-    assert " ".join(lines).endswith(" ".join(["1 result; the search went to Carla", *ending]))
+    assert " ".join(lines).endswith(
+        " ".join(["1 result; searched this computer, and asked Carla's", *ending])
+    )
+
+
+def test_follow_counts_kept_back_files_as_waiting(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
+    folder = FollowedFolder("/notes", "trusted", 60, "following", kept_back=(FileNote("day.md", "ignored"),))
+    daemon.on("GET", "/v1/folders", {"folders": [to_json(folder)]})
+    assert cells(screen("follow")[1])[4] == "1 kept back"
+    assert cells(run("follow").stdout.splitlines()[1])[4] == "0"
 
 
 def test_status_leaves_technical_fields_to_a_pipe(daemon: FakeDaemon, screen: Screen, run: Run) -> None:

@@ -23,7 +23,7 @@ def test_trust_shows_name_and_words_and_asks(daemon: FakeDaemon, on_terminal: Te
     daemon.on("POST", f"/v1/people/{BEA}/trust", replace(BEA_PERSON, trust=Trust.TRUSTED))
     status, shown = on_terminal("trust", "bea", typed="n\n")
     assert status == 1 and "nothing was changed" in shown
-    assert "~Bea (claimed)" in shown and "six words that they read out" in shown
+    assert "“Bea” (unverified)" in shown and "six words that they read out" in shown
     assert "POST" not in [asked.method for asked in daemon.asked]
     assert on_terminal("trust", "bea", typed="y\n")[0] == 0
     assert daemon.asked[-1].method == "POST"
@@ -39,7 +39,7 @@ def test_trust_takes_a_name_that_one_person_claims(daemon: FakeDaemon, on_termin
     )
     status, shown = on_terminal("trust", "Bea", typed="y\n", COLUMNS="80")
     assert status == 0, shown
-    assert "six words that they read out" in shown and "~Bea (claimed)" in shown.partition("[y/N]")[0]
+    assert "six words that they read out" in shown and "“Bea” (unverified)" in shown.partition("[y/N]")[0]
     assert "11 notes, 1 file" in shown and "- Drag" in shown and "北…" in shown
     # Trusted now, they have that name, and no key is shown beyond what one may type.
     assert "claimed" not in shown.partition("[y/N]")[2] and "did:key" not in shown
@@ -64,7 +64,7 @@ def test_block_says_whom_it_concerns_and_asks(daemon: FakeDaemon, on_terminal: T
     daemon.on("POST", f"/v1/people/{BEA}/block", replace(BEA_PERSON, trust=Trust.BLOCKED))
     status, shown = on_terminal("block", "bea", typed="n\n")
     assert status == 1 and "nothing was changed" in shown
-    assert "~Bea (claimed)" in shown and "delete" in shown
+    assert "“Bea” (unverified)" in shown and "delete" in shown
     assert [asked.method for asked in daemon.asked] == ["GET"]
     assert on_terminal("block", "bea", typed="y\n")[0] == 0
     assert daemon.asked[-1].path == f"/v1/people/{BEA}/block"

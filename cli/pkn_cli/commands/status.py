@@ -28,7 +28,7 @@ from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
-from pkn_cli.output.terminal import is_piped, this_computer
+from pkn_cli.output.terminal import is_piped, this_computer, wording
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, NightlyBackup, Recovered, Status
 
@@ -90,6 +90,7 @@ def status(app: App, review: bool, yes: bool) -> None:
 
 
 def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
+    addresses = sanitized(", ".join(state.listen))
     see_news = f"see {typed('news')}"
     connections = count(state.peers_online, "other computer") if state.peers_online else "no other computer"
     return [
@@ -100,12 +101,12 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
         ("running", f"for {spell_duration(state.uptime_s)}, version {sanitized(state.version)}"),
         ("starts", _describe_startup(app)),
         ("connected", f"to {connections}; see {typed('peers')}"),
-        ("address", sanitized(", ".join(state.listen))),
+        ("address", f"{addresses}; others type it after {typed('connect')}" if addresses else ""),
         *reach_fields(state.reach),
         ("downloading", format_fetch_progress(state.fetching)),
-        ("stores", f"{count(state.items, 'item')} in all (notes, bookmarks, files)"),
-        ("also finds", leads_line(state.leads)),
-        ("news", f"{count(state.news, 'unread item')}; {see_news}" if state.news else ""),
+        ("stores", f"{count(state.items, 'item')} (notes, bookmarks, files), yours and others' together"),
+        ("", leads_line(state.leads)),
+        ("news", f"{count(state.news, 'new or changed item')}; {see_news}" if state.news else ""),
         ("to read", f"{count(state.to_read, 'page')}, as a team asks; {see_news}" if state.to_read else ""),
         ("data folder", sanitized(state.home)),
         ("disk space", f"{size(state.own_bytes)} for your items"),
@@ -172,7 +173,10 @@ def _describe_startup(app: App) -> str:
         return f"with the system, by {unit}"
     if installed_service(app.home) is not None:
         return "when you log in"
-    return f"when you type {typed('up')} (at each login: {typed('service install')})"
+    return wording(
+        f"by hand, with {typed('up')}; to make it automatic: {typed('service install')}",
+        piped=f"when you type {typed('up')} (at each login: {typed('service install')})",
+    )
 
 
 def _describe_recovery(recovered: Recovered | None) -> str:

@@ -286,7 +286,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
     yield from _build_multiline_field("linked by", link_rows, all_links, total=len(links))
     listed_ids |= {link.id for link in links}
     yield from _build_multiline_field(
-        "related",
+        wording("similar", piped="related"),
         [_format_reference(related) for related in item.related if related.id not in listed_ids],
         show_all,
     )

@@ -111,7 +111,8 @@ def _list_hit_details(hit: Hit) -> list[str]:
     elif hit.folder != "/":
         parts.append(sanitized(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
-        parts.append(f"{size(hit.size)}, {wording('not downloaded', piped='not on this machine')}")
+        preview = f"preview of {size(hit.size)}" if hit.kind == "file" else "preview only"
+        parts.append(wording(preview, piped=f"{size(hit.size)}, not on this machine"))
     parts.extend(f"#{sanitized(tag)}" for tag in hit.tags)
     return parts
 

@@ -55,7 +55,7 @@ def trust_line(person: Person) -> str:
 def relationship_label(person: Person | Peer | Expert) -> str:
     """Describe how a person is related to the user.
 
-    Examples: `you`, `friend`, `blocked`, `colleague in aero`, `formerly in aero`, `stranger`.
+    Examples: `you`, `friend`, `blocked`, `in team aero`, `formerly in aero`, `stranger`.
     """
     if person.trust is Trust.TRUSTED:
         return wording("friend", piped="trusted")
@@ -75,7 +75,10 @@ def advice_on_strangers(peers: Sequence[Peer]) -> str:
     strangers = {peer.author: peer for peer in online_stranger_peers if peer.author}
     if not strangers:
         return ""
-    advice = "to search each other's notes, trust each other"
+    advice = wording(
+        "strangers get only your public items; to add a friend",
+        piped="to search each other's notes, trust each other",
+    )
     if len(strangers) > 1:
         return f"{len(strangers)} strangers are online; {advice}: {typed('trust PERSON')}"
     [(key, peer)] = strangers.items()

@@ -8,8 +8,11 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.hits import describe_correction
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import is_piped
+from pkn_cli.output.terminal import is_piped, wording
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult
+
+_MAX_NAMES = 4
 
 
 def report_lines(result: QueryResult, *, local: bool, timeout: float, trust_advice: str) -> list[str]:
@@ -36,9 +39,22 @@ def report_lines(result: QueryResult, *, local: bool, timeout: float, trust_advi
 
 def _describe_outcome(result: QueryResult) -> str:
     found = count(len(result.hits), "result") if result.hits else f"nothing found for {result.query!r}"
-    # An older daemon only counts those whom it asked.
-    reach = [_count_answers(result)] if result.peers_asked and not result.asked else result.reach()
-    return "; ".join([found, *reach])
+    return "; ".join([found, _describe_reach(result), *result.team_gaps()])
+
+
+def _describe_reach(result: QueryResult) -> str:
+    if not result.asked:
+        # An older daemon only counts those whom it asked.
+        return _count_answers(result) if result.peers_asked else "searched only this computer"
+    reach = f"searched this computer, and asked {_name_computers(result.asked)}"
+    if not result.forwarders:
+        return reach
+    forwarders = ", which" if result.forwarders == result.asked else f"; {_name_computers(result.forwarders)}"
+    return f"{reach}{forwarders} asked others without your name"
+
+
+def _name_computers(owners: tuple[str, ...]) -> str:
+    return f"{owners[0]}'s" if len(owners) == 1 else f"those of {summarise_names(owners, _MAX_NAMES)}"
 
 
 def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:
@@ -54,7 +70,7 @@ def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:
 
 
 def _count_answers(result: QueryResult) -> str:
-    return f"{result.peers_answered} of {result.peers_asked} peers answered"
+    return f"{result.peers_answered} of {result.peers_asked} {wording('computers', piped='peers')} answered"
 
 
 def _describe_gaps(result: QueryResult, timeout: float) -> str:

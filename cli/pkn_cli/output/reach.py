@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import wording
 from pkn_protocol.control.people import Peer
 from pkn_protocol.control.reach import Reachability
 
@@ -17,7 +18,7 @@ def reach_fields(reach: Reachability | None) -> list[tuple[str, str]]:
         f"(at most {size(reach.most_relayed_bytes)})"
     )
     return [
-        ("internet", sanitized(reach.summary)),
+        (wording("from outside", piped="internet"), sanitized(reach.summary)),
         # A problem of Tor has an alert of its own.
         ("Tor", sanitized(reach.tor.summary) if reach.tor and not reach.tor.advice else ""),
         ("would help", sanitized(reach.advice)),

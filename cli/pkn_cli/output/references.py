@@ -1,6 +1,6 @@
 """Short references to items, people and devices, and people's names for display.
 
-A name that a person gave themselves is shown as "claimed", because anybody can claim any name.
+A name that a person gave themselves is marked as such, because anybody can claim any name.
 """
 
 from __future__ import annotations
@@ -82,7 +82,10 @@ def person_ref(person: str, petname: str | None) -> str:
 
 def claimed_name(name: str) -> str:
     """Mark a name that a person gave themselves, so that it is not taken for one that the user chose."""
-    return f"~{sanitized(name)} (claimed)" if name else "no name"
+    if not name:
+        return "no name"
+    # The first character still marks the name where a narrow column cuts off the rest.
+    return wording(f"“{sanitized(name)}” (unverified)", piped=f"~{sanitized(name)} (claimed)")
 
 
 def author_name(author: str, name: str, *, claimed: bool, own: bool) -> str:
@@ -122,12 +125,12 @@ def person_name(petname: str | None, name: str | None) -> str:
 def distance_label(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
     """Return a label for how close a person is to the user in the web of trust.
 
-    Examples: `you`, `friend`, `colleague in TEAM`, `stranger`. A pipe gets `distance 1` and `in TEAM`.
+    Examples: `you`, `friend`, `in team aero`, `stranger`. A pipe gets `distance 1` and `in aero`.
     """
     if blocked:
         return "blocked"
     if circles and distance not in (0, 1):
-        return f"{wording('colleague in', piped='in')} {sanitized(', '.join(circles))}"
+        return f"{wording('in team', piped='in')} {sanitized(', '.join(circles))}"
     if distance is None:
         return "stranger"
     if distance == 0:

@@ -247,6 +247,11 @@ class QueryResult:
         ]
         if self.forwarders:
             clauses.append(f"{_join_names(self.forwarders)} forwarded it, without your name")
+        return clauses + self.team_gaps()
+
+    def team_gaps(self) -> list[str]:
+        """Return the clauses of `reach` about the colleagues and teams that did not get the query."""
+        clauses = []
         if self.colleagues_missed and self.colleagues_asked:
             clauses += [
                 "searched the team's notes on this computer",

@@ -212,7 +212,7 @@ class PeerDirectory:
             person = await self._env.store.read(lambda db: find_person(db, self._people.view, name))
         except DomainError:
             # A claimed name will do here, since it gives nobody a right.
-            padded_name = f" {name.removeprefix('~').casefold()} "
+            padded_name = f" {name.removeprefix('~').strip('“”').casefold()} "
             return [
                 peer
                 for peer in all_peers

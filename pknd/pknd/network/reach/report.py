@@ -68,7 +68,7 @@ class ReachReporter:
             enable_direct = NextStep(Step.CHANGE_SETTING, {"setting": "reach", "value": "direct"})
             return Reachability("off", "not reachable through friends", Notice("reach is off", enable_direct))
         if not friends.allows_introductions:
-            return Reachability("closed", "not reachable: it listens on this computer only")
+            return Reachability("closed", "not reachable: pkn accepts connections only from this computer")
         if listeners := addresses.open_listeners():
             address = join_address(*listeners[0])
             opened_by = f" (opened by {self.mapper.protocol_name})" if self.mapper.protocol_name else ""

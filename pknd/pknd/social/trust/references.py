@@ -118,7 +118,8 @@ def find_author(
             for author in names
             if len(prefix) >= _MIN_KEY_CHARS and _key_starts_with(did_key(author), prefix)
         ]
-        matches = by_key or _match_claimed_name(names, typed.strip(" “”").removesuffix(" (claimed)"))
+        bare_name = typed.strip(" “”").removesuffix(" (claimed)").removesuffix("” (unverified)")
+        matches = by_key or _match_claimed_name(names, bare_name)
         if error.code is ErrorCode.AMBIGUOUS or not matches:
             raise
         if len(matches) == 1:
@@ -129,8 +130,8 @@ def find_author(
 
 
 def _match_claimed_name(names: Mapping[AuthorId, str], typed: str) -> list[AuthorId]:
-    # Tables show a claimed name behind a tilde, and people type first names.
-    query = typed.removeprefix("~").casefold()
+    # Tables show a claimed name behind a tilde or in quotes, and people type first names.
+    query = typed.removeprefix("~").strip("“”").casefold()
     exact_matches = [author for author, name in names.items() if name.casefold() == query]
     return exact_matches or [author for author, name in names.items() if query in name.casefold().split()]
 
