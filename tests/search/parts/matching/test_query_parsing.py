@@ -103,7 +103,7 @@ def test_counts_of_many_stems_are_those_of_each(db: sqlite3.Connection) -> None:
             )
             for doc in range(600)
         ]
-        runs.write_run(db, postings_of(documents), level=0)
+        runs.write_run(db, postings_of(documents))
     recent = [
         IndexedTerms(9000 + doc, {int(stems[doc]): 0, int(stems[0]): 1}, 2, True) for doc in range(1, 50)
     ]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
+from math import inf
 
 import numpy as np
 from numpy.typing import NDArray
@@ -40,6 +41,8 @@ MAX_POSTINGS = 128 * 1024
 
 This many postings stand for about 2,000 documents, and are searched in under a millisecond.
 """
+_MAX_IDLE_POSTINGS = 16 * 1024
+"""Number of recent postings at which an idle store turns them into a run, since each query reads them all."""
 
 
 def put_postings(db: sqlite3.Connection, postings: Postings) -> None:
@@ -49,16 +52,27 @@ def put_postings(db: sqlite3.Connection, postings: Postings) -> None:
     the small rows are merged if there are enough of them.
     """
     if len(postings) >= MAX_POSTINGS:
-        write_run(db, postings, level=0)
+        write_run(db, postings)
         return
     _insert_row(db, postings)
     total_postings, small_rows = db.execute(
         "SELECT total(count), total(count < ?) FROM recent_posting", (_SMALL_ROW_POSTING_LIMIT,)
     ).fetchone()
     if total_postings >= MAX_POSTINGS:
-        write_run(db, _pop_rows(db, below=total_postings + 1), level=0)
+        flush(db)
     elif small_rows >= MAX_SMALL_ROWS:
         _insert_row(db, _pop_rows(db, below=_SMALL_ROW_POSTING_LIMIT))
+
+
+def is_flush_due(db: sqlite3.Connection) -> bool:
+    """Tell whether an idle store should `flush`."""
+    (total_postings,) = db.execute("SELECT total(count) FROM recent_posting").fetchone()
+    return bool(total_postings >= _MAX_IDLE_POSTINGS)
+
+
+def flush(db: sqlite3.Connection) -> None:
+    """Turn all recent postings into a run."""
+    write_run(db, _pop_rows(db, below=inf))
 
 
 def read_all(db: sqlite3.Connection) -> list[Postings]:

@@ -37,10 +37,10 @@ CHUNK_POSTINGS = 8192
 
 A chunk takes 40 KiB, which limits how much is read to look up a rare word.
 """
-FAN_IN = 4
-"""Number of runs that are merged into one run.
+SIZE_RATIO = 4
+"""A run is merged with all smaller runs, unless it has over this many times their postings.
 
-The merged runs all have the same level (size tier), and the resulting run has the next level.
+A query looks up each stem in each run, so few runs are worth rewriting a posting more often.
 """
 MERGE_STEP_POSTINGS = 256 * 1024
 """Number of postings that one transaction merges, which takes some tens of milliseconds."""
@@ -57,9 +57,9 @@ class _Chunk:
     count: int
 
 
-def write_run(db: sqlite3.Connection, postings: Postings, *, level: int) -> int:
+def write_run(db: sqlite3.Connection, postings: Postings) -> int:
     """Write sorted postings as a run, and return its number."""
-    number = _new_run(db, level)
+    number = _new_run(db)
     _write_chunks(db, number, postings)
     return number
 
@@ -132,29 +132,17 @@ def count_postings(db: sqlite3.Connection, run: int, stems: Uint32Array) -> NDAr
 
 
 def is_merge_due(db: sqlite3.Connection) -> bool:
-    return _active_merge(db) is not None or _lowest_full_level(db) is not None
+    query = "SELECT 1 FROM posting_run WHERE level = 0 OR target IS NOT NULL LIMIT 1"
+    return db.execute(query).fetchone() is not None
 
 
 def advance_merge(db: sqlite3.Connection, removed_docs: Collection[int]) -> None:
-    """Do one step of merging runs, and leave out the postings of `removed_docs`.
-
-    The step continues a merge in progress, or starts a merge at a level (size tier) that has `FAN_IN` runs.
-    """
-    active_merge = _active_merge(db)
-    full_level = _lowest_full_level(db)
-    if active_merge is None and full_level is None:
-        return
-    # Small merges do not wait for a large one.
-    if full_level is not None and (active_merge is None or full_level < active_merge[0]):
-        target_run = _new_run(db, full_level + 1)
-        db.execute(
-            "UPDATE posting_run SET target = ? WHERE run IN (SELECT run FROM posting_run WHERE level = ?"
-            " AND target IS NULL ORDER BY run LIMIT ?)",
-            (target_run, full_level, FAN_IN),
-        )
-    elif active_merge is not None:
-        target_run = active_merge[1]
-    _merge_step(db, target_run, removed_docs)
+    """Do one step of merging runs, and leave out the postings of `removed_docs`."""
+    _plan_merge(db)
+    # The newest first, so that small merges do not wait for a large one.
+    (target,) = db.execute("SELECT max(target) FROM posting_run").fetchone()
+    if target is not None:
+        _merge_step(db, target, removed_docs)
 
 
 def drop_documents(db: sqlite3.Connection, docs: Collection[int]) -> None:
@@ -196,26 +184,31 @@ def _filter_chunk(
         _write_chunks(db, chunk.run, postings.where(keep_mask))
 
 
-def _new_run(db: sqlite3.Connection, level: int) -> int:
-    cursor = db.execute("INSERT INTO posting_run (level) VALUES (?)", (level,))
+def _new_run(db: sqlite3.Connection) -> int:
+    """Add an empty run. Level 0 says that `_plan_merge` has not yet compared its size with the others'."""
+    cursor = db.execute("INSERT INTO posting_run (level) VALUES (0)")
     return cursor.lastrowid or 0
 
 
-def _active_merge(db: sqlite3.Connection) -> tuple[int, int] | None:
-    """Return (level, target run) for the merge in progress at the lowest level, or None if there is none."""
-    row = db.execute(
-        "SELECT level, target FROM posting_run WHERE target IS NOT NULL ORDER BY level LIMIT 1"
-    ).fetchone()
-    return None if row is None else (int(row[0]), int(row[1]))
-
-
-def _lowest_full_level(db: sqlite3.Connection) -> int | None:
-    row = db.execute(
-        "SELECT level FROM posting_run WHERE target IS NULL GROUP BY level HAVING count(*) >= ?"
-        " ORDER BY level LIMIT 1",
-        (FAN_IN,),
-    ).fetchone()
-    return None if row is None else int(row[0])
+def _plan_merge(db: sqlite3.Connection) -> None:
+    """If there is a new run, start the merge that `SIZE_RATIO` calls for."""
+    is_free = "target IS NULL AND run NOT IN (SELECT target FROM posting_run WHERE target IS NOT NULL)"
+    if not db.execute(f"UPDATE posting_run SET level = 1 WHERE level = 0 AND {is_free}").rowcount:  # noqa: S608
+        return
+    runs_by_size = db.execute(
+        f"SELECT run, total(count) AS size FROM posting_run LEFT JOIN posting USING (run) WHERE {is_free}"  # noqa: S608
+        " GROUP BY run ORDER BY size"
+    ).fetchall()
+    merged_count = 0
+    smaller_postings = 0
+    for number, (_, size) in enumerate(runs_by_size, 1):
+        if size <= SIZE_RATIO * smaller_postings:
+            merged_count = number
+        smaller_postings += size
+    if merged_count > 1:
+        target = _new_run(db)
+        rows = [(target, run) for run, _ in runs_by_size[:merged_count]]
+        db.executemany("UPDATE posting_run SET target = ? WHERE run = ?", rows)
 
 
 def _merge_step(db: sqlite3.Connection, target: int, removed_docs: Collection[int]) -> None:

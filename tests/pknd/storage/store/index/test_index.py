@@ -104,7 +104,7 @@ def test_any_history_of_an_index_finds_what_is_in_it(
             index.tidy_one_step(db)
         assert index.is_tidy(db) and len(index.removed_documents(db)) <= len(held) // 100
         check(db, held, chance)
-        assert db.execute("SELECT count(*) FROM posting_run").fetchone()[0] < 4 * runs.FAN_IN
+        assert db.execute("SELECT count(*) FROM posting_run").fetchone()[0] <= 4
         db.execute("COMMIT")
     finally:
         db.close()
@@ -121,6 +121,25 @@ def check(db: sqlite3.Connection, held: Held, chance: random.Random) -> None:
     assert reader.document_frequency([100, 101], public_only=False) == len(either)
     assert index.index_totals(db, public_only=False).documents == len(held)
     assert index.index_totals(db, public_only=True).documents == sum(public for _, public in held.values())
+
+
+@pytest.mark.usefixtures("small")
+def test_an_import_ends_as_one_run_which_a_small_addition_leaves_alone(db, monkeypatch):
+    monkeypatch.setattr(recent, "_MAX_IDLE_POSTINGS", 1)
+    chance, held = random.Random(1), Held()
+
+    def runs_after(numbers):
+        for start in numbers[::10]:
+            put(db, held, list(range(start, start + 10)), chance)
+        while not index.is_tidy(db):
+            index.tidy_one_step(db)
+        check(db, held, chance)
+        assert not recent.read_all(db)
+        return runs.list_runs(db)
+
+    (imported,) = runs_after(range(200))
+    assert imported in runs_after(range(200, 210))
+    assert len(runs_after(range(210, 300))) == 1
 
 
 @pytest.mark.usefixtures("small")
