@@ -26,8 +26,8 @@ from tests.support.settling import settle
 from tests.support.sizes import sizes
 from tests.support.wiki import CIRCLE, change, page, wiki
 
-STEPS_TO_COUNT = 16
-"""SQLite's steps for counting one comment in its index."""
+STEPS_TO_COUNT = 18 + 4
+"""SQLite's steps for one comment: to count it if it is visible, and to see that it links no note."""
 
 
 async def cost_of_view(browser: Browser, item: str) -> Counter[str]:
