@@ -125,7 +125,7 @@ site: $(SITE_STAMP) $(NPM_STAMP)
 	$(BIN)/python -m tools.docs.website
 
 bench: $(STAMP) editor
-	$(BIN)/python -m bench
+	$(BIN)/python -m bench $(ARGS)
 
 LOCK := $(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --no-emit-index-url --custom-compile-command "make lock"
 

@@ -1,5 +1,6 @@
-"""Run benchmarks, print their figures and durations, and write them to bench/results/.
+"""Run benchmarks, print their figures and durations, and write them with their samples to build/bench/.
 
+A whole run at the usual size also renews bench/results/, which `make docs` pastes into the manual.
 A benchmark that fails does not stop the others. The exit status is then 1.
 """
 
@@ -31,26 +32,14 @@ DEFAULT = (
     "reach",
 )
 BY_NAME = (
-    "fanout_simulation",
-    "far_order",
+    "releases",
+    "organisations",
     "far_search",
-    "findable",
-    "following",
-    "holding",
-    "large_team",
+    "asleep",
     "leads",
     "may_know",
-    "meaning_at_size",
-    "organisations",
-    "questions",
-    "quotes",
     "recognition",
-    "reconciliation",
-    "retraction",
-    "sections",
-    "simulation",
-    "team_idle",
-    "true_words",
+    "large_team",
 )
 _MAX_SECONDS, _CLEANING_SECONDS = 600, 30
 """A benchmark of `make bench` that hangs is ended. One that was named may take any time."""

@@ -13,9 +13,11 @@ from itertools import accumulate
 from pathlib import Path
 
 from bench.report import Skipped
+from bench.sizes import SIZE
 
 FOLDER = Path(os.environ.get("PKN_COLLECTIONS") or Path(__file__).resolve().parents[1] / "collections")
 """Where public collections lie (docs/performance.md)."""
+_MANUAL = Path(__file__).resolve().parents[1] / "docs"
 COLLECTIONS = ("cran", "cacm")
 _MADE, _WORDS_A_TEXT, _VOCABULARY = 1400, 95, 9000
 _PIECE_WORDS = 40
@@ -62,6 +64,22 @@ def collections() -> list[Collection]:
     if not (names := list(filter(is_there, COLLECTIONS))):
         raise Skipped(f"{FOLDER} has no collection")
     return list(map(collection, names))
+
+
+def pages_named_by(variable: str) -> Path:
+    """Return the folder of Markdown pages in an environment variable. The tiny size takes pkn's manual."""
+    if SIZE == "tiny":
+        return _MANUAL
+    if not os.environ.get(variable):
+        raise Skipped(f"{variable} names no folder")
+    return Path(os.environ[variable]).resolve()
+
+
+def made_collection(documents: int, queries: int) -> Collection:
+    """Make a collection in which each question is the end of the note that answers it."""
+    written = notes(documents)
+    asked = {name: " ".join(written[name].split()[-6:]) for name in list(written)[:queries]}
+    return Collection("made", written, asked, {name: {name: 1} for name in asked})
 
 
 def judged_part(held: Collection, documents: int, queries: int) -> Collection:

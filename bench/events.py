@@ -74,9 +74,14 @@ def compare(folders: Mapping[int, Path]) -> Iterator[Figure]:
     settling.install()
     fewer, more = folders
     small, large = (_measure(folder) | _measure_idle(folder) for folder in folders.values())
-    for (name, unit), value in large.items():
-        beside = f"{fewer:,} notes", small[name, unit]
-        yield Figure(f"{name}, {more:,} notes of friends", value, unit, beside=beside)
+    for name in dict.fromkeys(name for name, _ in large):
+        yield Figure(
+            f"{name}, {more:,} notes of friends",
+            large[name, "ms"],
+            "ms",
+            beside=(f"{fewer:,} notes", small[name, "ms"]),
+            details={unit: (small[name, unit], large[name, unit]) for unit in _UNITS},
+        )
 
 
 def _measure(folder: Path) -> Costs:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import random
 import re
@@ -15,15 +16,14 @@ from tempfile import TemporaryDirectory
 
 from bench.daemons import client_of, cpu_seconds, import_folder, wait_until_idle
 from bench.documents import notes, questions, texts, write_folder
-from bench.holding import fill
+from bench.large_home import add_friends
 from bench.report import Figure
 from pkn_protocol.control.items import PUBLISH, PublishRequest
 from pkn_protocol.control.query import QUERY, QueryRequest, Scope
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 _NOTES_A_LANGUAGE = 12
-_FRIENDS = 50
-"""Of the large home, with 1,000 summaries each."""
+_FRIENDS_NOTES = 10_000
 _ROUNDS, _QUERIES_A_ROUND = 6, 25
 
 
@@ -52,13 +52,14 @@ def run() -> Iterator[Figure]:
                 "CPU time of an answer", anna, carla, [words for some in varied.values() for words in some]
             )
         asker, holder = pair = [Node(name, folder) for name in ("Dora", "Emil")]
-        fill(holder.home, _FRIENDS)
+        holder.start().stop()
+        asyncio.run(add_friends(holder.home, _FRIENDS_NOTES))
         with running(*pair):
             # The asker would get all these summaries, and the holder would spend its time on that.
             holder.pkn("config", "set", "give_leads", "false")
             _link(pair)
             wait_until_idle(holder)
-            name = f"the same among {_FRIENDS},000 summaries, with a new note before each"
+            name = f"the same among {_FRIENDS_NOTES:,} notes of friends, with a new note before each"
             yield _cost(
                 name, asker, holder, questions(texts()[1], 2 * _ROUNDS * _QUERIES_A_ROUND), writes=True
             )

@@ -96,8 +96,13 @@ async def _measure(folder: Path, people: int, each: int, note_at_a_tenth: float)
         new_note = await _new_notes(carla, later_texts[_NEW_NOTES:]) - carlas_part
         stored = [text for text in await anna.env.store.read(all_lead_texts) if text.is_stored]
         figures = [
-            Figure("CPU time of a lead's new note", new_note, "ms", beside=("at a tenth", note_at_a_tenth)),
-            Figure("CPU time of an idle hour", 1000 * idle, "ms", beside=("without leads", 1000 * alone)),
+            Figure(
+                "CPU time of a new note of a friend's friend",
+                new_note,
+                "ms",
+                beside=("at a tenth", note_at_a_tenth),
+            ),
+            Figure("CPU time of an idle hour", 1000 * idle, "ms", beside=("without them", 1000 * alone)),
             Figure(f"disk for {people * each:,} summaries and {len(stored):,} texts", size / 1e6, "MB"),
         ]
         async with twin.running():
@@ -106,12 +111,12 @@ async def _measure(folder: Path, people: int, each: int, note_at_a_tenth: float)
             asked = questions(own, _QUERIES)
             for name, act in (
                 ("a query among one's own notes", partial(_query, prefix="author:me ")),
-                ("a query that leads answer too", partial(_query, prefix="")),
+                ("a query that friends' friends answer too", partial(_query, prefix="")),
                 ("a list of the newest items", _list),
             ):
                 with_leads, without = await _in_turns(act, (anna, twin), asked)
                 figures.append(
-                    Figure(f"CPU time of {name}", with_leads, "ms", beside=("without leads", without))
+                    Figure(f"CPU time of {name}", with_leads, "ms", beside=("without them", without))
                 )
     return figures
 

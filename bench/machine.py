@@ -11,7 +11,7 @@ from pathlib import Path
 
 
 def facts() -> dict[str, object]:
-    """`load`: processes that wanted a processor in the last minute, ours among them."""
+    """`load`: processes that wanted a processor in the last minute."""
     return {
         "processor": _processor(),
         "processors": os.cpu_count(),

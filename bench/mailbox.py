@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -14,7 +13,8 @@ from unittest.mock import patch
 
 from bench import cpu, mailbox_year
 from bench.daemons import pid_of
-from bench.report import Figure, Skipped, median_of
+from bench.documents import pages_named_by
+from bench.report import Figure, median_of
 from bench.sizes import sized
 from bench.wiki_pages import Pages
 from pkn_protocol.control.invitations import JOIN, JoinRequest
@@ -32,11 +32,10 @@ _MAX_SECONDS = 300
 
 
 def run() -> Iterator[Figure]:
-    if not (named := os.environ.get("PKN_BENCH_WIKI")):
-        raise Skipped("PKN_BENCH_WIKI names no folder")
+    source = pages_named_by("PKN_BENCH_WIKI")
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         work = Path(temporary)
-        Pages(Path(named), every=sized(30, 1, 1)).copy_to(work / "pages")
+        Pages(source, every=sized(3, 1, 1)).copy_to(work / "pages")
         anna, drive = Node("Anna", work), work / "drive"
         readers = [Node(f"Reader{number}", work) for number in range(sized(1, 1, 3))]
         link = _found_team(anna, readers, work / "pages", drive)

@@ -1,12 +1,11 @@
 """Quality of search by meaning, beside words alone, for the items of a circle and another member.
 
-`PKN_BENCH_HANDBOOK` names the folder that `handbook_questions.tsv` is about; by default it is `guidebook`
-among the collections. The large size adds the collections, and questions in other languages.
+`PKN_BENCH_HANDBOOK` names the folder that `handbook_questions.tsv` is about.
+The large size adds the collections, and questions in other languages.
 """
 
 from __future__ import annotations
 
-import os
 import random
 import sqlite3
 import time
@@ -20,11 +19,11 @@ from string import ascii_lowercase
 import psutil
 
 from bench.circle_of_two import Member, member_of, member_with
-from bench.documents import COLLECTIONS, Collection, collection, folder_of, is_there
+from bench.documents import COLLECTIONS, Collection, collection, is_there, made_collection, pages_named_by
 from bench.known_titles import mean_reciprocal_ranks
 from bench.relevance import central_ndcg, ndcg
-from bench.report import Figure, Skipped
-from bench.sizes import SIZE, sized
+from bench.report import Figure
+from bench.sizes import SIZE
 from bench.typing_errors import rarest_words
 from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node
@@ -39,10 +38,8 @@ _MAX_POLLS = 7200
 def run() -> Iterator[Figure]:
     if SIZE == "large":
         yield from _collections()
-    handbook = Path(os.environ.get("PKN_BENCH_HANDBOOK") or folder_of("guidebook")).resolve()
-    if not handbook.is_dir():
-        raise Skipped("PKN_BENCH_HANDBOOK names no folder")
-    with member_of(handbook / sized("about-civicactions", "", "")) as member:
+    handbook = pages_named_by("PKN_BENCH_HANDBOOK")
+    with member_with(made_collection(10, 0)) if SIZE == "tiny" else member_of(handbook) as member:
         yield from embedded(member.node, "handbook")
         yield from _handbook(member)
 

@@ -26,6 +26,7 @@ from bench.delay_line import delay_line
 from bench.documents import Collection, collections, write_folder
 from bench.relevance import central_scores, ndcg
 from bench.report import Figure, median_of
+from bench.sizes import SIZE
 from pkn_protocol.control.people import CONNECT, ConnectRequest
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, QUERY, QueryRequest, QueryResult
 from pkn_protocol.control.status import STATUS
@@ -64,7 +65,7 @@ def run() -> Iterator[Figure]:
     asked, took = simulate()
     name = f"{_SIMULATED} simulated friends, {asked} of them asked: until complete"
     yield Figure(name, took, "ms", beside=(_TRIPS, 2 * NEEDED_MS))
-    for held in collections():
+    for held in collections() if SIZE == "large" else collections()[:1]:
         found, name = measure(held), held.name
         times = [one.elapsed_ms for one in found.results]
         first, *later = (one.elapsed_ms for one in found.frozen)

@@ -1,4 +1,4 @@
-"""Recognition beside its bare engines, and the memory that an hour's recording needs.
+"""Recognition beside its bare engines. The large size adds the memory that an hour's recording needs.
 
 `PKN_BENCH_RECOGNITION` names a folder with `speech/` (recordings) and `scans/` (PDFs of pictures).
 One member recognises, and a colleague without engines searches. Bare tesseract gets the pages from
@@ -22,6 +22,7 @@ import psutil
 from bench.cpu import seconds_of, wait_for_rest
 from bench.daemons import ask, pid_of
 from bench.report import Figure, Skipped
+from bench.sizes import SIZE
 from pkn_protocol.control.status import STATUS
 from pknd.base.worker import ONE_THREAD_ENVIRONMENT
 from pknd.formats.hub.download import ModelDownload
@@ -39,11 +40,14 @@ def run() -> Iterator[Figure]:
     os.environ.update(ONE_THREAD_ENVIRONMENT)
     with TemporaryDirectory() as name:
         folder, scans = Path(name), sorted(inputs.glob("scans/*.pdf"))
-        minutes, hour = (_joined(sorted(inputs.glob("speech/*")), folder, length) for length in (6, 60))
+        recordings = sorted(inputs.glob("speech/*"))
+        minutes = _joined(recordings, folder, 6)
         yield from _beside("scans", scans, lambda: _bare_tesseract(scans, folder), folder)
         yield from _beside("six minutes, base model", [minutes], lambda: _bare_whisper(minutes), folder)
+        if SIZE != "large":
+            return
         peaks = []
-        for file in (hour, minutes):
+        for file in (_joined(recordings, folder, 60), minutes):
             with running(node := Node(file.stem, folder)):
                 node.pkn("publish", str(file))
                 node.pkn("config", "set", "speech_model", "tiny")

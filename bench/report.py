@@ -1,4 +1,4 @@
-"""The figures of a benchmark, as a Markdown table and as JSON in bench/results/."""
+"""The figures of a benchmark, as a Markdown table and as JSON."""
 
 from __future__ import annotations
 
@@ -9,6 +9,9 @@ from pathlib import Path
 from statistics import median
 
 RESULTS = Path(__file__).resolve().parent / "results"
+"""The figures that the manual shows."""
+TRIALS = RESULTS.parents[1] / "build" / "bench"
+"""The figures of any run, with their samples."""
 TABLE_HEAD = "| Figure | pkn | Compared with | Ratio |\n|---|---|---|---|"
 
 
@@ -29,15 +32,46 @@ class Figure:
     details: Mapping[str, object] = field(default_factory=dict)
 
     def row(self) -> str:
-        comparison = ratio = ""
-        if self.beside:
-            name, other = self.beside
-            comparison = f"{name}: {self._amount(other)}"
-            ratio = f"{self.value / other:.2f}" if other else ""
-        return f"| {self.name} | {self._amount(self.value)} | {comparison} | {ratio} |"
+        return f"| {self.name} | {self.amount} | {self.comparison} | {self.ratio} |"
 
-    def _amount(self, value: float) -> str:
+    @property
+    def amount(self) -> str:
+        return self._with_unit(self.value)
+
+    @property
+    def comparison(self) -> str:
+        if not self.beside:
+            return ""
+        name, other = self.beside
+        return f"{name}: {self._with_unit(other)}"
+
+    @property
+    def ratio(self) -> str:
+        if not self.beside or not self.beside[1]:
+            return ""
+        return f"{self.value / self.beside[1]:.2f}"
+
+    def _with_unit(self, value: float) -> str:
         return f"{value:{',.0f' if abs(value) >= 100 else '.3g'}} {self.unit}".strip()
+
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    """The figures of one benchmark, with the version of pkn and the machine that they were measured on."""
+
+    version: str
+    machine: Mapping[str, object]
+    figures: Sequence[Figure]
+
+    def write(self, path: Path) -> None:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(json.dumps(asdict(self), indent=1, ensure_ascii=False) + "\n", "utf-8")
+
+    @classmethod
+    def read(cls, path: Path) -> Run:
+        document = json.loads(path.read_text("utf-8"))
+        figures = [Figure(**fields) for fields in document["figures"]]
+        return cls(document["version"], document["machine"], figures)
 
 
 def median_of(
@@ -58,13 +92,3 @@ def despite_failures(*parts: Iterable[Figure]) -> Iterator[Figure]:
             errors.append(error)
     if errors:
         raise ExceptionGroup("some figures were not measured", errors)
-
-
-def write(benchmark: str, figures: Sequence[Figure], machine: Mapping[str, object]) -> None:
-    RESULTS.mkdir(exist_ok=True)
-    document = {"benchmark": benchmark, "machine": dict(machine), "figures": list(map(asdict, figures))}
-    for suffix, text in (
-        ("json", json.dumps(document, indent=1, ensure_ascii=False)),
-        ("md", "\n".join([TABLE_HEAD, *(figure.row() for figure in figures)])),
-    ):
-        (RESULTS / f"{benchmark}.{suffix}").write_text(text + "\n", encoding="utf-8")

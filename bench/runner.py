@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import sys
+from dataclasses import replace
 from importlib import import_module
+from importlib.metadata import version
 
 from bench.machine import facts
-from bench.report import TABLE_HEAD, Figure, Skipped, write
+from bench.report import RESULTS, TABLE_HEAD, TRIALS, Figure, Run, Skipped
 from bench.sizes import SIZE
 
 SKIPPED = 77
@@ -16,6 +19,7 @@ SKIPPED = 77
 
 def measure(name: str) -> int:
     figures: list[Figure] = []
+    machine = facts()
     try:
         for figure in import_module(f"bench.{name}").run():
             print(figure.row() if figures else f"{TABLE_HEAD}\n{figure.row()}", flush=True)
@@ -24,8 +28,12 @@ def measure(name: str) -> int:
         print(f"Skipped: {reason}. See docs/performance.md.")
         return SKIPPED
     finally:
+        run = Run(version("pknd"), machine, figures)
         if figures:
-            write(name if SIZE == "usual" else f"{name}-{SIZE}", figures, facts())
+            run.write(TRIALS / f"{name}-{SIZE}.json")
+    if SIZE == "usual" and not os.environ.get("PKN_BENCH_ROWS"):
+        without_samples = [replace(figure, samples=(), details={}) for figure in figures]
+        replace(run, figures=without_samples).write(RESULTS / f"{name}.json")
     return 0
 
 

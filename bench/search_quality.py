@@ -13,19 +13,19 @@ from statistics import mean
 
 from bench import typing_errors
 from bench.dealt import Share, ask, dealt
-from bench.documents import Collection, collections, judged_part
+from bench.documents import Collection, collections, made_collection
 from bench.known_titles import mean_reciprocal_ranks
 from bench.relevance import central_ndcg, ndcg
 from bench.report import Figure, despite_failures
-from bench.sizes import sized
+from bench.sizes import SIZE
 from pkn_protocol.records.ids import Cid
 
 PEOPLE = 8
 
 
 def run() -> Iterator[Figure]:
-    present = collections()
-    for held in sized([judged_part(present[0], documents=80, queries=5)], present[:1], present):
+    present = [made_collection(documents=80, queries=5)] if SIZE == "tiny" else collections()
+    for held in present if SIZE == "large" else present[:1]:
         yield from despite_failures(_among_friends(held), typing_errors.measure(held))
 
 

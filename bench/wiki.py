@@ -13,18 +13,18 @@ import secrets
 import shutil
 import sqlite3
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from statistics import median, quantiles
+from statistics import quantiles
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 from urllib.parse import quote
 
 from bench import clicks, cpu, mediawiki
 from bench.daemons import pid_of
-from bench.report import Figure, Skipped, despite_failures, median_of
+from bench.documents import pages_named_by
+from bench.report import Figure, despite_failures, median_of
 from bench.sizes import ROUNDS, sized
 from bench.visitor import Visitor
 from bench.wiki_pages import INDEX, LINKS, Pages
@@ -86,8 +86,9 @@ class Pkn:
 class MediaWiki:
     """The same requests of a user of MediaWiki."""
 
-    def __init__(self, visitor: Visitor) -> None:
+    def __init__(self, visitor: Visitor, pid: int) -> None:
         self._visitor = visitor
+        self.pid = pid
 
     def front(self) -> Request:
         return self.view("Main_Page")
@@ -130,22 +131,16 @@ class Row(NamedTuple):
 
 
 def run() -> Iterator[Figure]:
-    named, missing = os.environ.get("PKN_BENCH_WIKI"), mediawiki.missing()
-    if not named or missing:
-        why = f"not installed: {', '.join(missing)}" if missing else "PKN_BENCH_WIKI names no folder"
-        raise Skipped(why)
+    source = pages_named_by("PKN_BENCH_WIKI")
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         work = Path(os.environ.get("PKN_BENCH_KEEP") or temporary).resolve()
-        pages = Pages(Path(named), every=sized(30, 1, 1))
+        pages = Pages(source, every=sized(3, 1, 1))
         _once(work / "pages", pages.copy_to)
-        with ThreadPoolExecutor() as threads:
-            install = partial(mediawiki.install, folder=work / "pages", pages=[*pages.texts, INDEX])
-            installing = threads.submit(_once, work / "mediawiki", install)
-            _once(work / "pkn", lambda folder: _found_team(folder, work / "pages"))
-            installing.result()
-        with _team(work) as (bruno, anna, items), mediawiki.serving(work / "mediawiki") as (visitor, php):
-            ours, theirs, daemons = Pkn(bruno, items), MediaWiki(visitor), (pid_of(bruno), pid_of(anna))
-            parts = [(row.name, _compare(row, ours, daemons, theirs, php)) for row in _rows(pages)]
+        _once(work / "pkn", lambda folder: _found_team(folder, work / "pages"))
+        with _mediawiki(work, pages) as theirs, _team(work) as (bruno, anna, items):
+            ours = Pkn(bruno, items)
+            daemons = (pid_of(bruno), pid_of(anna))
+            parts = [(row.name, _compare(row, ours, daemons, theirs)) for row in _rows(pages)]
             if PROGRAM:
                 parts.append(("a click", clicks.measure(bruno, pages.largest_folder())))
             parts.append(("start", _mornings(bruno, items, pages)))
@@ -190,21 +185,34 @@ def _rows(pages: Pages) -> list[Row]:
     ]
 
 
-def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki, php: int) -> Iterator[Figure]:
+@contextmanager
+def _mediawiki(work: Path, pages: Pages) -> Iterator[MediaWiki | None]:
+    if missing := mediawiki.missing():
+        print(f"The comparison is skipped. Not installed: {', '.join(missing)}.\n", flush=True)
+        yield None
+        return
+    _once(work / "mediawiki", partial(mediawiki.install, folder=work / "pages", pages=[*pages.texts, INDEX]))
+    with mediawiki.serving(work / "mediawiki") as (visitor, pid):
+        yield MediaWiki(visitor, pid)
+
+
+def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki | None) -> Iterator[Figure]:
     """Let both wikis take turns. The first rounds fill the caches."""
-    pause = row.pause
-    rounds = [
-        (*_ms(row.prepare(ours, turn), daemons, pause), *_ms(row.prepare(theirs, turn), (php,), pause))
-        for turn in range(_WARMING + (_SEARCHES if row.varies else _ROUNDS))
-    ]
-    own, colleague, other = zip(*rounds[_WARMING:], strict=True)
-    details = {"a colleague's daemon, ms": median(colleague), "MediaWiki, ms": other}
-    yield Figure(
-        row.name, median(own), "ms", beside=("MediaWiki", median(other)), samples=own, details=details
-    )
+    own: list[float] = []
+    other: list[float] = []
+    for turn in range(_WARMING + (_SEARCHES if row.varies else _ROUNDS)):
+        own.append(_ms(row.prepare(ours, turn), daemons, row.pause)[0])
+        if theirs:
+            other += _ms(row.prepare(theirs, turn), (theirs.pid,), row.pause)
+    del own[:_WARMING], other[:_WARMING]
+    yield median_of(row.name, own, "ms", "MediaWiki", other)
     if row.varies:
-        slow, other_slow = (quantiles(times, n=20, method="inclusive")[-1] for times in (own, other))
-        yield Figure(f"{row.name}, 95th percentile", slow, "ms", beside=("MediaWiki", other_slow))
+        beside = ("MediaWiki", _percentile_95(other)) if other else None
+        yield Figure(f"{row.name}, 95th percentile", _percentile_95(own), "ms", beside=beside)
+
+
+def _percentile_95(times: list[float]) -> float:
+    return quantiles(times, n=20, method="inclusive")[-1]
 
 
 def _mornings(node: Node, items: dict[str, str], pages: Pages) -> Iterator[Figure]:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bench import documents, report
+from bench import documents
 from bench.__main__ import BY_NAME, DEFAULT, main
 from bench.relevance import ndcg
 from bench.report import Figure, despite_failures, median_of
@@ -34,15 +34,16 @@ def test_a_part_that_fails_loses_no_other_figure(tmp_path: Path, monkeypatch: py
         yield median_of("before", [1, 2, 3], "s")
         raise OSError("no room")
 
-    monkeypatch.setattr(report, "RESULTS", tmp_path)
-    monkeypatch.setattr("bench.quotes.run", lambda: despite_failures(failing(), [Figure("after", 1, "s")]))
+    monkeypatch.setattr("bench.runner.TRIALS", tmp_path)
+    monkeypatch.setattr("bench.runner.RESULTS", tmp_path / "results")
+    monkeypatch.setattr("bench.asleep.run", lambda: despite_failures(failing(), [Figure("after", 1, "s")]))
     with pytest.raises(ExceptionGroup) as raised:
-        measure("quotes")
+        measure("asleep")
     assert raised.group_contains(OSError, match="no room")
-    written = json.loads((tmp_path / "quotes.json").read_text("utf-8"))
+    written = json.loads((tmp_path / "asleep-usual.json").read_text("utf-8"))
     assert written["machine"]["processors"] >= 1
     assert [figure["samples"] for figure in written["figures"]] == [[1, 2, 3], []]
-    assert "| after | 1 s |" in (tmp_path / "quotes.md").read_text("utf-8")
+    assert not (tmp_path / "results").exists(), "the manual would show half a table"
 
 
 @pytest.mark.slow
@@ -59,10 +60,10 @@ def test_every_benchmark_that_is_named_is_there_and_another_is_told(
 def test_one_that_fails_does_not_stop_the_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setenv("PKN_BENCH_HISTORY", str(tmp_path / "missing"))
+    monkeypatch.setenv("PKN_BENCH_GRAPH", str(tmp_path / "missing"))
     monkeypatch.delenv("PKN_BENCH_WIKI", raising=False)
-    assert main(["quotes", "wiki"]) == 1
-    assert re.search(r"quotes +\d+ s  FAILED\nwiki +\d+ s  skipped\nin all", capsys.readouterr().out)
+    assert main(["asleep", "wiki"]) == 1
+    assert re.search(r"asleep +\d+ s  FAILED\nwiki +\d+ s  skipped\nin all", capsys.readouterr().out)
 
 
 def test_the_best_order_is_worth_one_and_the_reverse_less() -> None:

@@ -1,19 +1,15 @@
-"""`python -m tests.sim.reach GRAPH`: the share of a central index's hits that a query finds.
+"""The share of a central index's hits that a query finds in a graph of friends (`python -m bench asleep`).
 
-GRAPH is an edge list: two names a line, perhaps gzipped. Summaries travel for some days by the real sync.
+Summaries travel for some days by the real sync.
 Then people who are awake ask by its matcher, fan-out and budget, over the connections that they have.
 A result opens at once if its text is on the asker's disk, or a chain of connected go-betweens has it.
-The central index has all notes within three steps of the asker. The run is made with leads, and without.
+The central index has all notes within three steps of the asker.
 """
 
 from __future__ import annotations
 
-import argparse
-import gc
 import heapq
 import sqlite3
-import sys
-import time
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import closing
@@ -37,7 +33,7 @@ from pknd.finding.search.matching.texts import no_text
 from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.lookup import ItemFilter
-from tests.sim.graph import FriendGraph, Friends, read_graph
+from tests.sim.graph import FriendGraph, Friends
 from tests.sim.node import Node
 from tests.sim.plan import WALL_START_MS
 from tests.support.empty_store import new_database
@@ -216,7 +212,7 @@ def measure(
             shown = searches.ask(asker, words)
             for name, lead_texts in (
                 ("first ten that open", True),
-                ("first ten that open, no leads' texts", False),
+                ("first ten that open, with `lead_texts` off", False),
             ):
                 due[name] += len(shown)
                 found[name] += sum(searches.opens(asker, cid, lead_texts=lead_texts) for cid in shown)
@@ -230,48 +226,10 @@ def measure(
     return figures | {name: found[name] / due[name] for name in sorted(due)}
 
 
-def _material(notes: int, queries: int, chance: Random) -> tuple[list[str], list[str]]:
+def draw_material(notes: int, queries: int, chance: Random) -> tuple[list[str], list[str]]:
     """Draw notes and judged queries from the public collections, or else invent them."""
     public = [collection(name) for name in COLLECTIONS if is_there(name)]
     documents = [text for part in public for text in part.documents.values()] or [*texts()[1].values()]
     drawn = chance.sample(documents, min(notes, len(documents)))
     judged = [text.replace('"', " ").replace("-", " ") for part in public for text in part.queries.values()]
     return drawn, chance.choices(judged or questions(texts()[1], queries), k=queries)
-
-
-def main(arguments: list[str]) -> int:
-    parser = argparse.ArgumentParser(
-        prog="python -m tests.sim.reach",
-        description=__doc__,
-        epilog="example: python -m tests.sim.reach friends.txt.gz --people 500 --awake 0.3",
-        formatter_class=argparse.ArgumentDefaultsHelpFormatter,
-    )
-    parser.add_argument("graph", type=Path, metavar="GRAPH")
-    parser.add_argument("--people", type=int, default=500, help="size of the connected part that is taken")
-    parser.add_argument("--notes", type=int, default=600, help="public notes of all people together")
-    parser.add_argument("--awake", type=float, default=0.3, help="the part of a day that a person is awake")
-    parser.add_argument("--days", type=int, default=3, help="days for which summaries travel")
-    parser.add_argument("--queries", type=int, default=100, help="queries at the end of the last day")
-    options = parser.parse_args(arguments)
-    if not options.graph.is_file():
-        parser.error(f"there is no file {options.graph}")
-    if not 0.1 <= options.awake <= 1 or min(options.days, options.queries, options.notes, options.people) < 1:
-        parser.error("--awake is 0.1 to 1, and the other numbers are at least 1")
-    chance = Random(1)
-    friends = read_graph(options.graph, options.people, chance)
-    notes, queries = _material(options.notes, options.queries, chance)
-    print(f"{len(friends)} people with {sum(map(len, friends)) / len(friends):.1f} friends each", flush=True)
-    gc.disable()
-    runs = []
-    for leads in False, True:
-        runs.append(measure(friends, notes, queries, leads=leads, awake=options.awake, days=options.days))
-        print(f"{'with' if leads else 'without'} leads: {time.process_time():.0f} s of CPU", file=sys.stderr)
-        gc.collect()
-    print(f"{'per cent':<40}{'without':>8}{'leads':>8}")
-    for name in runs[0]:
-        print(f"{name:<40}" + "".join(f"{100 * run[name]:8.0f}" for run in runs))
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from tests.sim.graph import FriendGraph, read_graph
-from tests.sim.reach import main
+from tests.sim.reach import draw_material, measure
 
 RING = "".join(f"{person} {(person + 1) % 12}\n" for person in range(12))
 
@@ -29,12 +29,11 @@ def test_summaries_travel_two_steps_and_no_further(tmp_path, leads):
 
 
 @pytest.mark.slow
-def test_with_most_people_asleep_leads_find_more(tmp_path, capsys):
+def test_with_most_people_asleep_leads_find_more(tmp_path):
     (file := tmp_path / "graph.txt").write_text(RING)
-    assert main([str(file), "--notes", "100", "--queries", "10"]) == 0
-    lines = capsys.readouterr().out.splitlines()
-    with_texts, without_texts = (int(line.split()[-1]) for line in lines if "that open" in line)
-    assert with_texts == 100 > without_texts
-    [line] = [line for line in lines if line.startswith("central")]
-    without, with_leads = map(int, line.split()[-2:])
-    assert with_leads > without
+    chance = Random(1)
+    world = read_graph(file, 12, chance), *draw_material(100, 10, chance)
+    without, with_leads = (measure(*world, leads=leads, awake=0.3, days=3) for leads in (False, True))
+    with_texts, without_texts = (share for name, share in with_leads.items() if "that open" in name)
+    assert with_texts == 1 > without_texts
+    assert with_leads["central first ten found"] > without["central first ten found"]

@@ -1,4 +1,4 @@
-"""A laptop's day beside its server, in network namespaces, for any program that listens on port 7867."""
+"""A laptop's day beside its server, in network namespaces."""
 
 from __future__ import annotations
 
@@ -24,29 +24,30 @@ def set_firewall(machine: Machine, chains: str) -> None:
 class LaptopDay:
     """Only the laptop can dial. The home's router forwards a port to the server."""
 
-    def __init__(self, net: Internet, *, stay_seconds: float = 0) -> None:
-        self._net, self._stay_seconds = net, stay_seconds
+    def __init__(self, net: Internet) -> None:
+        self._net = net
         self.home, self._cafe = net.home(), net.home()
         self.laptop, self.server = net.laptop("Laptop", self.home), net.laptop("Server", self.home)
         set_firewall(self.laptop, _UNANSWERED)
 
-    def live_with_pkn(self) -> dict[str, float]:
+    def live(self) -> dict[str, float]:
         laptop, server = self.laptop, self.server
         laptop.mdns = server.mdns = True
         with running(laptop, server):
             server.set("public_address", self.home.address)
             laptop.trust(server)
             server.trust(laptop)
-            return self.live(laptop.get("status")["pid"], lambda: len(laptop.events("peer.connected")))
+            return self._time_meetings(
+                laptop.get("status")["pid"], lambda: len(laptop.events("peer.connected"))
+            )
 
-    def live(self, pid: int, meetings: Callable[[], int]) -> dict[str, float]:
+    def _time_meetings(self, pid: int, meetings: Callable[[], int]) -> dict[str, float]:
         """Return the seconds from each event to the laptop's next connection."""
         seconds, before = {}, 0
         for event in self._events(psutil.Process(pid)):
             began = time.monotonic()
-            wait_for(event, lambda: meetings() > before, seconds=60 + 10 * self._stay_seconds)  # noqa: B023
+            wait_for(event, lambda: meetings() > before, seconds=60)  # noqa: B023
             seconds[event] = round(time.monotonic() - began, 1)
-            time.sleep(self._stay_seconds)
             before = meetings()
         return seconds
 
@@ -65,7 +66,6 @@ class LaptopDay:
             for sleeper in sleepers:
                 sleeper.suspend()
             laptop.namespace.ip("link set eth down")
-            time.sleep(self._stay_seconds)
             net.move(laptop, self.home)
         finally:
             for sleeper in sleepers:

@@ -12,7 +12,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
@@ -69,39 +69,15 @@ class Syncthing:
             api_port=self._api_port,
             key=self._key,
         )
-        with self._serving(config):
-            yield
-
-    def roaming(self, namespace: str, other: Syncthing, *hosts: str) -> AbstractContextManager[int]:
-        """Run in a network namespace on pkn's port, with local discovery. Yields the process id."""
-        addresses = "".join(f"<address>tcp://{host}:7867</address>" for host in hosts)
-        device = f'<device id="{other.id}"><address>dynamic</address>{addresses}</device>'
-        config = _CONFIG.replace("127.0.0.1:{port}", ":7867").replace(
-            "<localAnnounceEnabled>false", "<localAnnounceEnabled>true"
-        )
-        config = config.format(
-            folder=quoteattr(str(self.folder)),
-            sharers="",
-            devices=device,
-            api_port=self._api_port,
-            key=self._key,
-        )
-        return self._serving(config, "ip", "netns", "exec", namespace)
-
-    def meetings(self) -> int:
-        return (self._home / "log").read_bytes().count(b"Established secure connection")
-
-    @contextmanager
-    def _serving(self, config: str, *prefix: str) -> Iterator[int]:
         (self._home / "config.xml").write_text(config, encoding="utf-8")
         words = ["syncthing", "serve", f"--home={self._home}", "--no-browser", "--no-restart", "--no-upgrade"]
         with (
             (self._home / "log").open("wb") as log,
             # No variable may override the settings.
-            subprocess.Popen([*prefix, *words], stdout=log, stderr=log, env=_plain_environment()) as process,
+            subprocess.Popen(words, stdout=log, stderr=log, env=_plain_environment()) as process,
         ):
             try:
-                yield process.pid
+                yield
             finally:
                 process.terminate()
 

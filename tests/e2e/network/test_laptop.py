@@ -22,7 +22,7 @@ def faults(machine: Machine) -> set[str]:
 @promised(20)
 def test_a_laptop_meets_its_server_after_each_event_of_a_day(tmp_path: Path, seconds: float) -> None:
     with internet(tmp_path) as net:
-        waits = LaptopDay(net).live_with_pkn()
+        waits = LaptopDay(net).live()
     assert len(waits) == 5 and max(waits.values()) <= seconds, waits
 
 

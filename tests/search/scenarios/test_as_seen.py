@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from bench.findable import failures
 from pkn_protocol.text.analysis import stem_hash
 from pkn_protocol.text.word_hashes import word_hashes
+from tests.search.scenarios.findable import failures
 from tests.support.documents import odf, pptx
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle

@@ -1,49 +1,25 @@
-"""Search finds what readers see: queries taken from rendered pages.
-
-`PKN_BENCH_PAGES` names folders of Markdown pages, separated as in `PATH`. Each gets a daemon of its own.
-"""
+"""Search finds what readers see: queries taken from rendered pages."""
 
 from __future__ import annotations
 
-import os
 import random
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from itertools import islice
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import lxml.html
 
-from bench.daemons import import_folder, wait_until_idle
-from bench.report import Figure, Skipped
-from bench.sizes import sized
 from pkn_protocol.control.query import QUERY, QueryRequest, Scope
 from pkn_protocol.records.ids import cid_text
 from pknd.formats.html.rendering import markdown_html
 from pknd.formats.html.sanitizer import sanitize_html
-from tests.support.harness import AnyNode, Node, running
+from tests.support.harness import AnyNode
 
 _BLOCKS = ("p", "li", "ul", "ol", "td", "th", "dt", "dd", "pre", "div", "h1", "h2", "h3", "h4", "h5", "h6")
 _WORD = re.compile(r"[\u3400-\u9fff]|[^\W_\u3400-\u9fff]+[+#]*")
 _EDGE = "\ue000"
 _MAX_DRAWS = 100_000
-
-
-def run() -> Iterator[Figure]:
-    if not (folders := os.environ.get("PKN_BENCH_PAGES")):
-        raise Skipped("PKN_BENCH_PAGES names no folder")
-    for folder in map(Path, folders.split(os.pathsep)):
-        with TemporaryDirectory(prefix="pkn-bench-") as temporary:
-            node = Node("Anna", Path(temporary))
-            with running(node):
-                import_folder(node, folder.resolve())
-                wait_until_idle(node)
-                for name, (asked, wrong) in failures(node, phrases=sized(20, 1000, 1000)).items():
-                    yield Figure(
-                        f"{folder.name}, {name}", asked - len(wrong), f"of {asked}", details={"wrong": wrong}
-                    )
 
 
 def failures(node: AnyNode, *, phrases: int) -> dict[str, tuple[int, list[str]]]:
