@@ -1,6 +1,6 @@
-"""What 50,000 summaries of friends' friends, and a full room of their texts, cost their holder.
+"""What the summaries and texts of friends' friends cost their holder. The large size fills both quotas.
 
-Anna and her twin have the same 1,000 notes. Her friend Carla has 1,000 friends with 50 public notes each,
+Anna and her twin have the same 1,000 notes. Her friend Carla has many friends with 50 public notes each,
 in the same words. A new note is also measured with a tenth of these friends, and a tenth of the room.
 All daemons run in this process, on a clock that skips the time without work.
 """
@@ -21,6 +21,7 @@ from bench.dealt import Person
 from bench.documents import notes, questions
 from bench.payloads import text_payload
 from bench.report import Figure
+from bench.sizes import sized
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
@@ -42,6 +43,8 @@ from tests.support import settling
 from tests.support.inside import Inside
 from tests.support.machines import befriend
 
+_PEOPLE = sized(400, 400, 1000)
+"""A tenth of them must be enough for one new note each."""
 _QUERIES = 60
 _HOUR_SECONDS = 3600
 _OWN_NOTES = 1000
@@ -52,7 +55,7 @@ _FULL_DISK = MAX_LEADS_BYTES * LEADS_DISK_DIVISOR
 """The least `max_disk` that gives leads their whole room."""
 
 
-def run(people: int = 1000, each: int = 50) -> list[Figure]:
+def run(people: int = _PEOPLE, each: int = 50) -> list[Figure]:
     # Otherwise the clock skips while threads work, and the sync's work is charged to the idle hour.
     settling.install()
     settling.DEADLINE_SECONDS = math.inf
