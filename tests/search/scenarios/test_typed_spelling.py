@@ -8,6 +8,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest
 from pknd.finding.search.unquoted_retry import final_result
 from tests.support.inside import Inside
+from tests.support.machines import befriend
 from tests.support.settling import settle
 
 COUNT = "Wir zählen die Schrauben im Lager am Ende des Jahres mit der Waage."
@@ -21,9 +22,9 @@ async def anna(tmp_path):
         yield person
 
 
-async def publish(person, **texts):
+async def publish(person, audience=None, **texts):
     for title, text in texts.items():
-        await person.daemon.library.items.publish(PublishRequest(text=text, title=title))
+        await person.daemon.library.items.publish(PublishRequest(text=text, title=title, audience=audience))
     await settle()
 
 
@@ -59,6 +60,19 @@ async def test_another_form_of_the_typed_word_ranks_above_another_word_in_a_titl
 async def test_many_notes_with_another_spelling_do_not_hide_the_typed_one(anna):
     await publish(anna, Typed=COUNT, **{f"Other{number}": f"{PAY} {number}" for number in range(8)})
     assert await ranked(anna, "zählen", limit=1) == ["Typed"]
+
+
+@pytest.mark.slow
+async def test_another_spelling_also_loses_in_a_peers_answer(anna, tmp_path):
+    bea = Inside("Bea", tmp_path)
+    async with bea.running():
+        await befriend(anna, bea)
+        await publish(bea, Beas=f"{COUNT} Das dauert.")
+        assert await ranked(anna, "Schrauben") == ["Beas"]
+        # Anna's own notes fill the local results, so that Bea's comes only with her answer.
+        await publish(anna, "private", Typed=PAY, **{f"Other{number}": COUNT for number in range(15)})
+        first, second = await ranked(anna, "zahlen", limit=2)
+        assert first == "Typed" and second.startswith("Other")
 
 
 async def test_a_hebrew_noun_is_found_behind_its_prefixes_and_ranks_first_without_them(anna):

@@ -26,6 +26,7 @@ from pknd.finding.search.matching.comments import CommentsByItem
 from pknd.finding.search.matching.outsiders import has_all_words
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import TextLoader, no_text
+from pknd.finding.search.matching.typed_spelling import SpellingCheck
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
@@ -73,6 +74,8 @@ class QueryState:
     """Cached summary fields of the hits shown so far, since each update shows them again."""
     variants: Variants = field(default_factory=Variants)
     text_of: TextLoader = no_text
+    spelling_check: SpellingCheck | None = None
+    """The local search's check, which knows the spellings that count and how much text it may still read."""
     confirmed: set[Cid] = field(default_factory=set)
     """Ids of the records in which all phrases were found, locally or by a peer that has the record."""
     embedding: QueryEmbedding | None = None

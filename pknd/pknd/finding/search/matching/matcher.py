@@ -54,6 +54,7 @@ class MatchResult:
     statistics: Statistics
     compound_docs: Collection[int]
     comments: CommentsByItem
+    spelling_check: SpellingCheck
 
 
 @value_class
@@ -138,18 +139,18 @@ class Matcher:
             hits = rescore_by_full_texts(
                 db, hits, query, statistics, text_of=text_of, doubted=self._doubted_authors(), index=index
             )
-        spelling_check = SpellingCheck(db, query, statistics, text_of)
+        spelling_check = SpellingCheck(query, statistics, text_of)
         wide_ranker = self._make_ranker(statistics, filters, MAX_EXAMINED_MATCHES)
-        hits = spelling_check.add_displaced_hits(hits, wide_ranker, limit)
+        hits = spelling_check.add_displaced_hits(db, hits, wide_ranker, limit)
         hits = add_split_compound_hits(db, hits, parsed_query.split_compounds, query, statistics, ranker)
         hits, compound_docs = self._add_compound_hits(hits, parsed_query, ranker, limit)
         hits = WordOrderBooster(query, statistics).boost_hits(db, index, hits, text_of, ranker)
-        hits = spelling_check.demote_other_spellings(hits)
+        hits = spelling_check.demote_other_spellings(db, hits)
         comments: CommentsByItem = {}
         if in_comments:
             hits, comments = self._add_comment_hits(hits, query, statistics, filters)
         hits = boost_exact_codes(db, hits, query, text_of, ranker)
-        return MatchResult(hits, statistics, compound_docs, comments)
+        return MatchResult(hits, statistics, compound_docs, comments, spelling_check)
 
     def _add_compound_hits(
         self, hits: list[LocalHit], parsed_query: ParsedQuery, ranker: Ranker, limit: int
@@ -318,4 +319,5 @@ def _merge_best_scores(with_leads: MatchResult, without_leads: MatchResult) -> M
         with_leads.statistics,
         compound_docs,
         {**without_leads.comments, **with_leads.comments},
+        with_leads.spelling_check,
     )

@@ -43,12 +43,12 @@ _LATIN_ACCENTED_LETTER = re.compile("[\u00c0-\u024f\u0300-\u036f\u1e00-\u1eff]")
 
 
 class SpellingCheck:
-    """Comparison of one query's words with their spellings in the texts of its hits."""
+    """Comparison of one query's words with their spellings in the texts of its hits.
 
-    def __init__(
-        self, db: sqlite3.Connection, query: Query, statistics: Statistics, text_of: TextLoader
-    ) -> None:
-        self._db = db
+    It serves the local search and then the peers' answers, each with the connection of its own thread.
+    """
+
+    def __init__(self, query: Query, statistics: Statistics, text_of: TextLoader) -> None:
         self._query = query
         self._text_of = text_of
         self._shares = _weight_shares(query, statistics)
@@ -57,9 +57,11 @@ class SpellingCheck:
         self._penalties_by_doc: dict[int, dict[Term, float]] = {}
         self._chars_left = _MAX_SCANNED_CHARS
 
-    def add_displaced_hits(self, hits: list[LocalHit], wide_ranker: Ranker, limit: int) -> list[LocalHit]:
+    def add_displaced_hits(
+        self, db: sqlite3.Connection, hits: list[LocalHit], wide_ranker: Ranker, limit: int
+    ) -> list[LocalHit]:
         """Add the matches with the typed spelling that other spellings have kept out of the best `limit`."""
-        free_places = sum(factor < 1 for factor in self._factors(hits))
+        free_places = sum(factor < 1 for factor in self._factors(db, hits))
         if not free_places or not limit <= len(hits) < MAX_EXAMINED_MATCHES:
             return hits
         known_docs = {hit.stored.rowid for hit in hits}
@@ -67,45 +69,45 @@ class SpellingCheck:
         for hit in wide_ranker(self._query):
             if len(displaced_hits) == free_places or self._chars_left <= 0:
                 break
-            if hit.stored.rowid not in known_docs and self.factor_for(hit.stored) == 1:
+            if hit.stored.rowid not in known_docs and self.factor_for(db, hit.stored) == 1:
                 displaced_hits.append(hit)
         return hits + displaced_hits
 
-    def demote_other_spellings(self, hits: Sequence[LocalHit]) -> list[LocalHit]:
+    def demote_other_spellings(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[LocalHit]:
         return [
             hit.with_score(hit.rank.text * factor) if factor < 1 else hit
-            for hit, factor in zip(hits, self._factors(hits), strict=True)
+            for hit, factor in zip(hits, self._factors(db, hits), strict=True)
         ]
 
-    def factor_for(self, stored: StoredRecord) -> float:
+    def factor_for(self, db: sqlite3.Connection, stored: StoredRecord) -> float:
         """Return the factor of an item's text score, which is 1 unless the item has another spelling."""
-        penalties = self._penalties(stored).items()
+        penalties = self._penalties(db, stored).items()
         return 1 - sum(self._shares[term] * penalty for term, penalty in penalties if term in self._intended)
 
-    def _factors(self, hits: Sequence[LocalHit]) -> list[float]:
+    def _factors(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
         could_differ = any(_may_have_other_spellings(body_of(hit.stored.record)) for hit in hits)
         if self._query.text.isascii() and not could_differ:
             return [1.0] * len(hits)
         for hit in hits:
             self._intended.update(
-                term for term, penalty in self._penalties(hit.stored).items() if not penalty
+                term for term, penalty in self._penalties(db, hit.stored).items() if not penalty
             )
-        return [self.factor_for(hit.stored) for hit in hits]
+        return [self.factor_for(db, hit.stored) for hit in hits]
 
-    def _penalties(self, stored: StoredRecord) -> dict[Term, float]:
+    def _penalties(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
         if stored.rowid not in self._penalties_by_doc:
-            self._penalties_by_doc[stored.rowid] = self._compare_spellings(stored)
+            self._penalties_by_doc[stored.rowid] = self._compare_spellings(db, stored)
         return self._penalties_by_doc[stored.rowid]
 
-    def _compare_spellings(self, stored: StoredRecord) -> dict[Term, float]:
+    def _compare_spellings(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
         """Map each term that an item's text has to the penalty of its best spelling there."""
         if not (self._shares and stored.rowid) or self._chars_left <= 0:
             return {}
-        text = self._text_of(self._db, stored)
+        text = self._text_of(db, stored)
         self._chars_left -= len(text or "")
         if text is None or isinstance(text, PartialText):
             return {}
-        item = indexed_item(self._db, stored)
+        item = indexed_item(db, stored)
         text = normalize("NFC", " ".join((item.title, *item.tags, item.name or "", text)).casefold())
         penalties = {term: _least_penalty(term, text, analysed_as(item)) for term in self._shares}
         return {term: penalty for term, penalty in penalties.items() if penalty is not None}

@@ -27,7 +27,6 @@ from pknd.finding.search.matching.query_filters import find_obsolete_ids, passes
 from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
 from pknd.finding.search.matching.typed_order import WordOrderBooster
-from pknd.finding.search.matching.typed_spelling import SpellingCheck
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
@@ -243,7 +242,6 @@ class _Scorer:
         self._view = view
         self._collision_check = CollisionCheck(state.query)
         self._order_booster = WordOrderBooster(state.query, state.statistics)
-        self._spelling_check = SpellingCheck(db, state.query, state.statistics, state.text_of)
 
     def match(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
         """Return a hit with its text score, or None if it fails the filters, words or phrases."""
@@ -279,7 +277,9 @@ class _Scorer:
         if stored.rowid and not self._collision_check.is_real_match(db, stored, text_of):
             return None
         score += self._order_booster.boost_for(db, stored, text_of)
-        return score * self._spelling_check.factor_for(stored)
+        if state.spelling_check is not None:
+            score *= state.spelling_check.factor_for(db, stored)
+        return score
 
 
 def _sketch_from_text(db: sqlite3.Connection, stored: StoredRecord, state: QueryState) -> Sketch | None:
