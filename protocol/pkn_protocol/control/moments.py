@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
 _TIME_AGO = re.compile(r"(\d{1,6})([hdwmy])")
 _DURATION = re.compile(r"(\d{1,6}) ?(min|h|d|w)")
@@ -22,7 +22,8 @@ def moment_of(text: str, now: datetime) -> int:
     stripped_text = text.strip()
     try:
         if time_ago := _TIME_AGO.fullmatch(stripped_text.lower()):
-            moment = now - timedelta(hours=int(time_ago[1]) * _HOURS_PER_UNIT[time_ago[2]])
+            # In UTC, where no change of daylight saving time adds or drops an hour.
+            moment = now.astimezone(UTC) - timedelta(hours=int(time_ago[1]) * _HOURS_PER_UNIT[time_ago[2]])
         else:
             moment = datetime.fromisoformat(stripped_text)
             moment = moment if moment.tzinfo is not None else moment.replace(tzinfo=now.tzinfo)

@@ -113,15 +113,18 @@ def build_filter(
                 f"{typed_text[:80]!r} is neither a name nor a tag",
                 "leave that filter out, or write it as in tag:physics",
             )
-    authors = {
-        find_author(db, view, name, names) for name in (chosen.author, typed.author) if name is not None
-    }
+    item_filter = resolve_filters(db, view, _merge_filters(chosen, typed, now), now, names)
+    has_two_authors = (
+        chosen.author is not None
+        and typed.author is not None
+        and find_author(db, view, typed.author, names) != item_filter.author
+    )
     kinds = {str(kind) for kind in (chosen.kind, typed.kind) if kind is not None}
-    if len(authors) > 1 or len(kinds) > 1:
+    if has_two_authors or len(kinds) > 1:
         raise DomainError(
             ErrorCode.BAD_QUERY, "a result has only one author and one kind", "leave out all but one"
         )
-    return resolve_filters(db, view, _merge_filters(chosen, typed, now), now, names)
+    return item_filter
 
 
 def passes_filter(filters: ItemFilter, record: Record) -> bool:
