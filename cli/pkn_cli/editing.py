@@ -58,7 +58,9 @@ def fetch_editable_item(app: App, item: str, command_name: str) -> ItemDetail:
         reply: JsonObject = app.client.json(ITEM.of(item))
     detail = read(ItemDetail, reply)
     if detail.text is None or detail.text_state is not TextState.WHOLE:
-        problem = f": {detail.content_problem}" if detail.content_problem else ", and no online peer has it"
+        problem = (
+            f": {detail.content_problem}" if detail.content_problem else ", and no connected computer has it"
+        )
         reason = {
             TextState.CUT: "the text is too long for an editor",
             TextState.UNREACHABLE: f"the text is not on this computer{problem}",

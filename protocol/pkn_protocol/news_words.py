@@ -16,13 +16,13 @@ NEWEST = "newest:"
 _ACTIONS = {
     NewsReason.VERSION: "wrote a new version of",
     NewsReason.COMMENT: "commented on",
-    NewsReason.CUTTING: "made a copy:",
+    NewsReason.CUTTING: "made a copy or excerpt:",
     NewsReason.QUESTION: "asks",
 }
 _BUNDLE_ACTIONS = {
     NewsReason.VERSION: "wrote new versions of {:,} items",
     NewsReason.COMMENT: "wrote {:,} comments",
-    NewsReason.CUTTING: "made {:,} copies",
+    NewsReason.CUTTING: "made {:,} copies or excerpts",
     NewsReason.QUESTION: "asks {:,} questions",
 }
 

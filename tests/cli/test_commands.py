@@ -331,7 +331,7 @@ def test_show_prints_fields_and_text(run: Run, ask: Ask, daemon: FakeDaemon) -> 
 
 
 @pytest.mark.parametrize(
-    ("state", "told"), [(TextState.UNREACHABLE, "no online peer has it"), (TextState.NONE, "pkn open")]
+    ("state", "told"), [(TextState.UNREACHABLE, "no connected computer has it"), (TextState.NONE, "pkn open")]
 )
 def test_show_says_why_there_is_no_text(state: TextState, told: str, run: Run, daemon: FakeDaemon) -> None:
     detail = replace(DETAIL, text=None, text_state=state)

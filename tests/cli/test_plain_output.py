@@ -10,9 +10,11 @@ from dataclasses import replace
 import pytest
 
 from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.discovering import WHO, Expert, Experts, FarExpert
 from pkn_protocol.control.folders import FollowedFolder
 from pkn_protocol.control.people import Announcement, Peers, PeerState, Trust
-from pkn_protocol.control.query import QueryResult
+from pkn_protocol.control.query import QueryResult, Suggestion
+from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.work import FileNote
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
@@ -90,7 +92,7 @@ def test_show_keeps_its_warnings(daemon: FakeDaemon, screen: Screen) -> None:
             (),
             [
                 "results may be missing: Emil was not reached",
-                "to send aero a question: pkn ask drag --to aero",
+                "to send your friends a question: pkn ask drag --to trusted (or --to aero)",
             ],
         ),
         (("Carla",), ["not complete: Carla did not answer; Emil was not reached; --timeout 20 waits longer"]),
@@ -101,13 +103,11 @@ def test_query_gives_every_warning_and_one_advice(
 ) -> None:
     hit = replace(HIT, trust=Trust.TRUSTED, distance=1, time=time.time_ns() // 1_000_000)
     result = QueryResult("drag", not silent, 2, 1, 1, 2.5, (hit,), asked=("Carla",), silent=silent)
-    result = replace(result, offline=("Emil",), askable=("aero", "trusted"), meaning_may_help=True)
+    result = replace(result, offline=("Emil",), askable=("trusted", "aero"))
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     lines = screen("query", "drag", "--timeout", "10")
     assert "· friend · just now" in lines[1]
-    assert " ".join(lines).endswith(
-        " ".join(["1 result; searched this computer, and asked Carla's", *ending])
-    )
+    assert " ".join(lines).endswith(" ".join(["1 result; the search went to Carla", *ending]))
 
 
 def test_follow_counts_kept_back_files_as_waiting(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
@@ -124,3 +124,68 @@ def test_status_leaves_technical_fields_to_a_pipe(daemon: FakeDaemon, screen: Sc
     assert "other computer" in shown
     for word in ("records", "pknd", "process"):
         assert word in piped and word not in shown
+
+
+@pytest.mark.parametrize(
+    ("audience", "in_circle", "readers"),
+    [("trusted", False, "friends"), ("friends", True, "team friends"), ("Bea", False, "Bea")],
+)
+def test_a_team_is_called_a_team(
+    audience: str, in_circle: bool, readers: str, daemon: FakeDaemon, screen: Screen
+) -> None:
+    daemon.on("GET", "/v1/items/x", replace(NOTE, audience=audience, in_circle=in_circle))
+    assert screen("show", "x")[1].endswith(f"shared with {readers}")
+
+
+def test_rare_tips_come_before_the_advice_to_ask(daemon: FakeDaemon, screen: Screen) -> None:
+    result = QueryResult("drag", True, 0, 0, 0, 2.5, (), askable=("trusted",), meaning_may_help=True)
+    result = replace(result, did_you_mean=(Suggestion("drag", "drab", 1),))
+    daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
+    daemon.on("GET", "/v1/network", Peers((PEER,), (), Announcement.SEEN))
+    screen("query", "drag", "--json")
+    assert "pkn config set meaning" in " ".join(screen("query", "drag"))
+    assert "pkn trust" in screen("query", "drag")[-1]
+    assert "pkn ask" in screen("query", "drag", "--local")[-1]
+
+
+def test_a_narrow_screen_tells_a_colleagues_computers_apart(
+    daemon: FakeDaemon, on_terminal: Terminal, run: Run
+) -> None:
+    laptop = replace(PEER, device="a" * 64, circles=("aero",), member_name="Bea")
+    daemon.on("GET", "/v1/peers", Peers((laptop, replace(laptop, device="b" * 64)), (), Announcement.SEEN))
+    _, shown = on_terminal("peers", NO_COLOR="1", COLUMNS="40")
+    rows = map(cells, shown.splitlines()[1:])
+    assert [(row[0], row[-1]) for row in rows] == [("Bea", "a" * 12), ("Bea", "b" * 12)]
+    assert "~Bea (claimed)" in run("peers").stdout
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1:7000", "[::1]:7000"])
+def test_status_offers_nobody_a_loopback_address(
+    address: str, daemon: FakeDaemon, screen: Screen, run: Run
+) -> None:
+    reach = Reachability("closed", "not reachable: it listens on this machine only")
+    daemon.on("GET", "/v1/status", replace(STATUS, listen=(address,), reach=reach))
+    shown = " ".join(screen("status"))
+    assert f"{address}; it works only on this computer" in shown and "machine" not in shown
+    assert ["internet", reach.summary] in map(cells, run("status").stdout.splitlines())
+
+
+def test_friends_friends_change_no_piped_row_of_who(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
+    bea = Expert(
+        author=HIT.author,
+        author_name="Bea",
+        author_claimed=True,
+        trust=Trust.NONE,
+        distance=None,
+        score=1.0,
+        matching=1,
+        items=(),
+    )
+    experts = Experts(query="drag", people=(bea,))
+    daemon.on(WHO.method, WHO.path, experts)
+    rows = run("who", "drag").stdout
+    far_bea = FarExpert(bea.author, "Bea", "did:key:carla", "Carla", False, 1.0, 1, ())
+    daemon.on(WHO.method, WHO.path, replace(experts, friends_friends=(far_bea,)))
+    assert run("who", "drag").stdout == rows
+    shown = " ".join(screen("who", "drag"))
+    assert shown.count("Bea") == 1 and "Bea, through Carla" in shown

@@ -11,9 +11,9 @@ from pkn_cli.commands.peers import print_peer
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.people import relationship_label
+from pkn_cli.output.people import known_name, relationship_label
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.references import key_ref, person_name
+from pkn_cli.output.references import key_ref
 from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.people import CONNECT, PEER, ConnectRequest, Peer, Trust
 
@@ -45,7 +45,7 @@ def connect(app: App, address: str, identifier: str | None) -> None:
         print_peer(peer)
     else:
         peer = _wait_for_name(app, peer)
-        name = person_name(peer.petname, peer.name) or "somebody without a name"
+        name = known_name(peer) or "somebody without a name"
         app.say_wrapped(f"Connected to {name} · {relationship_label(peer)}")
     if peer.trust is Trust.NONE and peer.author:
         app.note(f"to trust them: {typed('trust {}', key_ref(peer.author))}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 import click
@@ -11,9 +12,9 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, format_fetch_progress, format_time, size
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.people import advice_on_strangers, relationship_label
-from pkn_cli.output.reach import describe_connection, reach_fields
-from pkn_cli.output.references import device_ref, key_ref, person_name
+from pkn_cli.output.people import advice_on_strangers, known_name, relationship_label
+from pkn_cli.output.reach import describe_connection, describe_reach, reach_fields
+from pkn_cli.output.references import device_ref, key_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import is_piped, wording
@@ -36,7 +37,8 @@ _TEXT_BY_DISCOVERY = {
 
 @command(
     "peers",
-    prints="a table: name, relation to you, connection, when last seen, and the person's id. A pipe gets "
+    prints="a table: name, relation to you, connection, when last seen, and the person's id (the "
+    "computer's, if they have several). A pipe gets "
     "device, name, person, trust, state, round-trip time, number of items, and how your daemon found them. "
     "With PERSON or DEVICE, all details of those computers.",
     examples=["pkn peers", "pkn peers Carla"],
@@ -97,26 +99,30 @@ def _print_peers(app: App, listing: Peers) -> None:
         return
     is_anyone_missing = any(peer.state is not PeerState.ONLINE for peer in listing.peers)
     if is_piped() or (reach.advice and is_anyone_missing):
-        advice = f"; {reach.advice}" if reach.advice else ""
-        app.say_wrapped(sanitized(f"From the internet: {reach.summary}{advice}"))
+        summary, advice = describe_reach(reach)
+        app.say_wrapped(f"From the internet: {summary}" + (f"; {advice}" if advice else ""))
 
 
 def _print_terminal_table(peers: Sequence[Peer]) -> None:
+    # A computer's id tells a person's computers apart, and `pkn trust` takes it too.
+    computers = Counter(peer.author for peer in peers)
     print_table(
         ["name", "relation", "connection", "last seen", "id"],
         [
             [
-                person_name(peer.petname, peer.name) or "no name",
+                known_name(peer) or "no name",
                 relationship_label(peer),
                 _describe_state(peer),
                 _describe_last_seen(peer),
-                key_ref(peer.author) if peer.author else device_ref(peer.device),
+                key_ref(peer.author)
+                if peer.author and computers[peer.author] == 1
+                else device_ref(peer.device),
             ]
             for peer in peers
         ],
         flexible=0,
         shrinkable=(1,),
-        droppable=(4, 3, 1),
+        droppable=(3, 1, 2),
     )
 
 
@@ -126,7 +132,7 @@ def _print_piped_table(peers: Sequence[Peer]) -> None:
         [
             [
                 device_ref(peer.device),
-                person_name(peer.petname, peer.name),
+                known_name(peer),
                 key_ref(peer.author) if peer.author else "",
                 relationship_label(peer),
                 _describe_state(peer),
@@ -165,7 +171,7 @@ def _describe_address(peer_address: PeerAddress) -> str:
 
 def print_peer(peer: Peer) -> None:
     """Print all details of one peer."""
-    name = ("name", person_name(peer.petname, peer.name))
+    name = ("name", known_name(peer))
     device = (wording("computer id", piped="device"), sanitized(peer.device))
     person = (wording("person id", piped="person"), sanitized(peer.author or "not known yet"))
     print_fields(

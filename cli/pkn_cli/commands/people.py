@@ -7,8 +7,8 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.people import describe_last_seen, print_person, relationship_label
-from pkn_cli.output.references import person_name, person_ref
+from pkn_cli.output.people import describe_last_seen, known_name, print_person, relationship_label
+from pkn_cli.output.references import person_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.people import PEOPLE, PERSON, People, Person, Trust
@@ -24,7 +24,7 @@ from pkn_protocol.control.people import PEOPLE, PERSON, People, Person, Trust
 def people(app: App, person: str | None) -> None:
     """List the people that your daemon knows.
 
-    A name that people gave themselves is marked as claimed.
+    A name that people gave themselves is marked as unverified.
     """
     if person is not None:
         print_person(app.call_for_result(PERSON.of(person)))
@@ -58,7 +58,7 @@ def _print_people(app: App, listing: People) -> None:
 
 def _display_name(person: Person) -> str:
     if person.trust is not Trust.SELF:
-        return person_name(person.petname, person.name)
+        return known_name(person)
     return f"{sanitized(person.name or '')} (you)".strip()
 
 

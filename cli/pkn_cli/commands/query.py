@@ -104,7 +104,7 @@ def query(
     _print_hits(app, result)
     has_nobody_to_ask = scope is Scope.HORIZON and filters.circle is None and not result.peers_asked
     trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask else ""
-    for line in report_lines(result, local=local, timeout=timeout, trust_advice=trust_advice):
+    for line in report_lines(result, app.home, local=local, timeout=timeout, trust_advice=trust_advice):
         app.note(line)
     if result.offered_teams and can_ask() and not is_piped():
         _ask_to_search_teams(app, result.offered_teams)

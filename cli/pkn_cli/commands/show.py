@@ -61,12 +61,12 @@ _BUILT_IN_AUDIENCES = ("public", "trusted", "private")
     metavar="N",
     help="Show the Nth 50 comments and links to it, counted from the newest.",
 )
-@click.option("--local", is_flag=True, help="Do not ask peers for a missing text.")
-@options.timeout("a text from peers", _DEFAULT_TIMEOUT_SECONDS)
+@click.option("--local", is_flag=True, help="Do not ask other computers for a missing text.")
+@options.timeout("a text from other computers", _DEFAULT_TIMEOUT_SECONDS)
 def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: bool, timeout: float) -> None:
     """Show an item and its text.
 
-    If the text is not on this computer, your daemon fetches it from a peer. A terminal shows rendered
+    If the text is not on this computer, your daemon fetches it from another. A terminal shows rendered
     Markdown, with long texts in your pager. A pipe or a file gets the ids, and the text as it was written.
 
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
@@ -149,7 +149,7 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         reason = (
             f": {sanitized(detail.content_problem)}"
             if detail.content_problem
-            else ", and no online peer has it"
+            else ", and no connected computer has it"
         )
         if detail.earlier_text is not None:
             app.note(f"this is the text from before an edit; the new one is not on this computer{reason}")

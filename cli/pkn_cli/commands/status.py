@@ -10,7 +10,7 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.leads import leads_line, show_leads_notice
-from pkn_cli.output.alerts import claim_hint, note_defaults, note_old_daemon, print_alert
+from pkn_cli.output.alerts import WEEK_SECONDS, claim_hint, note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import (
     ago,
     count,
@@ -32,7 +32,7 @@ from pkn_cli.output.terminal import is_piped, this_computer, wording
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, NightlyBackup, Recovered, Status
 
-_WEEK_SECONDS = 7 * 86_400
+_LOOPBACK_PREFIXES = ("127.", "[::1]:")
 
 
 @command(
@@ -80,7 +80,7 @@ def status(app: App, review: bool, yes: bool) -> None:
     if (
         state.author_secret_on_disk
         and state.recovered is None
-        and claim_hint(app.home, "recovery-words", _WEEK_SECONDS)
+        and claim_hint(app.home, "recovery-words", WEEK_SECONDS)
     ):
         app.say()
         app.say_wrapped(
@@ -90,7 +90,6 @@ def status(app: App, review: bool, yes: bool) -> None:
 
 
 def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
-    addresses = sanitized(", ".join(state.listen))
     see_news = f"see {typed('news')}"
     connections = count(state.peers_online, "other computer") if state.peers_online else "no other computer"
     return [
@@ -101,7 +100,7 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
         ("running", f"for {spell_duration(state.uptime_s)}, version {sanitized(state.version)}"),
         ("starts", _describe_startup(app)),
         ("connected", f"to {connections}; see {typed('peers')}"),
-        ("address", f"{addresses}; others type it after {typed('connect')}" if addresses else ""),
+        ("address", _describe_addresses(state.listen)),
         *reach_fields(state.reach),
         ("downloading", format_fetch_progress(state.fetching)),
         ("stores", f"{count(state.items, 'item')} (notes, bookmarks, files), yours and others' together"),
@@ -119,6 +118,15 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
         ("scans, speech", recognition_line(state.recognition)),
         ("backup", _describe_backup(state.backup)),
     ]
+
+
+def _describe_addresses(addresses: tuple[str, ...]) -> str:
+    if not addresses:
+        return ""
+    outward = [address for address in addresses if not address.startswith(_LOOPBACK_PREFIXES)]
+    if outward:
+        return f"{sanitized(', '.join(outward))}; others type it after {typed('connect')}"
+    return f"{sanitized(', '.join(addresses))}; it works only on this computer"
 
 
 def _piped_fields(app: App, state: Status) -> list[tuple[str, str]]:

@@ -39,8 +39,8 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
 
     On a terminal you see the six words of their fingerprint. Compare them with the words that pkn id shows on
     their computer. PERSON may then also be the name that they gave themselves, if only one person uses it.
-    Without a terminal, and with --yes, give the beginning of their key: the column person or device
-    of pkn peers.
+    Without a terminal, and with --yes, give the beginning of their key: the column id of pkn peers
+    (person or device in a pipe).
 
     PETNAME is your name for them (default: the name that they gave themselves). Undo: pkn untrust.
     """

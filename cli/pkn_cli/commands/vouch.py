@@ -16,8 +16,9 @@ from pkn_protocol.control.people import VOUCH, VouchRequest
 def vouch(app: App, person: str, withdraw: bool) -> None:
     """Vouch publicly that a person is real.
 
-    People who trust you then see that person at distance 2. They keep that person's public notes, find them
-    offline and in pkn who, and are told of their comments and of public questions that they may answer.
+    People who trust you then see that person as a friend's friend. They keep that person's public notes,
+    find them offline and in pkn who, and are told of their comments and of public questions that they may
+    answer.
 
     Everybody can see that you vouch for them. It opens nothing that is sealed. Undo: --withdraw.
     """

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 
 import click
 
@@ -17,7 +18,7 @@ from pkn_cli.output.people import relationship_label
 from pkn_cli.output.references import author_name, key_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import line_number
-from pkn_cli.output.terminal import dim, is_terminal
+from pkn_cli.output.terminal import dim, is_piped, is_terminal
 from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MAX_EXPERTS, WHO, Expert, FarExpert, WhoRequest
 from pkn_protocol.control.people import Trust
 
@@ -26,7 +27,7 @@ from pkn_protocol.control.people import Trust
     "who",
     prints="people, best first: name, reference, distance, how many of their items match, and the best "
     "of these. Friends' friends follow in a group of their own, each with the person who can pass a "
-    "question on to them.",
+    "question on to them. With a pipe, that group goes to standard error.",
     examples=["pkn who boundary layer", "pkn who '\"ring laser\"' --limit 3"],
 )
 @click.argument("words", nargs=-1, required=True)
@@ -41,21 +42,23 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
     """Find people who know about a subject.
 
     The order depends on how well their items match, and how near they are to you. Your daemon uses the
-    summaries on this computer and asks no peer, so nobody learns your question.
+    summaries on this computer and asks no other, so nobody learns your question.
     """
     result = app.call_for_result(WHO, WhoRequest(" ".join(words), limit))
-    people = result.nearer_people
+    people = result.people if is_piped() else result.nearer_people
     numbered = remember_people(app.home, [expert.author for expert in people])
     for number, expert in enumerate(people, 1):
         if number > 1:
             app.say()
         _print_expert(app, expert, dim(line_number(number, len(people))) if numbered else "")
     if result.friends_friends:
+        # Scripts read every row of standard output as a person or an item.
+        say = app.note if is_piped() else app.say
         if people:
-            app.say()
-        app.say("Friends' friends")
-    for far_expert in result.friends_friends:
-        _print_far_expert(app, far_expert)
+            say("")
+        say("Friends' friends")
+        for far_expert in result.friends_friends:
+            _print_far_expert(say, far_expert)
     for correction in result.corrected:
         app.note(describe_correction(correction))
     is_empty = not (people or result.friends_friends)
@@ -76,13 +79,13 @@ def _print_expert(app: App, expert: Expert, prefix: str) -> None:
         app.say(f"    {ref_of(item)}  {title_of(item.title)}")
 
 
-def _print_far_expert(app: App, expert: FarExpert) -> None:
+def _print_far_expert(say: Callable[[str], None], expert: FarExpert) -> None:
     go_between = author_name(expert.through, expert.through_name, claimed=expert.through_claimed, own=False)
     name = f"{sanitized(expert.author_name)}, through {go_between}"
     key = f"{key_ref(expert.author)}, " if expert.author else ""
-    app.say(f"{name}  {key}{count(expert.matching, 'item')}")
+    say(f"{name}  {key}{count(expert.matching, 'item')}")
     for item in expert.items:
-        app.say(f"    {ref_of(item)}  {title_of(item.title)}")
+        say(f"    {ref_of(item)}  {title_of(item.title)}")
     audience = expert.through if expert.through_claimed else expert.through_name
     ask_command = typed("ask QUESTION --to {} --onward", audience)
-    app.say(dim(f"    to ask through {go_between}: {ask_command}"))
+    say(f"    to ask through {go_between}: {ask_command}")

@@ -21,6 +21,8 @@ Comparing with the installed version would need no list, but reading that versio
 status`.
 """
 
+WEEK_SECONDS = 7 * 86_400
+
 
 def print_alert(app: App, code: str, text: str, next_step: str, since: int | None) -> None:
     app.say()

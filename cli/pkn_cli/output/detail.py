@@ -153,11 +153,11 @@ def _describe_origin(item: ItemDetail) -> str:
     is_own = item.trust is Trust.SELF
     shows_key = is_piped() and item.author_claimed and not is_own
     relation = "" if is_own else relationship_labels(item)[0]
-    readers = wording(readers_label(item.audience), piped=sanitized(item.audience))
+    readers = wording(readers_label(item), piped=sanitized(item.audience))
     parts = [
         shown_version_ref(item) if is_piped() else "",
         _name_writers(item) + (f", {key_ref(item.author)}" if shows_key else ""),
-        "" if relation == readers_label(item.audience) else relation,
+        "" if relation == readers_label(item) else relation,
         ago(item.time) if item.dated is None else format_date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
         "" if item.kind == Kind.NOTE else sanitized(item.kind),
@@ -267,7 +267,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
     elif item.speaker is None:
         yield source_field, item_ref(item.derived_from) if item.derived_from else ""
     yield from _build_multiline_field(
-        wording("copies", piped="cuttings"),
+        wording("copy or excerpt", piped="cuttings"),
         [_format_reference(cutting) for cutting in item.cuttings],
         show_all,
     )

@@ -111,8 +111,8 @@ def _list_hit_details(hit: Hit) -> list[str]:
     elif hit.folder != "/":
         parts.append(sanitized(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
-        preview = f"preview of {size(hit.size)}" if hit.kind == "file" else "preview only"
-        parts.append(wording(preview, piped=f"{size(hit.size)}, not on this machine"))
+        absence = f"{size(hit.size)}, not downloaded" if hit.kind == "file" else "preview only"
+        parts.append(wording(absence, piped=f"{size(hit.size)}, not on this machine"))
     parts.extend(f"#{sanitized(tag)}" for tag in hit.tags)
     return parts
 
@@ -123,9 +123,9 @@ def _describe_duplicates_of_hit(variants: Sequence[Variant]) -> str:
     They are counted by kind, such as exact copies and cuttings (items made from a part of another item).
     """
     counts = Counter(sanitized(variant.likeness) for variant in variants)
-    if "cutting" in counts and not is_piped():
-        counts["same"] += counts.pop("cutting")
-    names = {"same": ("copy", "copies"), "cutting": ("cutting", "cuttings")}
+    names = {"same": ("copy", "copies")}
+    if not is_piped():
+        names["cutting"] = ("copy or excerpt", "copies or excerpts")
     parts = [
         f"{number} {names.get(name, (name, name + 's'))[number != 1]}" for name, number in counts.items()
     ]

@@ -123,7 +123,7 @@ def _list_news_details(line: NewsLine) -> list[str]:
         detail_parts.append(news_words.rival_versions(line))
     if remark is None and line.item.trust is Trust.NONE:
         detail_parts += relationship_labels(line.item)
-    elif readers := audience_label(line.item.audience):
+    elif readers := audience_label(line.item):
         detail_parts.append(readers)
     return detail_parts
 

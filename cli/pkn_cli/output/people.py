@@ -9,7 +9,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_name
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
-from pkn_cli.output.terminal import wording
+from pkn_cli.output.terminal import is_piped, wording
 from pkn_protocol.control.discovering import Expert
 from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 
@@ -31,6 +31,12 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
             ),
         ]
     )
+
+
+def known_name(person: Person | Peer) -> str:
+    """Name a person. On a terminal, a colleague has the name that their team uses, as in results."""
+    member_name = None if is_piped() else person.member_name
+    return person_name(person.petname or member_name, person.name)
 
 
 def _self_given_name(person: Person) -> str:

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
+from pkn_cli.output.alerts import WEEK_SECONDS, claim_hint
 from pkn_cli.output.amounts import count
-from pkn_cli.output.command_hints import typed
+from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.hits import describe_correction
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_piped, wording
-from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult
 
-_MAX_NAMES = 4
+_MAX_OTHER_AUDIENCES = 3
 
 
-def report_lines(result: QueryResult, *, local: bool, timeout: float, trust_advice: str) -> list[str]:
+def report_lines(
+    result: QueryResult, home: Path, *, local: bool, timeout: float, trust_advice: str
+) -> list[str]:
     """Return all warnings about a result, and the advice. A terminal gets only the most useful advice."""
     if is_piped():
         lines = [
@@ -32,29 +35,17 @@ def report_lines(result: QueryResult, *, local: bool, timeout: float, trust_advi
             result.hint,
             result.meaning_problem,
             _describe_gaps(result, timeout),
-            _choose_advice(result, local=local, trust_advice=trust_advice),
+            _choose_advice(result, home, local=local, trust_advice=trust_advice),
         ]
     return [line for line in lines if line]
 
 
 def _describe_outcome(result: QueryResult) -> str:
     found = count(len(result.hits), "result") if result.hits else f"nothing found for {result.query!r}"
-    return "; ".join([found, _describe_reach(result), *result.team_gaps()])
-
-
-def _describe_reach(result: QueryResult) -> str:
-    if not result.asked:
+    if result.peers_asked and not result.asked:
         # An older daemon only counts those whom it asked.
-        return _count_answers(result) if result.peers_asked else "searched only this computer"
-    reach = f"searched this computer, and asked {_name_computers(result.asked)}"
-    if not result.forwarders:
-        return reach
-    forwarders = ", which" if result.forwarders == result.asked else f"; {_name_computers(result.forwarders)}"
-    return f"{reach}{forwarders} asked others without your name"
-
-
-def _name_computers(owners: tuple[str, ...]) -> str:
-    return f"{owners[0]}'s" if len(owners) == 1 else f"those of {summarise_names(owners, _MAX_NAMES)}"
+        return "; ".join([found, _count_answers(result), *result.team_gaps()])
+    return "; ".join([found, *result.reach()])
 
 
 def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:
@@ -96,19 +87,31 @@ def _describe_corrections(result: QueryResult) -> str:
     )
 
 
-def _choose_advice(result: QueryResult, *, local: bool, trust_advice: str) -> str:
+def _choose_advice(result: QueryResult, home: Path, *, local: bool, trust_advice: str) -> str:
+    """Return one line of advice. The rare tips come first, since asking is nearly always possible."""
     is_arriving = result.arriving and not result.hits
-    if is_arriving or not result.complete or result.did_you_mean:
+    if is_arriving or not result.complete:
         # The warning has named the next step already.
         return ""
+    if result.meaning_may_help and claim_hint(home, "meaning", WEEK_SECONDS):
+        return _advise_meaning(result)
+    if trust_advice:
+        return trust_advice
     if result.askable:
-        audience = result.askable[0]
-        # On a terminal, `pkn ask` itself asks whether the question may be passed on.
-        ask_command = typed("ask {} --to {}", result.query, audience)
-        return f"to send {_name_audience(audience)} a question: {ask_command}"
+        return _advise_asking(result)
     is_alone = not (result.hits or result.peers_asked or local)
-    peers_advice = f"to see who is near: {typed('peers')}" if is_alone else ""
-    return trust_advice or _advise_meaning(result) or peers_advice
+    return f"to see who is near: {typed('peers')}" if is_alone else ""
+
+
+def _advise_asking(result: QueryResult) -> str:
+    audience, *others = result.askable
+    # On a terminal, `pkn ask` itself asks whether the question may be passed on.
+    ask_command = typed("ask {} --to {}", result.query, audience)
+    advice = f"to send {_name_audience(audience)} a question: {ask_command}"
+    options = [shell_command("--to {}", other) for other in others[:_MAX_OTHER_AUDIENCES]]
+    if len(others) > len(options):
+        options.append("…")
+    return f"{advice} (or {', '.join(options)})" if options else advice
 
 
 def _piped_advice_to_ask(result: QueryResult) -> Iterator[str]:

@@ -156,24 +156,25 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
     elif item.through and not is_blocked:
         relation = f"through {sanitized(item.through)}"
     unconfirmed_label = "" if item.unconfirmed_since is None else "unconfirmed copy"
-    return [part for part in (relation, unconfirmed_label, audience_label(item.audience)) if part]
+    return [part for part in (relation, unconfirmed_label, audience_label(item)) if part]
 
 
 def _member_labels(item: ItemSummary | ItemDetail) -> list[str]:
     """Return the labels of an item whose author is near only as one of its readers."""
-    readers = readers_label(item.audience)
+    readers = readers_label(item)
     if item.audience == "me":
         return [readers]
     return ["former colleague" if item.author_left else "colleague", readers]
 
 
-def audience_label(audience: str) -> str | None:
-    """Name the readers if they are a team or one person. Return None for any other audience."""
-    if audience in ("public", "trusted", "private"):
+def audience_label(item: ItemSummary | ItemDetail) -> str | None:
+    """Name an item's readers if they are a team or one person. Return None for any other audience."""
+    if item.audience in ("public", "trusted", "private"):
         return None
-    return wording(readers_label(audience), piped=f"to {sanitized(audience)}")
+    return wording(readers_label(item), piped=f"to {sanitized(item.audience)}")
 
 
-def readers_label(audience: str) -> str:
-    """Say who can read an item, as in `public` or `shared with aero`."""
-    return _READERS_LABELS.get(audience, f"shared with {sanitized(audience)}")
+def readers_label(item: ItemSummary | ItemDetail) -> str:
+    """Say who can read an item, as in `public`, `shared with Bea` or `shared with team aero`."""
+    readers = f"team {item.audience}" if item.in_circle else item.audience
+    return _READERS_LABELS.get(item.audience, f"shared with {sanitized(readers)}")

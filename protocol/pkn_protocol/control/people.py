@@ -84,7 +84,7 @@ class Peer:
     the peer is connected, `way` is `direct` or `relayed`. `through` names the friend who relays the
     connection.
 
-    `items`, `circles`, `former_circles` and `met_in` are as in `Person`.
+    `items`, `circles`, `member_name`, `former_circles` and `met_in` are as in `Person`.
     """
 
     device: str
@@ -111,6 +111,7 @@ class Peer:
     met_in: tuple[str, ...] = ()
     address_book: tuple[PeerAddress, ...] = ()
     """All addresses of the peer, the best first."""
+    member_name: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -102,6 +102,8 @@ class ItemSummary:
     """For a kept note, the name of the go-between who brought it to the asker, or "you"."""
     sent: bool = field(default=False, kw_only=True)
     """Whether this note or a copy went with an answer, so that people outside `audience` have its words."""
+    in_circle: bool = field(default=False, kw_only=True)
+    """Whether `audience` is one of the user's circles."""
 
 
 @dataclass(frozen=True, slots=True)

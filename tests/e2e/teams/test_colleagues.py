@@ -36,6 +36,20 @@ def team(tmp_path: Path) -> Iterator[list[InsideNode]]:
         yield members
 
 
+def test_replies_name_colleagues_and_mark_the_teams_items(team: list[InsideNode]) -> None:
+    bruno, _, dario = team
+    dario.publish("# Flutter\n\nA wing flutters.", "--to", "aero")
+    dario.publish("# Moths\n\nA moth flutters around lamps.", "--to", "public")
+    settle()
+    assert {hit["title"]: hit["in_circle"] for hit in bruno.query("flutters")} == {
+        "Flutter": True,
+        "Moths": False,
+    }
+    for pasted_name in ("Dario", "“Dario” (unverified)", "~Dario (claimed)"):
+        assert bruno.pkn("peers", pasted_name)["member_name"] == "Dario"
+        assert bruno.titles("wing", "--author", pasted_name) == ["Flutter"]
+
+
 async def test_colleagues_are_near_in_the_circle(team: list[InsideNode]) -> None:
     bruno, chiara, dario = team
     item = dario.publish("# Flutter\n\nA wing flutters.", "--to", "aero")

@@ -113,8 +113,10 @@ def test_who_names_three_friends_friends_through_one_partner_below_the_known_peo
     assert (best["author"], best["through"], best["matching"], len(others)) == (bea.id, carla.id, 2, 2)
     assert listed(anna) == ["Kilns"]
     anna.pkn("show", best["items"][0]["item"])
-    printed = anna.run("who", "autoclave").stdout
-    assert printed.count("Bea") == 1 and printed.index("Kilns") < printed.index("Bea, through Carla")
+    piped = anna.run("who", "autoclave")
+    assert "Kilns" in piped.stdout and "through Carla" not in piped.stdout
+    printed = piped.stderr
+    assert printed.count("Bea") == 1 and "Bea, through Carla" in printed
     advice = printed.split("to ask through Carla: pkn ")[1].splitlines()[0]
     anna.pkn(*advice.split())
     settle()

@@ -85,6 +85,7 @@ def summary_of(
         tags=text_merge.tags,
         excerpt=plain_excerpt(local_excerpt(db, stored), None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
+        in_circle=record.audience in view.circles,
         lang=item.lang,
         media_type=None if item.payload is None else item.payload.type,
         size=0 if item.payload is None else item.payload.size,

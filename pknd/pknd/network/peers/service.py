@@ -45,7 +45,7 @@ from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
-from pknd.social.trust.references import find_person
+from pknd.social.trust.references import find_person, strip_name_marks
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import DEFAULT_PORT
@@ -212,7 +212,7 @@ class PeerDirectory:
             person = await self._env.store.read(lambda db: find_person(db, self._people.view, name))
         except DomainError:
             # A claimed name will do here, since it gives nobody a right.
-            padded_name = f" {name.removeprefix('~').strip('“”').casefold()} "
+            padded_name = f" {strip_name_marks(name).casefold()} "
             return [
                 peer
                 for peer in all_peers
@@ -466,6 +466,7 @@ class PeerDirectory:
             trust=trust,
             distance=None if author is None else view.distances.get(author),
             circles=view.circles_with(author),
+            member_name=None if author is None else view.member_names.display_names.get(author),
             former_circles=view.circles_left_by(author),
             met_in=() if author is None else view.past_shared_circles.get(author, ()),
             state=PeerState.ONLINE if connection is not None else PeerState.OFFLINE,

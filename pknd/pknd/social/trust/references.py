@@ -118,8 +118,7 @@ def find_author(
             for author in names
             if len(prefix) >= _MIN_KEY_CHARS and _key_starts_with(did_key(author), prefix)
         ]
-        bare_name = typed.strip(" “”").removesuffix(" (claimed)").removesuffix("” (unverified)")
-        matches = by_key or _match_claimed_name(names, bare_name)
+        matches = by_key or _match_claimed_name(names, typed)
         if error.code is ErrorCode.AMBIGUOUS or not matches:
             raise
         if len(matches) == 1:
@@ -129,9 +128,15 @@ def find_author(
         raise DomainError(ErrorCode.AMBIGUOUS, message, "type the person's key", candidates) from error
 
 
+def strip_name_marks(typed: str) -> str:
+    """Return the bare name in a pasted `“Bea” (unverified)` or `~Bea (claimed)`."""
+    name = typed.strip().removesuffix(" (claimed)").removesuffix(" (unverified)")
+    return name.removeprefix("~").strip("“”")
+
+
 def _match_claimed_name(names: Mapping[AuthorId, str], typed: str) -> list[AuthorId]:
-    # Tables show a claimed name behind a tilde or in quotes, and people type first names.
-    query = typed.removeprefix("~").strip("“”").casefold()
+    # People also type first names.
+    query = strip_name_marks(typed).casefold()
     exact_matches = [author for author, name in names.items() if name.casefold() == query]
     return exact_matches or [author for author, name in names.items() if query in name.casefold().split()]
 
