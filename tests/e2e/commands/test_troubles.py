@@ -92,7 +92,7 @@ def test_a_renamed_folder_is_a_fault_and_an_unplugged_one_is_not(anna, tmp_path,
     anna.start()
     settle()
     told(anna, "folder-away", is_fault=gone != "drive")
-    assert "stop following it" in view(anna, "/settings")
+    assert "stop following it" in view(anna, "/machine/notices")
     (tmp_path / f"{gone}-2").rename(tmp_path / gone)
     settle(60)
     assert anna.pkn("status")["alerts"] == []

@@ -115,7 +115,7 @@ async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) ->
 
     checklist = await reaches(await write(anna, "# Checklist\n\nA tpyo."), bruno, chiara)
     await reaches(await edit(bruno, checklist, "# Checklist\n\nA typo."), chiara)
-    assert f'new version of <a class="words" href="/items/{checklist}"' in (await page.get("/inbox"))[1]
+    assert f'changed <a class="words" href="/items/{checklist}"' in (await page.get("/inbox"))[1]
 
 
 @pytest.mark.slow

@@ -372,11 +372,12 @@ def test_the_browser_tells_or_asks_once_and_the_choice_holds_on_all_computers(
             settle()
             assert laptop.pkn("status")["leads"]["gives"] is (None if is_upgraded else True)
             page = (visit := Visit(chromium, carla)).page
+            page.get_by_role("link", name="Read and decide").click()
             expect(page.locator("#leads")).to_contain_text("learn which of your friends publish")
             page.get_by_role(
                 "button", name="Name my friends" if is_upgraded else "That’s fine", exact=True
             ).click()
-            expect(page.locator("#leads")).to_have_count(0)
+            expect(page.locator("[data-alert=leads]")).to_have_count(0)
             settle()
             assert laptop.pkn("status")["leads"]["gives"] is True
             page.goto(urljoin(page.url, "/machine?advanced=1#usual"))
