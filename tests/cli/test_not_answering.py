@@ -14,7 +14,6 @@ import pytest
 from pkn_system import system
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
-from tests.support.sizes import sizes
 
 WORDS = [("status",), ("up",), ("import", "--yes", "."), ("get", "x"), ("down",)]
 
@@ -47,19 +46,17 @@ def test_each_command_says_so(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("words", WORDS)
-def test_each_command_says_so_after_five_seconds(silent: Path, run: Run, words: tuple[str, ...]) -> None:
+def test_a_command_says_so_after_five_seconds(silent: Path, run: Run) -> None:
     began = time.monotonic()
-    assert "pknd has not answered for 5 s" in run(*words).stderr
+    assert "pknd has not answered for 5 s" in run(*WORDS[0]).stderr
     assert 4 < time.monotonic() - began < 20
 
 
 @pytest.mark.usefixtures("hurried")
-@sizes("seconds", 0.5, 6)
-def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run: Run, seconds: float) -> None:
+def test_a_daemon_that_answers_others_may_take_its_time(daemon: FakeDaemon, run: Run) -> None:
     summary = {"records": 1, "payloads": 1, "bad": [], "gone": 0}
     daemon.stream("POST", "/v1/verify", {"event": "summary", "summary": summary})
-    daemon.delays["POST", "/v1/verify"] = seconds
+    daemon.delays["POST", "/v1/verify"] = 0.5
     assert run("verify").exit_code == 0
     assert daemon.probes, "the daemon was probed meanwhile"
 

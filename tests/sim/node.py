@@ -47,7 +47,6 @@ class Node:
         self.store = Store()
         self.circles: Circles = {}
         self.colleagues: frozenset[AuthorId] = frozenset()
-        self.sections: frozenset[str] = frozenset()
         self.strangers: set[AuthorId] = set()
         self.met: set[int] = set()
         self.learned: dict[int, frozenset[AuthorId]] = {}

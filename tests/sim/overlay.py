@@ -75,8 +75,7 @@ class Overlay:
         caller, author = self._world.nodes[node], self._world.authors[other].author
         distance = caller.distances.get(author)
         if author in caller.colleagues:
-            sections = caller.sections & self._world.nodes[other].sections
-            return NeighbourCandidate(other, distance == 1, True, caller.colleagues, sections)
+            return NeighbourCandidate(other, distance == 1, True, caller.colleagues)
         holds = caller.learned.get(other, frozenset({author}))
         return NeighbourCandidate(other, trusted=distance == 1, near=distance is not None, holds=holds)
 

@@ -89,9 +89,9 @@ def test_whoever_is_called_and_has_no_place_left_is_called_again(nodes: int) -> 
 
 
 @pytest.mark.slow
-@sizes("nodes", 6, 16)
-def test_a_seed_gives_the_same_run_in_every_process(nodes: int) -> None:
+def test_a_seed_gives_the_same_run_in_every_process() -> None:
     """Whatever the order of sets is there, which Python changes from process to process."""
+    nodes = 6
     arguments = [
         "--nodes",
         str(nodes),

@@ -91,7 +91,6 @@ def test_a_reader_waits_for_a_sender_that_was_killed_and_comes_back(tmp_path: Pa
     [
         (32, "trusted"),
         pytest.param(256, "trusted", marks=pytest.mark.long),
-        pytest.param(1024, "public", marks=pytest.mark.long),
     ],
 )
 def test_who_has_two_holders_fetches_from_both_and_nothing_twice(

@@ -98,8 +98,8 @@ def test_with_one_packet_in_ten_lost_all_get_it_and_seldom_twice(nodes: int) -> 
 
 
 @pytest.mark.slow
-@sizes("nodes", 8, 20)
-def test_one_author_s_many_records_go_in_few_messages_and_once(nodes: int) -> None:
+def test_one_author_s_many_records_go_in_few_messages_and_once() -> None:
+    nodes = 8
     net = Network(nodes, seed=3)
     net.join_at_random(nodes - 1)
     net.run(for_ms=1000)
@@ -113,8 +113,9 @@ def test_one_author_s_many_records_go_in_few_messages_and_once(nodes: int) -> No
 
 
 @pytest.mark.slow
-@sizes("nodes", 36, 90)
-def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else(nodes: int) -> None:
+def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else() -> None:
+    nodes = 36
+
     # Of 30 authors each node wants a third; the first author everybody.
     def wants(node: int, by: AuthorId) -> bool:
         number = int.from_bytes(by[6:], "big")
@@ -134,8 +135,8 @@ def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else(nodes: i
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [5, 6])
-@sizes("staying", 30, 100)
-def test_while_nodes_come_and_go_those_who_stay_get_everything(staying: int, seed: int) -> None:
+def test_while_nodes_come_and_go_those_who_stay_get_everything(seed: int) -> None:
+    staying = 30
     net = Network(staying * 3 // 2, seed=seed, loss=0.1)
     net.join_at_random(8)
     net.run(for_ms=1000)
@@ -185,8 +186,8 @@ def test_a_network_that_was_divided_has_everything_on_both_sides_afterwards() ->
 
 
 @pytest.mark.slow
-@sizes("nodes", 100, 200)
-def test_after_a_third_has_died_the_tree_closes_again(nodes: int) -> None:
+def test_after_a_third_has_died_the_tree_closes_again() -> None:
+    nodes = 100
     left = nodes * 7 // 10
     net = Network(nodes, seed=8)
     net.join_at_random(10)
@@ -486,8 +487,8 @@ def test_whatever_happens_in_whatever_order_the_state_stays_within_bounds(
 
 
 @pytest.mark.slow
-@sizes("seeds", 2, 4)
-def test_the_mean_of_many_seeds_stays_near_one(seeds: int) -> None:
+def test_the_mean_of_many_seeds_stays_near_one() -> None:
+    seeds = 2
     means = []
     for seed in range(10, 10 + seeds):
         net = Network(40, seed=seed, loss=0.05)

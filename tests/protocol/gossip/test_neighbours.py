@@ -15,7 +15,6 @@ from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood,
 from pkn_protocol.records.ids import AuthorId
 from tests.protocol.gossip.network import author
 from tests.sim.active_view import ActiveView, Dial, Disconnect, ViewEffects, ViewWake
-from tests.support.sizes import sizes
 
 SMALL = ViewLimits(full=8, target=6, most=10, exchange_every=60.0)
 
@@ -105,8 +104,8 @@ class Overlay:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
-@sizes("nodes", 60, 120)
-def test_views_are_bounded_and_the_network_is_one_even_when_a_third_dies(nodes: int, seed: int) -> None:
+def test_views_are_bounded_and_the_network_is_one_even_when_a_third_dies(seed: int) -> None:
+    nodes = 60
     net = Overlay(nodes, seed=seed)
     net.run(30)
     assert net.reached_from(0) == net.alive

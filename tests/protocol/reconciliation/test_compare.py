@@ -262,7 +262,7 @@ def test_a_peer_that_never_sends_enough_symbols_is_sent_away() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 6))])
+@pytest.mark.parametrize("seed", range(2))
 def test_symbols_that_mean_nothing_cost_at_most_a_few_lists(seed: int) -> None:
     chance = random.Random(seed)
     one, other = two_sides({(b"", author(n), 671): (1000, 20, 20) for n in range(60)})

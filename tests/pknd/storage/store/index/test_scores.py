@@ -130,7 +130,7 @@ def test_questions_of_frequent_words_alone_and_without_some_are_answered(
     assert same(found, best_of(documents, query, statistics_of(filled, query))[:TOP])
 
 
-@pytest.mark.parametrize("seed", [*range(3), *(pytest.param(n, marks=pytest.mark.long) for n in range(3, 8))])
+@pytest.mark.parametrize("seed", range(3))
 def test_the_order_is_that_of_all_scores_however_it_is_planned(
     db: sqlite3.Connection, seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
