@@ -50,7 +50,7 @@ def main(words: list[str]) -> int:
     known = f"By default: {', '.join(DEFAULT)}. Only by name: {', '.join(BY_NAME)}."
     parser = argparse.ArgumentParser("python -m bench", description=__doc__, epilog=known)
     parser.add_argument("names", nargs="*", metavar="NAME")
-    parser.add_argument("--size", choices=sizes.SIZES, default="usual", help="of the default benchmarks")
+    parser.add_argument("--size", choices=sizes.SIZES, default="usual")
     given = parser.parse_args(words)
     if unknown := sorted(set(given.names) - {*DEFAULT, *BY_NAME}):
         parser.error(f"there is no benchmark {', '.join(unknown)}. {known}")

@@ -22,11 +22,12 @@ from bench.circle_of_two import Member, member_of, member_with
 from bench.documents import COLLECTIONS, Collection, collection, is_there, made_collection, pages_named_by
 from bench.known_titles import mean_reciprocal_ranks
 from bench.relevance import central_ndcg, ndcg
-from bench.report import Figure
+from bench.report import Figure, Skipped
 from bench.sizes import SIZE
 from bench.typing_errors import rarest_words
 from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node
+from tests.support.needs import why_lacking
 
 LANGUAGES = ("de", "es", "ru", "zh")
 _EVERY = 4
@@ -36,28 +37,33 @@ _MAX_POLLS = 7200
 
 
 def run() -> Iterator[Figure]:
+    if reason := why_lacking("model"):
+        raise Skipped(reason)
     if SIZE == "large":
         yield from _collections()
-    handbook = pages_named_by("PKN_BENCH_HANDBOOK")
-    with member_with(made_collection(10, 0)) if SIZE == "tiny" else member_of(handbook) as member:
-        yield from embedded(member.node, "handbook")
+    if SIZE == "tiny":
+        team = member_with(made_collection(documents=10, queries=0))
+    else:
+        team = member_of(pages_named_by("PKN_BENCH_HANDBOOK"))
+    with team as member:
+        yield from _embedded(member.node, "handbook")
         yield from _handbook(member)
 
 
 def _collections() -> Iterator[Figure]:
     for held in map(collection, filter(is_there, COLLECTIONS)):
         with member_with(held) as member:
-            yield from embedded(member.node, held.name)
+            yield from _embedded(member.node, held.name)
             yield from _judged(held, member)
             yield _half_done(held, member)
     if foreign := [collection(name) for lang in LANGUAGES if is_there(name := f"xquad-{lang}-en")]:
         with member_with(foreign[0]) as member:
-            yield from embedded(member.node, "xquad", "multilingual")
+            yield from _embedded(member.node, "xquad", "multilingual")
             yield from (_foreign(held, member) for held in foreign)
             yield _nonsense("xquad", member)
 
 
-def embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
+def _embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
     """Choose a model, wait for all vectors, and tell what the worker took."""
     node.pkn("config", "set", "meaning", model)
     memory = 0
@@ -66,7 +72,7 @@ def embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
         if state is None or state.problem:
             break
         if state.ready:
-            worker = worker_of(node)
+            worker = _worker_of(node)
             memory = max(memory, worker.memory_info().rss)
             if state.done == state.total:
                 return [
@@ -77,7 +83,7 @@ def embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
     raise RuntimeError(f"the items are not embedded: {state}")
 
 
-def worker_of(node: Node) -> psutil.Process:
+def _worker_of(node: Node) -> psutil.Process:
     children = psutil.Process(node.control.call(STATUS).pid).children()
     return next(one for one in children if "pknd.formats.embedding.process" in one.cmdline())
 

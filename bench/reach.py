@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shutil
 import tempfile
 import time
 from collections.abc import Iterator
@@ -22,6 +21,7 @@ from bench.sizes import ROUNDS, SIZE, sized
 from pkn_protocol.control.items import PAYLOAD
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.internet import Machine, internet
+from tests.support.needs import why_lacking
 
 DELAY_MS = 10
 """From each site to the middle: a round trip between two sites takes four times as long."""
@@ -30,8 +30,8 @@ PIPES = 16
 
 
 def run() -> Iterator[Figure]:
-    if not all(map(shutil.which, ("ip", "nft", "vde_switch", "wirefilter"))) or os.geteuid() != 0:
-        raise Skipped("it needs root, iproute2, nftables, vde-switch and vde-wirefilter")
+    if reason := why_lacking("routers") or why_lacking("delay"):
+        raise Skipped(reason)
     yield from despite_failures(_times(), _rates(), _memory() if SIZE == "large" else ())
 
 

@@ -26,14 +26,14 @@ _PROGRAMS = {
 
 def require(*needed: str) -> None:
     """Skip the running test if this machine lacks something. Under PKN_REQUIRE_ALL=1 it fails instead."""
-    for reason in filter(None, map(_lacks, needed)):
+    for reason in filter(None, map(why_lacking, needed)):
         if os.environ.get("PKN_REQUIRE_ALL") == "1":
             pytest.fail(f"PKN_REQUIRE_ALL=1, but {reason}", pytrace=False)
         pytest.skip(reason)
 
 
 @cache
-def _lacks(what: str) -> str | None:
+def why_lacking(what: str) -> str | None:
     """Why this machine cannot run a test that needs `what`; None where it can."""
     if what in ("pycddl", "openapi_spec_validator"):
         return None if find_spec(what) else f"{what} has no wheels for this Python and system"
@@ -84,7 +84,9 @@ def _lacks(what: str) -> str | None:
         probe = subprocess.run(["unshare", "--net", "ip", "netns", "list"], capture_output=True, check=False)
         return None if probe.returncode == 0 else "network namespaces do not work here"
     if what == "routers":
-        if reason := _lacks("namespaces") or (None if shutil.which("nft") else "nftables is not installed"):
+        if reason := why_lacking("namespaces") or (
+            None if shutil.which("nft") else "nftables is not installed"
+        ):
             return reason
         probe = subprocess.run(
             ["unshare", "--net", "nft", "list", "tables"], capture_output=True, check=False
