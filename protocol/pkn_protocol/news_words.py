@@ -9,10 +9,13 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import REMARK_ACTS, MemberChange, News, NewsLine, NewsReason
 
 NEWEST = "newest:"
 """The word between a phrase that counts several items and the one title that is shown."""
+RATING_WORDS = ("not useful", "hardly useful", "partly useful", "useful", "very useful")
+"""The words for the ratings 1 to 5."""
 _ACTIONS = {
     NewsReason.VERSION: "wrote a new version of",
     NewsReason.COMMENT: "commented on",
@@ -70,6 +73,8 @@ def action_of(line: NewsLine) -> str:
     is_sent_note = line.reason is NewsReason.CUTTING and bool(line.item.speaker)
     if line.reason in _ACTIONS and not is_sent_note:
         return _ACTIONS[line.reason]
+    if line.item.kind == Kind.QUESTION and not line.changed:
+        return _ACTIONS[NewsReason.QUESTION]
     return publishing_action(is_change=line.changed)
 
 
@@ -82,6 +87,13 @@ def quote_of(line: NewsLine) -> str:
     if line.remark == "rating" and line.count > 1:
         return ""
     return line.mention_line or line.plain_quote or line.quote
+
+
+def rating_of(line: NewsLine) -> str:
+    """Word one person's rating. It replaces the quote, "5 of 5", for users who rate by words."""
+    if line.remark != "rating" or line.count > 1 or not line.value:
+        return ""
+    return RATING_WORDS[line.value - 1]
 
 
 def further_items(line: NewsLine) -> str:
@@ -175,7 +187,7 @@ def _member_sentences(
 
 
 def _departure_sentences(change: MemberChange, member: Subject) -> Iterator[PeopleSentence]:
-    facts = {"team": change.circle, "cause": change.cause, "admins": " and ".join(change.removed_by)}
+    facts = {"team": change.circle, "adder": change.added_by or "", "admins": " and ".join(change.removed_by)}
     offer = Offer.EXPLAIN_DEPARTURE if change.own else None
     yield PeopleSentence(_departure_pattern(change), [member], facts, offer)
     if change.ends_links:
@@ -186,7 +198,12 @@ def _departure_sentences(change: MemberChange, member: Subject) -> Iterator[Peop
 
 
 def _departure_pattern(change: MemberChange) -> str:
-    cause = ": {cause}" if change.cause else ""
+    person = "you" if change.own else "{who}"
+    cause = ""
+    if change.added_by is not None:
+        cause = ": {adder} added " + person + ", but {admins} had removed {adder}"
+    elif change.removed_by:
+        cause = ": {admins} removed " + person
     if change.own:
         return "you are no longer in {team}" + cause
     if change.removed_by and not change.added_by:

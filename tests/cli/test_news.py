@@ -9,11 +9,13 @@ from typing import Any
 
 import pytest
 
+from pkn_cli.output.news import format_people_news
 from pkn_protocol.control.codec import from_json, to_json
 from pkn_protocol.control.discovering import Expert, Experts
 from pkn_protocol.control.items import Comment, PublishRequest, ShareBy
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import (
+    MemberChange,
     News,
     NewsLine,
     NewsReason,
@@ -25,6 +27,7 @@ from pkn_protocol.control.news import (
     WatchRequest,
 )
 from pkn_protocol.control.people import Trust
+from pkn_protocol.news_words import people_sentences
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import ADA, BEA, NOW, PUBLISHED, STATUS, SUMMARY
@@ -55,6 +58,10 @@ def news(*lines: NewsLine, left: int = 0, upto: int = 7, looked: int | None = No
         ),
         (line(NewsReason.QUESTION), "Bea asks Boundary layers  (note, 3 d)"),
         (line(NewsReason.QUESTION, 8), "Bea asks 8 questions, newest: Boundary layers  (note, 3 d)"),
+        (
+            line(NewsReason.PUBLISHED, item=replace(BY_BEA, kind=Kind.QUESTION)),
+            "Bea asks Boundary layers  (question, 3 d)",
+        ),
         (line(NewsReason.PUBLISHED), "Bea published Boundary layers  (note, 3 d)"),
         (line(NewsReason.PUBLISHED, changed=True), "Bea changed Boundary layers  (note, 3 d)"),
         (
@@ -344,3 +351,9 @@ def test_on_a_terminal_each_line_of_news_fits(on_terminal: Terminal, daemon: Fak
     rows = output.splitlines()
     assert (status, len(rows), len(rows[0])) == (0, 2, 70)
     assert "…" in rows[0] and rows[0].endswith("(note, 3 d)")
+
+
+def test_a_claimed_name_is_marked_in_the_cause_of_a_departure() -> None:
+    change = MemberChange("aero", BEA, "Cem", True, False, NOW, removed_by=("Ada",), added_by="Bea")
+    [sentence] = people_sentences(replace(news(), members=(change,)))
+    assert "Bea added ~Cem (claimed), but Ada had removed Bea" in format_people_news(sentence)

@@ -72,7 +72,7 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: Frie
         assert "rating" in [one["remark"] for one in news_of(anna)]
         page = hers.page
         page.get_by_role("link", name="pkn").click()
-        expect(page.get_by_text("found Starlings before the rain very useful")).to_be_visible()
+        expect(page.get_by_text("rated Starlings before the rain very useful")).to_be_visible()
 
 
 def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(

@@ -44,6 +44,9 @@ def told(node: InsideNode, code: str, *, is_fault: bool = True) -> dict[str, Any
     [check] = [check for check in json.loads(doctor.stdout)["checks"] if check["check"] == code]
     assert doctor.returncode == is_fault and check["since"] == pytest.approx(alert["since"], abs=1000)
     assert (f'data-alert="{code}"' in view(node, "/notices")) == is_fault
+    if is_fault:
+        home = view(node, "/")
+        assert f'data-alert="{code}"' in home or "more notice" in home
     return dict(alert)
 
 

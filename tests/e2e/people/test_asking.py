@@ -110,7 +110,14 @@ def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None
     question = anna.pkn("ask", "Why does my kettle trip the fuse?")["id"]
     settle()
     page = (visit := Visit(chromium, carla)).page
-    expect(page.locator("main")).to_contain_text("Anna and Chris can see your words")
+    readers = page.get_by_text("Anna and Chris can see your words")
+    expect(readers).to_be_hidden()
+    page.get_by_label("What would you like to know?").fill("insulation")
+    expect(page.locator(".live")).to_contain_text("Insulation tests")
+    expect(readers).to_be_in_viewport()
+    page.get_by_label("Search only this computer").check()
+    page.get_by_label("What would you like to know?").press("Enter")
+    page.wait_for_url("**/search?*only=here*")
     page.goto(urljoin(page.url, f"/items/{question}"))
     page.get_by_text("Answer with one of your notes").click()
     notes = page.locator("#note-finder li a > span")

@@ -24,6 +24,7 @@ from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail, Sh
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.news_words import RATING_WORDS
 from pkn_protocol.records.ids import did_key
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
@@ -53,6 +54,7 @@ from pknd.faces.web.common.words import (
 )
 from pknd.faces.web.compiled_templates import CompiledTemplates
 from pknd.faces.web.gate import Gate
+from pknd.faces.web.notices.board import SHARING_PAUSED
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_open_to_phones
 from pknd.formats.html.renderer import Renderer, renderer_fingerprint
@@ -339,6 +341,8 @@ class Face:
             "stage_words": STAGE_WORDS,
             "admin_could_hide": ADMIN_COULD_HIDE,
             "colleagues_see": COLLEAGUES_SEE,
+            "rating_words": RATING_WORDS,
+            "sharing_paused": SHARING_PAUSED,
             "guest_waits": GUEST_WAITS,
             "range_explanation": range_explanation,
             "guest_is_late": GUEST_IS_LATE,

@@ -4,7 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.status import Alert
 from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.computer import fault_notices
 from tests.support.inside import Inside
 from tests.support.machines import befriend
 from tests.support.page import Browser, anna, browser, part_of, published
@@ -15,10 +20,21 @@ __all__ = ["anna", "browser"]
 def test_a_warning_about_readers_stays_beside_the_most_urgent_notice() -> None:
     offline = PageNotice("offline", Urgency.INFORMATION, "Nobody is online.")
     removal = PageNotice("removal", Urgency.FAULT, "A removal is pending.", always_shown=True)
-    disk = PageNotice("disk", Urgency.DANGER, "The disk is full.")
+    disk = PageNotice("disk", Urgency.LOSS, "The disk is full.")
     board = NoticeBoard([offline, removal, disk], "/notices")
     assert board.shown == [disk, removal]
     assert [board.links_of(notice) for notice in board.shown] == [[("1 more notice", "/notices")], []]
+
+
+@pytest.mark.parametrize("code", ["folder-export-shared", "kept-note-stays", "circle-blocked"])
+def test_a_failed_backup_hides_no_leak_and_a_dispute_stays(code: str) -> None:
+    alerts = [
+        Alert("backup", "it failed", "retry"),
+        Alert(code, "a leak"),
+        Alert("circle-disputed", "a dispute"),
+    ]
+    board = NoticeBoard(fault_notices([], alerts, back="/"), "/notices")
+    assert [notice.code for notice in board.shown] == [code, "circle-disputed"]
 
 
 @pytest.mark.slow
@@ -37,3 +53,23 @@ async def test_home_has_one_notice_and_consent_comes_with_its_facts(anna, browse
 
     [notice] = part_of((await browser.send("/machine/leads", give="false"))[1], "live-notices")
     assert "on this computer only" in notice.text_content() and "more notice" not in notice.text_content()
+
+
+@pytest.mark.slow
+async def test_a_team_with_only_a_question_offers_a_new_page(anna, browser: Browser) -> None:
+    await anna.daemon.social.circles.create("aero", CircleRequest())
+    await anna.daemon.library.items.publish(
+        PublishRequest(text="Which glue?", kind=Kind.QUESTION, audience="aero")
+    )
+    _, home = await browser.get("/circle?name=aero")
+    assert "Which glue?" in home and '<span class="broad">New page' in home
+
+
+@pytest.mark.slow
+async def test_the_longest_list_of_results_says_that_it_is_cut(anna, browser: Browser, monkeypatch) -> None:
+    for module in ("addresses", "page"):
+        monkeypatch.setattr(f"pknd.faces.web.search.{module}.SHOW_MORE_HIT_LIMIT", 2)
+    for title in ("Kites of silk", "Flying kites", "Kites in winter"):
+        await published(anna, f"# {title}", "private")
+    assert "These are the first 2 results" in (await browser.get("/search?q=kites&more=1"))[1]
+    assert "These are the first" not in (await browser.get("/search?q=silk&more=1"))[1]

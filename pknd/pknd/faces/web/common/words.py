@@ -20,6 +20,7 @@ _MONTHS = (
 _WEEKDAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 BUILTIN_AUDIENCES = ("private", "trusted", "public")
 """The audiences that every user has. Any other audience is a circle or a person."""
+_RELATION_LABELS = {"trusted": "friend", "a stranger": "stranger"}
 STRANGER_DISTANCE = 3
 """The `Speaker.distance` of a stranger.
 
@@ -49,6 +50,11 @@ class Speaker:
     def short_name(self) -> str:
         """The name without the suffix ", through …", which says who forwarded the words."""
         return self.id if self.carrier else self.name
+
+    @property
+    def label(self) -> str:
+        """The `note` as a tag beside the name, such as "friend"."""
+        return _RELATION_LABELS.get(self.note, self.note)
 
     @property
     def own(self) -> bool:

@@ -25,7 +25,6 @@ class NewsRow:
     person: Speaker
     headline: Headline
     address: str
-    quote: str
     time: int
 
     @property
@@ -59,6 +58,14 @@ class NewsRow:
         return f"/search?by={(self.person.carrier or self.person).id}"
 
     @property
+    def rating(self) -> str:
+        return news_words.rating_of(self.line)
+
+    @property
+    def quote(self) -> str:
+        return "" if self.rating else news_words.quote_of(self.line)
+
+    @property
     def further_items(self) -> str:
         return news_words.further_items(self.line)
 
@@ -66,7 +73,8 @@ class NewsRow:
     def ending(self) -> str:
         """The end of the sentence after title and quote, and the explanation of an event."""
         line = self.line
-        ending = "" if self.quote or line.item.title.endswith("?") else "."
+        ends_in_question = line.item.title.endswith("?") and not self.rating
+        ending = "" if self.quote or ends_in_question else "."
         if searches := news_words.matched_searches(line):
             ending = f", which {searches}."
         return f"{ending} {line.event_words[1]}" if line.event else ending
@@ -107,7 +115,7 @@ def news_rows(lines: Iterable[NewsLine], known_people: KnownPeople) -> list[News
         person = known_people.comment_speaker(actor) if actor else known_people.speaker(line.item)
         time = line.event_time or (line.comment or line.shared or line.item).time
         headline = news_words.headline_of(line)
-        rows.append(NewsRow(line, person, headline, news_address(line), news_words.quote_of(line), time))
+        rows.append(NewsRow(line, person, headline, news_address(line), time))
     return rows
 
 

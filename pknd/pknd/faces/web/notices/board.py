@@ -10,14 +10,20 @@ from pkn_protocol import amounts
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.advice import StepLink
 
+SHARING_PAUSED = "Your teams and the people who can read your pages may be out of date on this computer."
+
 
 class Urgency(IntEnum):
     """The ranks of notices, the most urgent first."""
 
     BROKEN = auto()
     """pkn cannot do its work at all."""
-    DANGER = auto()
-    """Writing may be lost, or may reach the wrong readers."""
+    LEAK = auto()
+    """Writing may reach the wrong readers."""
+    LOSS = auto()
+    """Writing may be lost."""
+    DISCLOSURE = auto()
+    """pkn shares something by default, and the user has not yet been told."""
     FAULT = auto()
     DECISION = auto()
     INFORMATION = auto()
@@ -52,7 +58,7 @@ class PageNotice:
 
     @property
     def is_warning(self) -> bool:
-        return self.urgency <= Urgency.FAULT
+        return self.urgency <= Urgency.FAULT and self.urgency is not Urgency.DISCLOSURE
 
 
 class NoticeBoard:

@@ -14,9 +14,21 @@ from pknd.faces.web.common.words import as_sentence
 from pknd.faces.web.face import FACE, ON_PHONE
 from pknd.faces.web.notices.board import Answer, PageNotice, Urgency
 
-_DANGEROUS_ALERTS = frozenset(
-    ("paused", "disk", "copied-home", "hidden-comments", "proxy-bypassed", "circle-disputed", "backup")
-)
+_URGENCY_BY_CODE = {
+    "paused": Urgency.LEAK,
+    "hidden-comments": Urgency.LEAK,
+    "proxy-bypassed": Urgency.LEAK,
+    "circle-blocked": Urgency.LEAK,
+    "circle-disputed": Urgency.LEAK,
+    "folder-export-shared": Urgency.LEAK,
+    "folder-covered-picture": Urgency.LEAK,
+    "folder-left-out": Urgency.LEAK,
+    "kept-note-stays": Urgency.LEAK,
+    "disk": Urgency.LOSS,
+    "copied-home": Urgency.LOSS,
+    "backup": Urgency.LOSS,
+}
+_ALWAYS_SHOWN_ALERTS = ("paused", "circle-disputed")
 _SETTING_LABELS = {"hidden": "Hide from strangers", "open_port": "Ask the router to open a port"}
 
 
@@ -28,7 +40,7 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     alerts = [
         alert
         for alert in await services.status.alerts()
-        if with_advice(alert.next) or alert.code == NEWER_RELEASE
+        if _urgency_of(alert) is not Urgency.INFORMATION or alert.code == NEWER_RELEASE
     ]
     notices = fault_notices(services.problems(), alerts, back="/")
     if defaults := await services.status.undismissed_defaults():
@@ -53,19 +65,21 @@ def delivery_notice(
     return PageNotice("undelivered", Urgency.INFORMATION, text, advice, link)
 
 
+def _urgency_of(alert: Alert) -> Urgency:
+    urgency = _URGENCY_BY_CODE.get(alert.code, Urgency.FAULT)
+    # A leak is urgent even if the alert names no next step.
+    return urgency if urgency is Urgency.LEAK or with_advice(alert.next) else Urgency.INFORMATION
+
+
 def _alert_notice(alert: Alert, back: str) -> PageNotice:
-    urgency = Urgency.INFORMATION
-    step = alert.hint
-    if with_advice(alert.next):
-        urgency = Urgency.DANGER if alert.code in _DANGEROUS_ALERTS else Urgency.FAULT
-        step = alert.next
+    step = alert.next if with_advice(alert.next) else alert.hint
     link = link_for_hint(step)
     advice = "" if "`" in step else str(step)
     needs_terminal = link is None and with_advice(step) != advice
     dismissal = Answer("Dismiss", "back", back)
     return PageNotice(
         alert.code,
-        urgency,
+        _urgency_of(alert),
         as_sentence(alert.text),
         as_sentence(advice),
         link,
@@ -73,7 +87,7 @@ def _alert_notice(alert: Alert, back: str) -> PageNotice:
         answer_address="/machine/skip-release",
         command=with_advice(step) if needs_terminal else "",
         since=alert.since,
-        always_shown=alert.code == "paused",
+        always_shown=alert.code in _ALWAYS_SHOWN_ALERTS,
     )
 
 
@@ -102,7 +116,7 @@ def _leads_notice(leads: LeadsState) -> PageNotice:
         answers = (Answer("Name my friends", "give", "true"), refusal)
     return PageNotice(
         "leads",
-        Urgency.DECISION,
+        Urgency.DISCLOSURE if leads.gives else Urgency.DECISION,
         text,
         explanation=GIVE_LEADS_WARNING,
         answers=answers,

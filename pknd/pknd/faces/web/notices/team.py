@@ -14,14 +14,14 @@ from pkn_protocol.control.mailboxes import Mailbox
 from pknd.faces.web.common.advice import StepLink
 from pknd.faces.web.common.words import as_sentence, format_relative_time, join_with_and
 from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople
-from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.board import SHARING_PAUSED, NoticeBoard, PageNotice, Urgency
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
 
 _MAX_LAST_HEARD = 3
 _PAUSED = PageNotice(
     "paused",
-    Urgency.DANGER,
-    "Your teams and the people who can read your pages may be out of date on this computer.",
+    Urgency.LEAK,
+    SHARING_PAUSED,
     link=StepLink("Check them", "/review"),
     always_shown=True,
 )
@@ -113,7 +113,7 @@ def _decision_notices(circle: Circle) -> Iterator[PageNotice]:
     if circle.returning:
         yield PageNotice("circle-return", Urgency.DECISION, "A former member asks to come back.", link=link)
     if circle.voided:
-        yield PageNotice("circle-void", Urgency.DECISION, "Some people are out.", link=link)
+        yield PageNotice("circle-voided", Urgency.DECISION, "Some people are out.", link=link)
     if circle.work and circle.work.withheld:
         yield PageNotice("circle-withheld", Urgency.DECISION, "Late changes wait.", link=link)
 

@@ -18,7 +18,6 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
 _MAX_VARIANTS = 3
 _MAX_ANSWER_CHARS = 600
 """More than the few lines of a result can show."""
-_RELATION_LABELS = {"trusted": "friend", "a stranger": "stranger"}
 
 
 class Solution(NamedTuple):
@@ -73,8 +72,7 @@ class ResultRow:
         labels = []
         if self.writer.note and not self.is_in_team:
             is_colleague = self.item.colleague and self.writer.id == self.editor.id
-            relation = _RELATION_LABELS.get(self.writer.note, self.writer.note)
-            labels.append("colleague" if is_colleague else relation)
+            labels.append("colleague" if is_colleague else self.writer.label)
         if self.item.unconfirmed_since:
             labels.append("Unconfirmed copy")
         if self.hit and self.hit.by_meaning:

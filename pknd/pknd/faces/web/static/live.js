@@ -19,6 +19,9 @@ onView((signal) => {
   const list = document.createElement("ol");
   list.className = "list results after";
   results.append(status, list);
+  // The note on who gets a search stays below the field while the results hide the view.
+  const readers = main.querySelector("#search-readers");
+  const readersHome = readers?.parentElement;
   let asking = false;
   let wantsFirst = false;
   signal.addEventListener("abort", () => {
@@ -39,6 +42,7 @@ onView((signal) => {
     results.hidden = !show;
     if (!show) results.remove();
     else if (!results.isConnected) main.after(results);
+    if (readers && main.hidden !== show) (show ? results : readersHome).prepend(readers);
     main.hidden = show;
     if (!show) return;
     list.innerHTML = rows;
