@@ -69,9 +69,11 @@ def action_of(line: NewsLine) -> str:
         return "made the folder"
     if line.remark:
         return REMARK_ACTS.get(line.remark, _ACTIONS[NewsReason.COMMENT])
-    # A note that came with an answer is a copy, but the line names the note's writer.
-    is_sent_note = line.reason is NewsReason.CUTTING and bool(line.item.speaker)
-    if line.reason in _ACTIONS and not is_sent_note:
+    # The line names the writer of a note that came with an answer, who neither copied nor published it.
+    is_sent_note = line.item.speaker and line.item.kind == "note"
+    if is_sent_note and not line.changed and line.reason in (NewsReason.CUTTING, NewsReason.PUBLISHED):
+        return "wrote"
+    if line.reason in _ACTIONS:
         return _ACTIONS[line.reason]
     if line.item.kind == Kind.QUESTION and not line.changed:
         return _ACTIONS[NewsReason.QUESTION]
