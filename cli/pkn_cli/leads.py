@@ -66,7 +66,7 @@ def leads_line(leads: LeadsState | None) -> str:
     summaries = count(leads.summaries, "summary", "summaries")
     people = count(leads.people, "friend's friend", "friends' friends")
     return wording(
-        f"and {count(leads.summaries, 'preview')} of public items by {people}",
+        f"searches also find {count(leads.summaries, 'public item')} by {people}",
         piped=f"{summaries} by {count(leads.people, 'friend of a friend', 'friends of friends')}, "
         "for queries",
     )

@@ -107,7 +107,9 @@ def test_query_gives_every_warning_and_one_advice(
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     lines = screen("query", "drag", "--timeout", "10")
     assert "· friend · just now" in lines[1]
-    assert " ".join(lines).endswith(" ".join(["1 result; the search went to Carla", *ending]))
+    assert " ".join(lines).endswith(
+        " ".join(["1 result; searched this computer; the search went to Carla", *ending])
+    )
 
 
 def test_follow_counts_kept_back_files_as_waiting(daemon: FakeDaemon, screen: Screen, run: Run) -> None:

@@ -45,7 +45,8 @@ def _describe_outcome(result: QueryResult) -> str:
     if result.peers_asked and not result.asked:
         # An older daemon only counts those whom it asked.
         return "; ".join([found, _count_answers(result), *result.team_gaps()])
-    return "; ".join([found, *result.reach()])
+    # Otherwise readers take those who were asked for the only source of the results.
+    return "; ".join([found, "searched this computer", *result.reach()])
 
 
 def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:

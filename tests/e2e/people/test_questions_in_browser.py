@@ -114,7 +114,8 @@ def test_a_phone_shows_results_first_and_folds_the_filters(four, chromium):
     page = visit.page
     page.goto(urljoin(page.url, "/search?q=kettle"))
     expect(page.locator("#peers")).to_contain_text("went to Carla")
-    assert page.locator(".results > li").first.bounding_box()["y"] <= 220
+    first_result = page.locator(".results > li").first.bounding_box()
+    assert first_result and first_result["y"] <= 220
     expect(page.locator("input:visible, select:visible")).to_have_count(1)
     press(page, "Filters")
     page.get_by_label("Kind").select_option(label="Files")

@@ -90,7 +90,8 @@ def unknown_names(folder: Path, planted: str) -> set[str]:
 
     texts = (planted, *(file.read_text("utf-8") for file in folder.rglob("*.html")))
     tree = nodes.Template([Environment().parse(text) for text in texts])
-    macros = {macro.name for macro in tree.find_all((nodes.Macro, nodes.Block))}
+    macros = {macro.name for macro in tree.find_all(nodes.Macro)}
+    macros |= {block.name for block in tree.find_all(nodes.Block)}
     modules = {"self", *(module.target for module in tree.find_all(nodes.Import))}
     assigned = {name.name for name in tree.find_all(nodes.Name) if name.ctx != "load"}
     variables = keys.union(JINJA_VARIABLES, context_keywords(source), macros, modules, assigned)
