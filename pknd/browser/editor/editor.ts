@@ -17,6 +17,7 @@ import { handles } from "./handles.ts";
 import { caretHints, linkHints } from "./hints.ts";
 import type { Host } from "./host.ts";
 import { keys } from "./keys.ts";
+import { lazyLayout } from "./lazy-layout.ts";
 import { Binding, REMOTE } from "./live/binding.ts";
 import { cursors } from "./live/cursors.ts";
 import { sparingUndo } from "./live/undo.ts";
@@ -37,6 +38,7 @@ const COVERED_PX = { top: 72, bottom: 72, left: 8, right: 8 };
 /** Make the state of an editor. Of two plugins that handle an event, the first one wins. */
 function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding, anchors: Anchors): EditorState {
   const plugins = [
+    lazyLayout,
     binding.plugin,
     sparingUndo,
     cursors,
