@@ -12,9 +12,9 @@ import click
 
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.alerts import claim_hint
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.rare_hints import claim_hint
 from pkn_cli.output.terminal import can_ask, is_terminal, wording
 from pkn_protocol.control.status import (
     GIVE_LEADS,

@@ -10,7 +10,7 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.leads import leads_line, show_leads_notice
-from pkn_cli.output.alerts import WEEK_SECONDS, claim_hint, note_defaults, note_old_daemon, print_alert
+from pkn_cli.output.alerts import note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import (
     ago,
     count,
@@ -24,6 +24,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.output.joins import note_waiting_joins
 from pkn_cli.output.meaning import meaning_state_line
+from pkn_cli.output.rare_hints import WEEK_SECONDS, claim_hint
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.safe_text import sanitized

@@ -1,16 +1,13 @@
-"""Printing of the daemon's alerts, and of hints that appear only once or rarely."""
+"""Printing of the daemon's alerts, and of its notices on default settings."""
 
 from __future__ import annotations
 
-import math
 import sys
-import time
-from contextlib import suppress
-from pathlib import Path
 
 from pkn_cli.context import App
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.rare_hints import claim_hint
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.status import Status
 
@@ -20,8 +17,6 @@ _OLD_RELEASE_PREFIXES = tuple(f"0.{minor}." for minor in range(1, 7))
 Comparing with the installed version would need no list, but reading that version would slow down every `pkn
 status`.
 """
-
-WEEK_SECONDS = 7 * 86_400
 
 
 def print_alert(app: App, code: str, text: str, next_step: str, since: int | None) -> None:
@@ -45,20 +40,3 @@ def note_defaults(app: App, status: Status) -> None:
         if claim_hint(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
             change_command = typed("config set {} {}", default.setting, default.other_value)
             app.note(f"{default.text}; to prevent that: {change_command}")
-
-
-def claim_hint(home: Path, name: str, interval_s: float = math.inf) -> bool:
-    """Tell whether a hint is due, and if so record that it is being shown now.
-
-    A hint is due if it has not been shown for `interval_s` seconds.
-
-    The time is recorded as the modification time of an empty file in the home folder. If that folder is not
-    writable, the hint is always due.
-    """
-    stamp_file = home / f".told-{name}"
-    with suppress(OSError):
-        if 0 <= time.time() - stamp_file.stat().st_mtime < interval_s:  # noqa: TID251
-            return False
-    with suppress(OSError):
-        stamp_file.touch(mode=0o600)
-    return True

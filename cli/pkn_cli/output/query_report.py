@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from pkn_cli.output.alerts import WEEK_SECONDS, claim_hint
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.hits import describe_correction
+from pkn_cli.output.rare_hints import WEEK_SECONDS, claim_hint
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_piped, wording
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult

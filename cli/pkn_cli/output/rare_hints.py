@@ -1,0 +1,27 @@
+"""Hints that appear only once or rarely."""
+
+from __future__ import annotations
+
+import math
+import time
+from contextlib import suppress
+from pathlib import Path
+
+WEEK_SECONDS = 7 * 86_400
+
+
+def claim_hint(home: Path, name: str, interval_s: float = math.inf) -> bool:
+    """Tell whether a hint is due, and if so record that it is being shown now.
+
+    A hint is due if it has not been shown for `interval_s` seconds.
+
+    The time is recorded as the modification time of an empty file in the home folder. If that folder is not
+    writable, the hint is always due.
+    """
+    stamp_file = home / f".told-{name}"
+    with suppress(OSError):
+        if 0 <= time.time() - stamp_file.stat().st_mtime < interval_s:  # noqa: TID251
+            return False
+    with suppress(OSError):
+        stamp_file.touch(mode=0o600)
+    return True
