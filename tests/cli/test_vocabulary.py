@@ -33,6 +33,18 @@ KEPT_SYNONYMS = {
     "Reached this machine (UTC)": "a released column of a CSV file",
     "A compiler turns source code into machine instructions.": "a probe of the language model",
     "not a default for leads": "an error in a peer's bytes",
+    **dict.fromkeys(
+        (
+            "no known way to this machine",
+            "not reachable: it listens on this machine only",
+            "forward TCP port X on your router to this machine",
+            "connect to a friend whose machine is reachable",
+            "it listens on this machine only",
+            "this machine",
+            "whose machine",
+        ),
+        "a released field of status, which Reachability rewords for people",
+    ),
 }
 
 
