@@ -37,6 +37,12 @@ def test_a_failed_backup_hides_no_leak_and_a_dispute_stays(code: str) -> None:
     assert [notice.code for notice in board.shown] == [code, "circle-disputed"]
 
 
+def test_a_lasting_leak_does_not_hide_a_full_disk() -> None:
+    alerts = [Alert("circle-blocked", "a leak"), Alert("disk", "it is full", "delete something")]
+    board = NoticeBoard(fault_notices([], alerts, back="/"), "/notices")
+    assert [notice.code for notice in board.shown] == ["disk"]
+
+
 @pytest.mark.slow
 async def test_home_has_one_notice_and_consent_comes_with_its_facts(anna, browser: Browser, tmp_path) -> None:
     ben = Inside("Ben", tmp_path)

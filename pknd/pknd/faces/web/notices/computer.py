@@ -15,6 +15,7 @@ from pknd.faces.web.face import FACE, ON_PHONE
 from pknd.faces.web.notices.board import Answer, PageNotice, Urgency
 
 _URGENCY_BY_CODE = {
+    "disk": Urgency.BROKEN,
     "paused": Urgency.LEAK,
     "hidden-comments": Urgency.LEAK,
     "proxy-bypassed": Urgency.LEAK,
@@ -24,7 +25,8 @@ _URGENCY_BY_CODE = {
     "folder-covered-picture": Urgency.LEAK,
     "folder-left-out": Urgency.LEAK,
     "kept-note-stays": Urgency.LEAK,
-    "disk": Urgency.LOSS,
+    "circle-refused": Urgency.LOSS,
+    "network-drive": Urgency.LOSS,
     "copied-home": Urgency.LOSS,
     "backup": Urgency.LOSS,
 }

@@ -86,7 +86,8 @@ def _mailbox_notices(mailbox: Mailbox) -> Iterator[PageNotice]:
         advice = f"It is {mailbox.left_behind}. A new hint moves the mailbox for all."
         yield notice("left-behind", "The members may still use the old place.", advice, "Give a new hint")
     if mailbox.problem:
-        yield notice("failing", "The mailbox does not work.", as_sentence(mailbox.problem), "Check it")
+        problem = as_sentence(mailbox.problem)
+        yield notice("failing", "The mailbox does not work.", problem, "Check it", always_shown=True)
     elif mailbox.unreadable:
         text = f"{amounts.count(mailbox.unreadable, 'file')} in the mailbox cannot be read."
         yield notice("damaged", text, "Pages may be missing here.", "Check it", always_shown=True)
