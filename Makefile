@@ -116,10 +116,12 @@ check: $(SITE_STAMP) $(NPM_STAMP)
 	npm run --silent check
 	$(BIN)/python -m tests.packaging.licences
 	$(BIN)/python tools/docs/generate.py --check
+	$(BIN)/python -m tools.docs.figures --check
 	$(BIN)/python -m tools.docs.website --check
 
 docs: $(STAMP)
 	$(BIN)/python tools/docs/generate.py
+	$(BIN)/python -m tools.docs.figures
 
 site: $(SITE_STAMP) $(NPM_STAMP)
 	$(BIN)/python -m tools.docs.website
