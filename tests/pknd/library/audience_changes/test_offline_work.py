@@ -76,6 +76,35 @@ async def test_two_colleagues_who_built_on_each_other_both_keep_their_work(tmp_p
             assert word in str(draft.text) and "<<<" not in str(draft.text)
 
 
+@pytest.mark.parametrize(
+    ("first", "is_undone"), [("Ben", False), ("Cy", False), ("Ben", True)], ids=["Ben", "Cy", "same-text"]
+)
+async def test_both_keep_their_work_whoever_hears_of_the_move_first(tmp_path, first, is_undone):
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as people:
+        ann, ben, cy = people
+        early, late = (ben, cy) if first == "Ben" else (cy, ben)
+        item = await page(ann, TEXT)
+        await late.stop()
+        async with unaware_of(change_audience(ann.daemon, item, "public"), [ann, early], early):
+            await late.start()
+            await change(ben, item, "desk", "counter")
+            await meet(ben, cy)
+            await settle()
+            await change(cy, item, "blue", "red")
+            if is_undone:
+                await change(cy, item, "red", "blue")
+            await settle()
+            await late.stop()
+        assert [draft.audience for draft in await drafts(early)] == ["public"]
+
+        await late.start()
+        await meet(late, ann)
+        for person, word in ((ben, "counter"), (cy, "blue" if is_undone else "red")):
+            await lists(person.daemon, "Router:public")
+            [draft] = await drafts(person)
+            assert word in str(draft.text) and "<<<" not in str(draft.text)
+
+
 async def test_an_edit_that_the_move_has_seen_stays_in_the_history(tmp_path):
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         item = await page(ann, TEXT)
